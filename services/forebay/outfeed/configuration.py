@@ -106,7 +106,7 @@ class Selector:
         wanted = peerfeed.metadata.namespace, name
         found = next((outfeed for outfeed in _valid_outfeeds(readings) if _identity(outfeed) == wanted), None)
         if found is None or found.spec.listeners.nntp is None:
-            raise FieldError("spec.target", f"the Outfeed {name} has no NNTP listener: give it spec.listeners.nntp")
+            raise FieldError("spec.target", f"the Outfeed {name} has no NNTP listener: set its spec.listeners.nntp")
         return self._environment.target_host(found), found.spec.listeners.nntp.port
 
 

@@ -197,7 +197,7 @@ class Masterfeed:
             return _ACCEPTED
         if await asyncio.shield(decider.done):
             return _DUPLICATE
-        raise IntakeFullError("the same article is being taken in elsewhere and could not be kept: offer it again")
+        raise IntakeFullError("a concurrent offer of the same article could not be stored: offer it again")
 
     def _finish_batch(self, batch: Batch) -> None:
         """The batch was kept, or will not be."""
@@ -230,7 +230,7 @@ class Masterfeed:
             self._storeroom.history.add_batch(keys, now)
         except HistoryFullError as error:
             # They are logged, so they go out; at worst they are taken in once more.
-            log.error("accepted articles are not in the history", articles=len(keys), reason=str(error))
+            log.error("accepted articles could not be added to the history", articles=len(keys), reason=str(error))
 
     def _fan_out(self, batch: Batch, first: int, now: int) -> None:
         tokens = [

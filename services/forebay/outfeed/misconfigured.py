@@ -30,7 +30,7 @@ def misconfigured_options(outfeed: Outfeed, entry: Entry, spec: Mapping[str, Any
             return _paused_options(peerfeed, problem)
     # Guessing could later send the peer groups that it must not see.
     bare = read_child(outfeed.identity, "Peerfeed", entry.name, {"hosts": [NO_HOST]})
-    problem += "; it gets no articles, because its selection is invalid"
+    problem += "; it receives no articles because its selection fields are invalid"
     return _paused_options(bare, problem, groups=("!*",)) if isinstance(bare, Peerfeed) else None
 
 

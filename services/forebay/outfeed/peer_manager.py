@@ -61,7 +61,7 @@ class PeerManager:
             return self._peers[name]
         except KeyError:
             raise NotFoundError(
-                f"there is no peer {name}: `forebay outfeed peers` lists them", resource=Resource("Peerfeed", name)
+                f"peer {name} not found: list peers with `forebay outfeed peers`", resource=Resource("Peerfeed", name)
             ) from None
 
     @property
@@ -149,7 +149,7 @@ class PeerManager:
             self._storeroom.store.hold(UNAUDITED)
         if self._purge_needed and self._spill.available and (self._purge is None or self._purge.done()):
             # It may have to wait for a lease.
-            self._purge = self._tasks.spawn("purge of streams", self._purge_orphaned_spools)
+            self._purge = self._tasks.spawn("purge orphaned spools", self._purge_orphaned_spools)
 
     async def _purge_orphaned_spools(self) -> None:
         """Delete the spools of peers that the feed log lacks. A spool only refers to articles in the feed log."""
@@ -165,18 +165,18 @@ class PeerManager:
                         # It was added again meanwhile; its own custodian loads it anew.
                         continue
                     await spool.purge()
-                    log.info("streams of a deleted peer deleted", uid=owner)
+                    log.info("deleted the Redis streams of a removed peer", uid=owner)
         except SpillError as error:
             self._purge_needed = True
-            log.warning("streams of deleted peers stay for now", reason=str(error))
+            log.warning("cannot delete the Redis streams of removed peers; will retry", reason=str(error))
 
     def _spill_changed(self, event: StateEvent) -> None:
         if event.change is Change.UNAVAILABLE:
-            log.warning("Redis is away", server=event.server, reason=event.reason)
+            log.warning("Redis is unavailable", server=event.server, reason=event.reason)
         elif event.change is Change.FULL:
             log.warning("Redis is full", server=event.server, reason=event.reason)
         else:
-            log.info("Redis", state=event.change.value, server=event.server, empty=event.empty)
+            log.info("Redis state changed", state=event.change.value, server=event.server, empty=event.empty)
             for peer in self._peers.values():
                 peer.on_redis_available()
 

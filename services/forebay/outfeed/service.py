@@ -47,7 +47,7 @@ POLL_SECONDS = 1.0
 MAINTENANCE_POLLS = 10
 SAMPLE_POLLS = 60
 SHUTDOWN_GRACE = 5.0
-"""Seconds that articles in flight have to be answered when the service stops."""
+"""Seconds that articles in flight have to be answered when the service is shutting down."""
 
 
 class OutfeedService(BaseService[Outfeed, Selection]):
@@ -133,7 +133,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         self._components = OutfeedComponents(storeroom, masterfeed, spill, peers)
         self._backend.peers = peers
         components = self._components
-        self._tasks.spawn("outfeed clockwork", lambda: self._run_periodic_tasks(components))
+        self._tasks.spawn("outfeed periodic tasks", lambda: self._run_periodic_tasks(components))
         return components
 
     async def _listen(self, components: OutfeedComponents, spec: OutfeedSpec) -> str:
@@ -141,7 +141,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         wanted = spec.listeners.nntp
         before = self._applied.spec.listeners.nntp if self._applied else None
         if self._listener and wanted != before:
-            await self._listener.drain("the listener moves")
+            await self._listener.drain("the listener's address changed")
             self._listener = None
         if wanted is None:
             return ""
@@ -155,7 +155,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             await listener.start()
         except OSError as error:
             endpoint = f"{settings.address} port {settings.port}"
-            return f"cannot listen on {endpoint}: {error.strerror}; free it, or choose another"
+            return f"cannot listen on {endpoint}: {error.strerror}; free the port or choose another"
         self._listener = listener
         return ""
 
@@ -184,14 +184,14 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         self._servicer.end()
         self._backups.end()
         if self._components:
-            self._components.masterfeed.closed = "the service stops"
+            self._components.masterfeed.closed = "the service is shutting down"
 
     async def drain(self) -> None:
         """Finish what is in flight, hand the rest to Redis, and close everything."""
         if components := self._components:
-            components.masterfeed.closed = "the service stops"
+            components.masterfeed.closed = "the service is shutting down"
             if self._listener:
-                await self._listener.drain("the service stops")
+                await self._listener.drain("the service is shutting down")
             await self._lifecycle.close()
             await components.peers.stop(SHUTDOWN_GRACE)
             await self._tasks.close()
@@ -236,16 +236,16 @@ def spill_degradations(components: OutfeedComponents, name: str) -> list[Degrada
         found.append(Degradation("SpillUnavailable", f"{problem}; articles wait in the feed log", "Spill", name))
     elif not components.spill.available:
         problem = f"Redis cannot be used ({components.spill.problem})"
-        found.append(Degradation("SpillUnavailable", f"{problem}; nothing waits for it now", "Spill", name))
+        found.append(Degradation("SpillUnavailable", f"{problem}; no backlog is affected yet", "Spill", name))
     if UNAUDITED in components.storeroom.store.stats.holds:
-        found.append(Degradation("DeletionHeld", "bodies are kept until all backlogs were compared with what is owed"))
+        found.append(Degradation("DeletionHeld", "no bodies are deleted until every backlog has been audited"))
     return found
 
 
 def peer_degradations(components: OutfeedComponents) -> list[Degradation]:
     """Return a degradation for each peer that cannot be fed until its Peerfeed is corrected."""
     return [
-        Degradation("PeerMisconfigured", f"nothing is sent: {peer.options.problem}", "Peerfeed", peer.options.name)
+        Degradation("PeerMisconfigured", f"sending is paused: {peer.options.problem}", "Peerfeed", peer.options.name)
         for peer in components.peers
         if peer.options.problem
     ]
@@ -255,10 +255,10 @@ def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
     """What a configured outfeed does without now for its disk."""
     found = []
     if components.storeroom.feedlog.capacity.is_full:
-        remedy = "let peers or Redis take what waits, or raise spec.storage.logLimit"
-        found.append(Degradation("FeedLogFull", f"nothing is taken in: {remedy}"))
+        remedy = "restore Redis or the lagging peers, or raise spec.storage.logLimit"
+        found.append(Degradation("FeedLogFull", f"new articles are refused: {remedy}"))
     if components.storeroom.disk_full:
-        found.append(Degradation("DiskFull", "nothing is taken in: free space on the disk, or enlarge the volume"))
+        found.append(Degradation("DiskFull", "new articles are refused: free disk space or enlarge the volume"))
     if damaged := len(components.storeroom.feedlog.damage) + components.storeroom.store.stats.damaged:
-        found.append(Degradation("Damage", f"{damaged} records on disk were damaged and set aside: see the log"))
+        found.append(Degradation("Damage", f"{damaged} corrupt records on disk were skipped: see the log"))
     return found

@@ -26,51 +26,55 @@ def service_metrics(components: OutfeedComponents, listener: Listener | None, no
 
 def _intake(counts: IntakeCounts) -> Iterable[Metric]:
     verdicts = CounterMetricFamily(
-        "forebay_outfeed_articles", "Articles that were offered to this outfeed, by verdict.", labels=["verdict"]
+        "forebay_outfeed_articles", "Articles offered to this outfeed, by verdict.", labels=["verdict"]
     )
     for verdict in ("accepted", "duplicate", "no_peer", "rejected"):
         verdicts.add_metric([verdict], getattr(counts, verdict))
     yield verdicts
-    yield _counter("forebay_outfeed_taken_bytes", "Octets of the articles that were accepted.", counts.accepted_bytes)
+    yield _counter("forebay_outfeed_taken_bytes", "Bytes of articles accepted by this outfeed.", counts.accepted_bytes)
 
 
 def _storage(storeroom: Storeroom) -> Iterable[Metric]:
     stats = storeroom.store.stats
     prefix = "forebay_outfeed_store"
-    yield _gauge(f"{prefix}_messages", "Bodies that are kept.", stats.messages)
-    yield _gauge(f"{prefix}_live_bytes", "Octets of bodies that are kept.", stats.live_bytes)
-    yield _gauge(f"{prefix}_garbage_bytes", "Octets of bodies that nobody needs any more.", stats.garbage_bytes)
-    yield _gauge(f"{prefix}_files", "Message files.", stats.files)
-    yield _counter(f"{prefix}_syncs", "Syncs of message files.", stats.syncs)
-    yield _counter(f"{prefix}_sync_seconds", "Seconds spent in them.", stats.sync_seconds)
-    yield _counter(f"{prefix}_damaged", "Records that were set aside.", stats.damaged)
-    yield _gauge("forebay_outfeed_log_bytes", "Octets of the feed log.", storeroom.feedlog.size_bytes)
+    yield _gauge(f"{prefix}_messages", "Article bodies in the message store.", stats.messages)
+    yield _gauge(f"{prefix}_live_bytes", "Bytes of bodies that are still needed.", stats.live_bytes)
+    yield _gauge(f"{prefix}_garbage_bytes", "Bytes of bodies awaiting garbage collection.", stats.garbage_bytes)
+    yield _gauge(f"{prefix}_files", "Files in the message store.", stats.files)
+    yield _counter(f"{prefix}_syncs", "Syncs of message store files.", stats.syncs)
+    yield _counter(f"{prefix}_sync_seconds", "Time spent syncing message store files.", stats.sync_seconds)
+    yield _counter(f"{prefix}_damaged", "Corrupt message store records that were skipped.", stats.damaged)
+    yield _gauge("forebay_outfeed_log_bytes", "Size of the feed log.", storeroom.feedlog.size_bytes)
     yield _gauge(
-        "forebay_outfeed_log_backlog_bytes", "Octets of it that peers wait for.", storeroom.feedlog.capacity.backlog
+        "forebay_outfeed_log_backlog_bytes",
+        "Feed log bytes not yet delivered or moved to Redis.",
+        storeroom.feedlog.capacity.backlog,
     )
-    yield _gauge("forebay_outfeed_log_limit_bytes", "What that may grow to.", storeroom.feedlog.capacity.limit)
-    yield _gauge("forebay_outfeed_disk_free_bytes", "Octets that the disk has room for.", storeroom.disk_free)
-    yield _gauge("forebay_outfeed_history", "Message-ids that are remembered.", len(storeroom.history))
+    yield _gauge("forebay_outfeed_log_limit_bytes", "Limit on the feed log backlog.", storeroom.feedlog.capacity.limit)
+    yield _gauge("forebay_outfeed_disk_free_bytes", "Free space on the data volume.", storeroom.disk_free)
+    yield _gauge("forebay_outfeed_history", "Message IDs in the duplicate history.", len(storeroom.history))
     outcomes = storeroom.outcomes
     lost = outcomes.lost + outcomes.unwritten
-    yield _counter("forebay_outfeed_outcomes_lost", "Lines that the outcome log lacks.", lost)
+    yield _counter("forebay_outfeed_outcomes_lost", "Outcomes that could not be written to the outcome log.", lost)
     deleted = outcomes.deleted_files
-    yield _counter("forebay_outfeed_outcome_files_deleted", "Files of it that were deleted for want of room.", deleted)
+    yield _counter("forebay_outfeed_outcome_files_deleted", "Outcome log files deleted at the size limit.", deleted)
 
 
 def _spill(spill: Spill) -> Iterable[Metric]:
-    yield _gauge("forebay_spill_available", "1 while Redis can be used.", int(spill.available))
-    yield _gauge("forebay_spill_full", "1 while Redis refuses new entries.", int(spill.full))
-    yield _counter("forebay_spill_appended", "Entries appended.", spill.metrics.appended)
-    yield _counter("forebay_spill_read", "Entries read to be sent again.", spill.metrics.read)
-    yield _counter("forebay_spill_reconnects", "Connections to Redis made again.", spill.metrics.reconnects)
-    yield _counter("forebay_spill_script_seconds", "Seconds that batches took.", spill.metrics.script_seconds)
+    yield _gauge("forebay_spill_available", "1 if Redis is available.", int(spill.available))
+    yield _gauge("forebay_spill_full", "1 if Redis is refusing new entries.", int(spill.full))
+    yield _counter("forebay_spill_appended", "Entries appended to Redis.", spill.metrics.appended)
+    yield _counter("forebay_spill_read", "Entries read from Redis for resending.", spill.metrics.read)
+    yield _counter("forebay_spill_reconnects", "Reconnections to Redis.", spill.metrics.reconnects)
+    yield _counter("forebay_spill_script_seconds", "Time spent in Redis script batches.", spill.metrics.script_seconds)
     yield from spill.losses.collect()
 
 
 def _listener(listener: Listener) -> Iterable[Metric]:
-    yield _gauge("forebay_outfeed_feeders", "Feeders connected over NNTP.", listener.connected)
-    answers = CounterMetricFamily("forebay_outfeed_nntp_answers", "Answers to feeders, by code.", labels=["code"])
+    yield _gauge("forebay_outfeed_feeders", "Open incoming NNTP connections.", listener.connected)
+    answers = CounterMetricFamily(
+        "forebay_outfeed_nntp_answers", "NNTP replies sent to feeders, by code.", labels=["code"]
+    )
     for code, count in listener.counts.answers.items():
         answers.add_metric([code.decode()], count)
     yield answers

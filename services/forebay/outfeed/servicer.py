@@ -83,8 +83,8 @@ class OutfeedServicer(OutfeedServiceServicer):
             return explanation(masterfeed, peers, request.article.content)
         body = await masterfeed.stored_body(request.message_id.encode())
         if body is None:
-            problem = f"{request.message_id} is not kept: it never came in, or every peer is done with it"
-            raise NotFoundError(f"{problem}; explain its headers instead")
+            problem = f"{request.message_id} is not stored: it was never accepted, or no peer needs it any more"
+            raise NotFoundError(f"{problem}; pass the article's headers instead")
         return explanation(masterfeed, peers, bytes(body), wire=True)
 
     async def ListPeers(self, request: pb.ListPeersRequest, context: Context) -> pb.ListPeersResponse:
@@ -95,7 +95,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         """Show peers again and again."""
         interval = request.interval.ToTimedelta().total_seconds() if request.HasField("interval") else 1.0
         if not MIN_INTERVAL <= interval <= MAX_INTERVAL:
-            problem = f"{interval:g} s is not within {MIN_INTERVAL:g} s and {MAX_INTERVAL:g} s"
+            problem = f"must be between {MIN_INTERVAL:g} s and {MAX_INTERVAL:g} s, got {interval:g} s"
             raise InvalidArgumentError(f"interval: {problem}", violations=[FieldViolation("interval", problem)])
         names = list(request.peers)
         while True:
@@ -103,7 +103,7 @@ class OutfeedServicer(OutfeedServiceServicer):
             response.time.FromMilliseconds(int(self._clock.wall() * 1000))
             yield response
             if await self._stops_within(interval):
-                raise UnavailableError("the service stops: watch again", retry_after=RETRY_SECONDS)
+                raise UnavailableError("the service is shutting down: retry the watch", retry_after=RETRY_SECONDS)
 
     async def Pause(self, request: pb.PauseRequest, context: Context) -> pb.PauseResponse:
         """Stop sending to a peer."""
@@ -116,7 +116,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         peer = _configured(self.peers)[request.peer]
         if peer.options.spec.pause:
             raise FailedPreconditionError(
-                f"peer {request.peer} is paused by its Peerfeed: set spec.pause to false there", reason="PAUSED_BY_SPEC"
+                f"peer {request.peer} is paused by its Peerfeed: set spec.pause to false", reason="PAUSED_BY_SPEC"
             )
         peer.resume()
         return pb.ResumeResponse(peer=self._status(peer))
@@ -134,7 +134,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         size = min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE)
         if size < 0:
             violation = FieldViolation(
-                "page_size", f"{size} is below 0; give 1 to {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}"
+                "page_size", f"{size} is negative; use 1 to {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}"
             )
             raise InvalidArgumentError(f"page_size: {violation.description}", violations=[violation])
         letters = await deadletters.page(peer, size, request.page_token)

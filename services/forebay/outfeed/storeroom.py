@@ -55,7 +55,9 @@ class Storeroom:
             history.rebuild(feedlog.articles())
         feedlog.history_mark = feedlog.head - 1
         outcomes = OutcomeLog(RealDisk(directory), OutcomeLogSettings(), clock, feedlog.groups_of)
-        log.info("storeroom open", articles=store.stats.messages, missing=len(missing), damage=list(feedlog.damage))
+        log.info(
+            "article storage opened", articles=store.stats.messages, missing=len(missing), damage=list(feedlog.damage)
+        )
         return cls(directory, store, feedlog, history, outcomes, BodyCache(store))
 
     @property
@@ -87,7 +89,7 @@ class Storeroom:
         try:
             keys = await self.feedlog.flush()
         except DiskFullError as error:
-            log.warning("releases cannot be written", reason=str(error))
+            log.warning("cannot write releases to the feed log; will retry", reason=str(error))
             return
         for first in range(0, len(keys), RELEASE_BATCH):
             self.store.remove(keys[first : first + RELEASE_BATCH])

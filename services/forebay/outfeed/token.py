@@ -49,7 +49,9 @@ def decode(entry: bytes) -> Token:
     Raises `ValueError` when it is shorter than a token.
     """
     if len(entry) <= _HEADER.size:
-        raise ValueError(f"spill entry of {len(entry)} octets is no token: it needs more than {_HEADER.size}")
+        raise ValueError(
+            f"spill entry of {len(entry)} bytes is too short for a token: expected more than {_HEADER.size}"
+        )
     seq, arrival, size, tries = _HEADER.unpack_from(entry)
     message_id = entry[_HEADER.size :]
     return Token(message_id, message_key(message_id), seq, arrival, size, tries)
@@ -63,7 +65,7 @@ def decode_all(entries: Sequence[bytes]) -> list[Token]:
     if not entries:
         return []
     if min(map(len, entries)) <= _HEADER.size:
-        raise ValueError(f"a spill entry of no more than {_HEADER.size} octets is no token")
+        raise ValueError(f"a spill entry is too short for a token: expected more than {_HEADER.size} bytes")
     message_ids = [entry[_HEADER.size :] for entry in entries]
     columns = zip(*map(_HEADER.unpack_from, entries), strict=True)
     return list(map(_token, zip(message_ids, map(message_key, message_ids), *columns, strict=True)))
@@ -74,5 +76,5 @@ def read_token(data: bytes) -> Token | None:
     try:
         return decode(data)
     except ValueError as error:
-        log.error("an entry of the backlog is left out", reason=str(error))
+        log.error("skipping an unreadable backlog entry", reason=str(error))
         return None

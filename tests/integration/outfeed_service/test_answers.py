@@ -101,7 +101,7 @@ async def test_a_peer_that_answers_nothing_but_errors_costs_no_article(outfeed, 
     await outfeed.offer(articles)
     await eventually(lambda: peer.opened >= 4)
     status = (await outfeed.peers())["wrong"]
-    assert "nothing but errors" in status.last_error
+    assert "only with errors" in status.last_error
     assert "500" in status.last_error
     assert status.counters.dead_lettered == 0
     peer.check_reply = b""

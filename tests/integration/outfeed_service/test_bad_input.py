@@ -84,7 +84,7 @@ async def test_a_truncated_article_ends_its_own_connection_with_nothing_stored(l
             await writer.wait_closed()
         else:
             writer.transport.abort()
-        await eventually(lambda: any(entry["within_article"] for entry in limited.logged("feeder gone")))
+        await eventually(lambda: any(entry["within_article"] for entry in limited.logged("feeder disconnected")))
         assert await limited.metric("forebay_outfeed_store_messages") == 0
         assert await other.take_this([good]) == [b"239 " + good.message_id]
     # It was not kept, so it can be offered again.

@@ -114,7 +114,7 @@ async def test_instructions_come_through_innd(channels, inn, inn_sender, peer, o
 
 
 async def is_paused(outfeed):
-    return "paused by a call" in (await outfeed.peers())["east"].reason
+    return "paused through the API" in (await outfeed.peers())["east"].reason
 
 
 async def has_waiting(outfeed, count):

@@ -51,7 +51,7 @@ async def test_outside_its_hours_a_peer_gets_nothing_and_all_is_kept(outfeed, pe
     window = {"start": f"{start:%H:%M}", "end": f"{start + timedelta(minutes=1):%H:%M}"}
     articles = await fed(hours={"windows": [window]})
     status = (await outfeed.peers())["east"]
-    assert (status.state, status.reason) == (pb.PEER_STATE_PAUSED, "it is not the time of spec.hours")
+    assert (status.state, status.reason) == (pb.PEER_STATE_PAUSED, "outside spec.hours")
     await eventually(lambda: has_spilled(outfeed, "east", len(articles)))
     assert peer.opened == 0
     del outfeed.peer_options["east"]["hours"]

@@ -50,7 +50,7 @@ async def test_a_refused_login_is_told_and_a_changed_password_tried_at_once(outf
 
     # Between the end of the wait and the next look, which is once a second, it is neither.
     status = await eventually(is_tried_again)
-    assert "does not accept the user name and password: AUTHINFO PASS was answered: 481 no" in status.last_error
+    assert "rejected the user name or password: AUTHINFO PASS was answered: 481 no" in status.last_error
     outfeed.secrets["east"] = "right"
     assert not faults(await outfeed.apply())
     assert (await outfeed.drained("east")).accepted == 50
@@ -62,7 +62,7 @@ async def test_a_peer_that_wants_a_login_it_is_not_given_says_so(outfeed, east):
     outfeed.peer("east", east.port)
     await outfeed.start()
     await eventually(lambda: is_refused(outfeed, "east"))
-    assert "the peer wants a login, see spec.auth" in (await outfeed.peers())["east"].last_error
+    assert "the peer requires a login, see spec.auth" in (await outfeed.peers())["east"].last_error
 
 
 async def test_a_rotated_password_is_used_with_the_next_connection_and_ends_none(outfeed, east):

@@ -29,12 +29,12 @@ KINDS = [
     (badpeers.OutOfOrder, "expected the reply for <.*>, got: 238 <.*>|nothing but errors: 238"),
     (badpeers.LongLines, TOO_LONG),
     (badpeers.EndlessLine, TOO_LONG),
-    (badpeers.Unasked, "a reply without a command: 239 <nobody@asked.example>"),
+    (badpeers.Unasked, "unsolicited reply: 239 <nobody@asked.example>"),
     (badpeers.CutsArticles, "closed the connection|the connection broke"),
     (badpeers.Hangs, TIMEOUT.format("MODE STREAM")),
-    (badpeers.Floods, "a reply without a command|expected the reply for"),
+    (badpeers.Floods, "unsolicited reply|expected the reply for"),
     (badpeers.EndlessGreeting, TOO_LONG),
-    (badpeers.EndlessCapabilities, "the list of capabilities has no end"),
+    (badpeers.EndlessCapabilities, "the capability list is too long"),
     (badpeers.Rubbish, "not an NNTP reply"),
 ]
 

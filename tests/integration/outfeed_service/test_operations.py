@@ -84,7 +84,7 @@ async def test_an_article_that_waits_is_explained_by_its_message_id(outfeed, pee
     assert (response.message_id, response.outcome) == (message_id, pb.OUTCOME_DUPLICATE)
     rules = {each.peer: (each.wanted, each.rule) for each in response.peers}
     assert rules == {"gone": (True, ""), "paused": (True, "pause"), "small": (False, "maxSize")}
-    with pytest.raises(AioRpcError, match="explain its headers instead"):
+    with pytest.raises(AioRpcError, match="pass the article's headers instead"):
         await outfeed.stub.Explain(pb.ExplainRequest(message_id="<unknown@example.org>"))
 
 

@@ -148,10 +148,10 @@ def test_the_password_of_a_peer_comes_from_a_secret(saved):
     [
         ({}, "there is no key password in a Secret east: add it"),
         ({f"{NAMESPACE}/east": {"other": Secret("x")}}, "there is no key password in a Secret east: add it"),
-        ({f"{NAMESPACE}/east": {"password": Secret("hush\nhush")}}, "the value holds a blank, a line end"),
+        ({f"{NAMESPACE}/east": {"password": Secret("hush\nhush")}}, "the value contains a space, line break"),
         ({f"{NAMESPACE}/east": {"password": Secret("")}}, "the value is empty"),
     ],
-    ids=["secret", "key", "line end", "empty"],
+    ids=["secret", "key", "line break", "empty"],
 )
 def test_a_password_that_cannot_be_used_is_a_fault_of_its_peer_alone(secrets, problem):
     bad = peerfeed("bad", auth=AUTH)
@@ -185,7 +185,7 @@ def test_tls_needs_no_authorities_of_its_own():
     ("secrets", "problem"),
     [
         ({}, "there is no key ca.crt in a Secret ca: add it"),
-        ({f"{NAMESPACE}/ca": {"ca.crt": Secret("nonsense")}}, "the value is no certificate in PEM"),
+        ({f"{NAMESPACE}/ca": {"ca.crt": Secret("nonsense")}}, "the value is not a PEM certificate"),
     ],
     ids=["missing", "no certificate"],
 )
@@ -241,7 +241,7 @@ def test_a_target_may_have_a_spill_that_we_do_not_know():
 def test_a_target_that_listens_to_no_feeders_is_a_fault_of_the_peer():
     selection = select(spill(), outfeed(), outfeed("next"), peerfeed("a", target={"name": "next"}))
     assert names(selection) == []
-    problem = "the Outfeed next has no NNTP listener: give it spec.listeners.nntp"
+    problem = "the Outfeed next has no NNTP listener: set its spec.listeners.nntp"
     assert faults(selection) == {("Peerfeed", "a"): [("spec.target", problem)]}
 
 

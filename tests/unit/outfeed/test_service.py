@@ -239,7 +239,7 @@ async def test_a_port_that_is_taken_is_told_and_the_rest_applied(world, service)
     results = await apply(world, service, spill(), outfeed(listeners=PORT), peerfeed("a"))
     ((field, problem),) = faults(results)["Outfeed", "main"]
     assert field == "spec.listeners.nntp"
-    assert problem == "cannot listen on 127.0.0.1 port 1190: Address already in use; free it, or choose another"
+    assert problem == "cannot listen on 127.0.0.1 port 1190: Address already in use; free the port or choose another"
     assert len(service._components.peers) == 1
 
 
@@ -263,7 +263,7 @@ async def test_who_may_call_what_comes_from_the_configuration(world, service):
 async def test_backlogs_that_cannot_be_used_are_a_degradation(world, service):
     await apply(world, service, spill(), outfeed(), peerfeed("a"), peerfeed("b"))
     await seconds(world, 2)
-    service._components.peers["a"].backlog.error = SpillUnavailableError("Redis is away")
+    service._components.peers["a"].backlog.error = SpillUnavailableError("Redis is unavailable")
     (degradation,) = service.degradations()
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "main")
     assert "1 peers cannot be used (a: Redis is away)" in degradation.message
@@ -275,7 +275,7 @@ async def test_without_peers_it_is_told_all_the_same_that_redis_is_away(world, s
     world.redis.away = True
     (degradation,) = service.degradations()
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "main")
-    assert "Redis is away" in degradation.message
+    assert "Redis is unavailable" in degradation.message
 
 
 async def test_bodies_that_are_held_are_a_degradation(world, service):
@@ -333,7 +333,7 @@ async def test_a_failed_disk_ends_the_service(world, service):
     world.clock.advance(1)
     crash = await world.tasks.crashed()
     assert isinstance(crash, TaskCrashedError)
-    assert "outfeed clockwork" in str(crash)
+    assert "outfeed periodic tasks" in str(crash)
 
 
 async def test_backlogs_are_sampled_once_a_minute(world, service, monkeypatch):

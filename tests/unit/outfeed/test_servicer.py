@@ -184,7 +184,7 @@ async def test_a_fault_of_the_stream_comes_after_the_answers_to_what_was_read(se
 
 
 def test_verdicts_are_runs_of_equal_outcomes_and_rejections_stand_alone():
-    bad = IntakeResult(Verdict.REJECTED, "header Date is no date", b"<x@y>")
+    bad = IntakeResult(Verdict.REJECTED, "header Date is not a valid date", b"<x@y>")
     runs = list(_runs(10, [ACCEPTED, ACCEPTED, DUPLICATE, bad, bad, NO_PEER, ACCEPTED]))
     assert [(run.first, run.count, run.outcome) for run in runs] == [
         (10, 2, pb.OUTCOME_ACCEPTED),
@@ -194,7 +194,9 @@ def test_verdicts_are_runs_of_equal_outcomes_and_rejections_stand_alone():
         (15, 1, pb.OUTCOME_NO_PEER),
         (16, 1, pb.OUTCOME_ACCEPTED),
     ]
-    assert {(run.reason, run.message_id) for run in runs if run.reason} == {("header Date is no date", "<x@y>")}
+    assert {(run.reason, run.message_id) for run in runs if run.reason} == {
+        ("header Date is not a valid date", "<x@y>")
+    }
 
 
 # Explain
@@ -248,7 +250,7 @@ async def test_an_article_that_is_kept_is_explained_by_its_message_id(configured
 
 
 async def test_an_article_that_is_not_kept_cannot_be_explained_by_its_message_id(configured):
-    with pytest.raises(NotFoundError, match="explain its headers instead"):
+    with pytest.raises(NotFoundError, match="pass the article's headers instead"):
         await configured.Explain(pb.ExplainRequest(message_id="<one@example.org>"), None)
 
 

@@ -119,8 +119,8 @@ class ChannelFeeder:
 
     def _remedy(self) -> str:
         if self._journal:
-            return "The journal keeps them; they come first at the next start."
-        return "They are lost to the outfeed. Give the channel a --journal."
+            return "They are in the journal and will be offered first at the next start."
+        return "They will not be offered again. Use --journal to keep unconfirmed articles."
 
     # Lines in
 
@@ -135,10 +135,10 @@ class ChannelFeeder:
                 line = self._reading.popleft()
                 if article is None:
                     self.missing += 1
-                    log.warning("an article is not in the spool any more", line=line)
+                    log.warning("skipping an article that is no longer in the spool", line=line)
                 elif len(article) > RETRY_FOREVER.article_octets:
                     self.skipped += 1
-                    log.warning("an article is larger than gRPC takes", line=line, bytes=len(article))
+                    log.warning("skipping an article that exceeds the gRPC size limit", line=line, bytes=len(article))
                 else:
                     self._sent.append(line)
                     yield article
@@ -162,7 +162,7 @@ class ChannelFeeder:
                 found = read_line(line)
             except ValueError as error:
                 self.skipped += 1
-                log.warning("a line is of no use", problem=str(error))
+                log.warning("skipping an invalid input line", problem=str(error))
                 continue
             if isinstance(found, ArticleRef):
                 run.append(found)
@@ -210,9 +210,9 @@ class ChannelFeeder:
                     for name in names:
                         await self._client.resume(name)
                 case _:
-                    log.warning("an instruction is not known", instruction=" ".join((verb, *names)))
+                    log.warning("ignoring an unknown command", instruction=" ".join((verb, *names)))
         except ServiceError as error:
-            log.warning("an instruction was not carried out", instruction=verb, problem=error.message)
+            log.warning("command failed", instruction=verb, problem=error.message)
 
 
 async def run_channel(target: ChannelTarget, spool: NewsSpool, journal: Path | None) -> None:

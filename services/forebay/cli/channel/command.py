@@ -17,32 +17,30 @@ def channel(
             "--journal",
             metavar="FILE",
             dir_okay=False,
-            help="Where lines are kept that are not confirmed; they come first at the next start.",
+            help="File that records unconfirmed input lines. They are offered first at the next start.",
         ),
     ] = None,
     grace: Annotated[
         float,
-        typer.Option(
-            "--grace", metavar="SECONDS", min=0, help="How long the outfeed may be silent after the end of the input."
-        ),
+        typer.Option("--grace", metavar="SECONDS", min=0, help="How long to wait for a reply after the input ends."),
     ] = 30.0,
     articles: Annotated[
-        Path, typer.Option("--articles", metavar="FOLDER", file_okay=False, help="Where relative paths begin.")
+        Path, typer.Option("--articles", metavar="DIR", file_okay=False, help="Base directory for relative paths.")
     ] = Path(),
     sm: Annotated[
-        Path, typer.Option("--sm", metavar="FILE", help="INN's program that reads articles by their tokens.")
+        Path, typer.Option("--sm", metavar="FILE", help="Path of INN's sm program, which reads articles by token.")
     ] = Path("/usr/lib/news/bin/sm"),
     one: Annotated[
-        bool, typer.Option("--article", help="Standard input is one article, as innd gives it to a program feed (Tp).")
+        bool, typer.Option("--article", help="Read one article from standard input, as in a program feed (Tp).")
     ] = False,
 ) -> None:
-    """Offer what innd writes: the program of a channel feed (Tc, Tx) in newsfeeds, in innfeed's place.
+    """Feed articles from innd to an outfeed. Replaces innfeed in a channel feed (Tc, Tx) in newsfeeds.
 
-    Each line of standard input names an article by its storage token or path (Wn); what else it says does not matter.
-    Lines that begin with ! are instructions, carried out once all articles before are confirmed: !flush for all peers,
-    !flush, !pause (or !drop) and !resume (or !begin) for those that are named. innd sends them to an exploder (Tx), by
-    `ctlinnd send` or as it carries out flush, drop and begin. While the outfeed is away nothing is read, so that innd
-    keeps what comes in.
+    Each line of standard input names an article by storage token or path (Wn); other fields are ignored. Lines that
+    start with ! are commands, which run once all earlier articles are confirmed: !flush applies to all peers; !flush,
+    !pause (or !drop) and !resume (or !begin) followed by names apply to those peers. innd sends commands to an exploder
+    (Tx) on `ctlinnd send`, flush, drop and begin. While the outfeed is unavailable, input is not read, so innd spools
+    new articles.
     """
     import uvloop
 

@@ -47,5 +47,5 @@ def read_line(line: str) -> ArticleRef | Instruction:
         return Instruction(words[0].lstrip(INSTRUCTION).lower(), tuple(words[1:]))
     token = next((word for word in words if _TOKEN.fullmatch(word)), "")
     if not token and "/" not in words[0]:
-        raise ValueError(f"{line.strip()!r:.100} names no article: give the flag Wn to the entry in newsfeeds")
+        raise ValueError(f"{line.strip()!r:.100} has no storage token or path: add the flag Wn to the newsfeeds entry")
     return ArticleRef(token or words[0], line)

@@ -54,7 +54,7 @@ class NewsSpool:
             )
         except OSError as error:
             raise ConfigurationError(
-                f"{self._sm}: {error.strerror}", "Name INN's program sm with --sm, or have innd name files."
+                f"{self._sm}: {error.strerror}", "Specify INN's sm program with --sm, or have innd pass file paths."
             ) from error
         out, stderr = await process.communicate()
         problem = stderr.decode("utf-8", "replace").strip()
@@ -62,7 +62,7 @@ class NewsSpool:
             # Its exit status is that of articles that are not there any more.
             raise ConfigurationError(problem, "Run the channel as INN's user, with its INNCONF.")
         if problem:
-            log.warning("reading the spool was not without problems", problem=problem)
+            log.warning("sm reported a problem", problem=problem)
         return [article + END for article in out.split(END)[:-1]]
 
     def _files(self, paths: Sequence[str]) -> list[bytes | None]:
@@ -72,7 +72,7 @@ class NewsSpool:
         try:
             return normalize_article((self._directory / location).read_bytes())
         except OSError as error:
-            log.warning("an article is not there any more", path=location, problem=error.strerror)
+            log.warning("cannot read an article file", path=location, problem=error.strerror)
             return None
 
 

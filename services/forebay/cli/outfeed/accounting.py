@@ -62,7 +62,7 @@ class DeliverySummary:
         if problems := self.problems():
             print("Missing:", *problems, sep="\n  ")
         else:
-            print("All accounts add up: every article reached every peer that wants it.")
+            print("Delivery complete: every article reached every subscribed peer.")
 
 
 def peer_columns(peer: pb.PeerStatus) -> dict[str, int]:

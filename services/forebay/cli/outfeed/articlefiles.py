@@ -27,12 +27,10 @@ def _files(path: Path) -> list[Path]:
     if path == STANDARD_INPUT or path.is_file():
         return [path]
     if not path.is_dir():
-        raise InputError(f"{path}: there is no such file or folder")
+        raise InputError(f"{path}: no such file or directory")
     files = sorted(file for file in path.iterdir() if file.suffix == SUFFIX and file.is_file())
     if not files:
-        raise InputError(
-            f"{path}: holds no file that ends in {SUFFIX}", "Name another folder, or the files themselves."
-        )
+        raise InputError(f"{path}: contains no {SUFFIX} files", "Specify another directory, or the files themselves.")
     return files
 
 

@@ -19,7 +19,7 @@ from forebay.cli.options import (
     TlsOption,
 )
 
-group = typer.Typer(no_args_is_help=True, help="Offer articles to an outfeed; see and steer its peers.")
+group = typer.Typer(no_args_is_help=True, help="Offer articles to an outfeed, and inspect and control its peers.")
 
 
 @group.command(epilog="Example: `forebay outfeed offer demo/articles`")
@@ -29,8 +29,8 @@ def offer(
         typer.Argument(
             metavar="PATH...",
             allow_dash=True,
-            help="Files, each one article with CRLF line ends; folders of such, taken in the order of their names; - "
-            "is one article from standard input.",
+            help="Article files with CRLF line endings, or directories of .article files (read in name order). "
+            "Use - to read one article from standard input.",
         ),
     ],
     address: AddressOption = DEFAULT_ADDRESS,
@@ -38,12 +38,12 @@ def offer(
     patience: Annotated[
         float,
         typer.Option(
-            "--patience", metavar="SECONDS", min=0, help="How long to try again while the service is away or full."
+            "--patience", metavar="SECONDS", min=0, help="How long to retry if the service is unavailable or full."
         ),
     ] = 30.0,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Offer articles, and tell what became of them. Exit status 1 if one was rejected."""
+    """Offer articles and print the results. Exits with status 1 if any article is rejected."""
     from forebay.cli.outfeed.offer import offer_articles
 
     _run(offer_articles(paths, address, tls, patience, output))
@@ -56,7 +56,7 @@ def peers(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the peers as they are now."""
+    """Show the current status of the peers."""
     from forebay.cli.outfeed.views import show_peers
 
     _run(show_peers(names or [], address, tls, output))
@@ -66,10 +66,10 @@ def peers(
 def top(
     names: NamesArgument = None,
     interval: Annotated[
-        float, typer.Option("--interval", metavar="SECONDS", min=0.1, max=3600, help="Time between two looks.")
+        float, typer.Option("--interval", metavar="SECONDS", min=0.1, max=3600, help="Sampling interval.")
     ] = 1.0,
     once: Annotated[
-        bool, typer.Option("--once", help="Print what two looks tell, and end; with exit status 3 if nobody answers.")
+        bool, typer.Option("--once", help="Sample twice, print the rates and exit. Exits with 3 if unreachable.")
     ] = False,
     addresses: Annotated[
         list[str],
@@ -77,15 +77,15 @@ def top(
             "--address",
             metavar="HOST:PORT",
             envvar="FOREBAY_OUTFEED",
-            help="Where the outfeed serves gRPC. May be repeated: the peers of all are shown together.",
+            help="gRPC address of the outfeed. Repeat to show the peers of several outfeeds together.",
         ),
     ] = [DEFAULT_ADDRESS],  # noqa: B006 typer copies it
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the peers, those for which most waits first, again and again until Ctrl-C.
+    """Show live peer statistics, largest backlog first, until Ctrl-C.
 
-    Rates are those since the look before. With --output json: an object a line.
+    Rates cover the last sampling interval. With --output json, prints one object per line.
     """
     from forebay.cli.outfeed.topview import Watch, watch_peers
 
@@ -98,15 +98,15 @@ def explain(
         str,
         typer.Argument(
             metavar="FILE|<MESSAGE-ID>",
-            help="An article, or its headers; - is standard input. Or the message-id, in its angle brackets, of an "
-            "article that the outfeed keeps.",
+            help="A file with an article or its headers (- for standard input), or the message ID, in angle "
+            "brackets, of a stored article.",
         ),
     ],
     address: AddressOption = DEFAULT_ADDRESS,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Tell which peers would get an article, and which rule stops the others. Nothing is stored or sent."""
+    """Show which peers would receive an article, and which rule excludes the others. Nothing is stored or sent."""
     from forebay.cli.outfeed.views import explain_article
 
     _run(explain_article(file, address, tls, output))
@@ -119,7 +119,7 @@ def pause(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Stop sending to a peer until `resume`, or until the service is started again; its articles are kept."""
+    """Stop sending to a peer until `resume` or a service restart. Its articles are kept."""
     from forebay.cli.outfeed.views import pause_peer
 
     _run(pause_peer(peer, address, tls, output))
@@ -132,7 +132,7 @@ def resume(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Go on sending to a peer."""
+    """Resume sending to a paused peer."""
     from forebay.cli.outfeed.views import resume_peer
 
     _run(resume_peer(peer, address, tls, output))
@@ -145,7 +145,7 @@ def flush(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Move what waits for a peer in memory to its backlog."""
+    """Move a peer's in-memory queue to its backlog in Redis."""
     from forebay.cli.outfeed.views import flush_peer
 
     _run(flush_peer(peer, address, tls, output))
@@ -158,9 +158,9 @@ def refusals(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show what peers say when they do not take articles, and how often, since the service started.
+    """Show the replies with which peers declined articles since the service started, with counts.
 
-    Numbers, message-ids and host names are masked, so that replies for one reason are one row.
+    Numbers, message IDs and host names are masked, so replies with the same cause share a row.
     """
     from forebay.cli.outfeed.views import show_refusals
 
@@ -177,7 +177,7 @@ def dead_letters(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show the articles that were given up for a peer, and why."""
+    """List a peer's dead-lettered articles and the reasons."""
     from forebay.cli.outfeed.views import Chosen, show_dead_letters
 
     _run(show_dead_letters(peer, Chosen(message_ids or [], reason), limit, address, tls, output))
@@ -192,7 +192,7 @@ def replay(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Queue given-up articles for their peer again."""
+    """Requeue a peer's dead-lettered articles."""
     from forebay.cli.outfeed.views import Chosen, replay_dead_letters
 
     _run(replay_dead_letters(peer, Chosen(message_ids or [], reason), address, tls, output))

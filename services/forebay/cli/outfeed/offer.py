@@ -37,8 +37,8 @@ class Report:
                     self.rejected.append(Rejected(str(self.files[verdict.first]), verdict.message_id, verdict.reason))
         except ArticleTooLargeError as error:
             raise UndoneError(
-                f"{self.files[error.number]} has {error.size} octets, more than the {error.limit} that gRPC takes",
-                f"Those before it were offered ({self.tally.accepted} accepted). Leave it out, or feed it over NNTP.",
+                f"{self.files[error.number]} is {error.size} bytes, over the gRPC limit of {error.limit}",
+                f"Earlier files were offered ({self.tally.accepted} accepted). Omit it, or send it over NNTP.",
             ) from error
 
     def plain(self) -> dict[str, Any]:

@@ -21,7 +21,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import UnavailableError
 
 RETRY_SECONDS = 1.0
-HEADERS = ("peer", "state", ">accepted/s", ">refused/s", ">rejected/s", ">accept %", ">backlog", ">oldest", ">lines")
+HEADERS = ("peer", "state", ">accepted/s", ">refused/s", ">rejected/s", ">accept %", ">backlog", ">oldest", ">conns")
 
 
 @dataclass(frozen=True)
@@ -216,5 +216,5 @@ class _View:
         if self.screen:
             rows = self.samples.rows()
             reasons = [f"{row.peer.name}: {row.peer.reason}" for row in rows if row.peer.reason]
-            table = TopTable(rows, f"{time}   Ctrl-C ends".strip(), [*self.samples.errors.values(), *reasons])
+            table = TopTable(rows, f"{time}   Ctrl-C to exit".strip(), [*self.samples.errors.values(), *reasons])
             self.screen.update(table, refresh=True)

@@ -43,7 +43,7 @@ async def explain_article(file: str, address: str, tls: Path | None, output: Out
     outcome = short_name(_OUTCOME, response.outcome).replace("_", " ")
     title = " ".join(filter(None, (response.message_id, "would be", outcome, response.reason)))
     rows = [(each.peer, "yes" if each.wanted else "no", each.rule, each.detail) for each in response.peers]
-    print_table(title, ("peer", "gets it", "decided by", "because"), rows)
+    print_table(title, ("peer", "receives", "rule", "detail"), rows)
 
 
 async def show_refusals(names: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
@@ -97,14 +97,14 @@ async def show_dead_letters(
         (letter.message_id, letter.dead_letter_time.ToJsonString(), letter.tries, letter.size, letter.reason)
         for letter in letters
     )
-    print_table(f"{len(letters)} given up for {peer}", ("message-id", "given up", ">tries", ">octets", "why"), rows)
+    print_table(f"{len(letters)} dead-lettered for {peer}", ("message-id", "time", ">tries", ">bytes", "reason"), rows)
 
 
 async def replay_dead_letters(peer: str, chosen: Chosen, address: str, tls: Path | None, output: Output) -> None:
     """Queue given-up articles again, and print how many."""
     async with OutfeedClient.connect(address, tls) as client:
         entries = await client.replay(peer, *chosen.message_ids, reason=chosen.reason)
-    _print_entries(entries, f"queued for {peer} again", output)
+    _print_entries(entries, f"requeued for {peer}", output)
 
 
 def _print_peers(peers: Sequence[pb.PeerStatus], output: Output) -> None:

@@ -45,10 +45,10 @@ class OfferWindow:
         Raises `ProtocolError` when it is not about the articles whose turn it is.
         """
         if verdict.outcome not in _OUTCOMES:
-            raise ProtocolError(f"the service gave outcome {verdict.outcome}, which this client does not know")
+            raise ProtocolError(f"the service returned unknown outcome {verdict.outcome}")
         if verdict.first != self._settled or not 0 < verdict.count <= len(self):
             raise ProtocolError(
-                f"the service judged {verdict.count} articles from {verdict.first}, but the turn was on those from "
+                f"the service returned a verdict for {verdict.count} articles from {verdict.first}, but expected "
                 f"{self._settled} to {self.next - 1}"
             )
         self._settled += verdict.count

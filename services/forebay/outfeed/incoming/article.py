@@ -27,7 +27,7 @@ TERMINATOR = b"\r\n.\r\n"
 MAX_MESSAGE_ID_BYTES = 250
 """RFC 3977 section 3.6."""
 
-_HAS_BARE_LF = "article has a bare LF: lines end in CRLF"
+_HAS_BARE_LF = "article has a bare LF: lines must end in CRLF"
 _MAX_QUOTED_BYTES = 60
 _MAX_CACHED_BYTES = 1000
 
@@ -116,7 +116,7 @@ def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
 def message_id_problem(message_id: bytes) -> str:
     """Why this is no message-id, or nothing if it is one: RFC 5536 section 3.1.3, any printable ASCII around the @."""
     if len(message_id) > MAX_MESSAGE_ID_BYTES:
-        return f"Message-ID of {len(message_id)} octets is over the limit of {MAX_MESSAGE_ID_BYTES}"
+        return f"Message-ID of {len(message_id)} bytes is over the limit of {MAX_MESSAGE_ID_BYTES}"
     if _MESSAGE_ID.fullmatch(message_id) is None:
         return "Message-ID has a syntax error"
     return ""
@@ -147,16 +147,16 @@ def _dot_stuff(content: bytes) -> bytes:
 def _header_block(stored: bytes, limits: ArticleLimits) -> bytes:
     """The header lines as they were written, a CRLF before each."""
     if len(stored) > limits.max_article_bytes:
-        raise ArticleError(f"article of {len(stored)} octets is over the limit of {limits.max_article_bytes}")
+        raise ArticleError(f"article of {len(stored)} bytes is over the limit of {limits.max_article_bytes}")
     if b"\0" in stored:
-        raise ArticleError("article has a NUL octet")
+        raise ArticleError("article contains a NUL byte")
     end = stored.find(b"\r\n\r\n")
     if stored.startswith(b"\r\n"):
         raise ArticleError("article is empty" if stored == TERMINATOR else "article has no headers")
     if end < 0:
         raise ArticleError("article has no blank line after its headers, so no body")
     if end > limits.max_header_bytes:
-        raise ArticleError(f"headers of {end} octets are over the limit of {limits.max_header_bytes}")
+        raise ArticleError(f"headers of {end} bytes are over the limit of {limits.max_header_bytes}")
     block = b"\r\n" + stored[:end]
     if b"\r\n." in block:
         block = block.replace(b"\r\n.", b"\r\n")
@@ -187,7 +187,7 @@ def _refuse_headers(found: list[tuple[bytes, bytes]]) -> NoReturn:
 def _groups(value: bytes, limit: int) -> tuple[bytes, ...]:
     groups = _names(value)
     if not groups:
-        raise ArticleError("header Newsgroups names no group")
+        raise ArticleError("header Newsgroups lists no group")
     if len(groups) > limit:
         raise ArticleError(f"header Newsgroups names {len(groups)} groups, over the limit of {limit}")
     return groups

@@ -94,7 +94,7 @@ class FeederConnection(asyncio.Protocol):
             return
         context.feeders.add(self)
         log.info("feeder connected", peer=transport.get_extra_info("peername"))
-        transport.write(b"200 Forebay takes articles, streaming too\r\n")
+        transport.write(b"200 Forebay ready, streaming supported\r\n")
 
     def data_received(self, data: bytes) -> None:  # noqa: D102
         if self._closing:
@@ -125,7 +125,9 @@ class FeederConnection(asyncio.Protocol):
         if self in self._context.feeders:
             self._context.feeders.discard(self)
             peer = self._transport.get_extra_info("peername")
-            log.info("feeder gone", peer=peer, within_article=self.reader.within_article, error=exc and str(exc))
+            log.info(
+                "feeder disconnected", peer=peer, within_article=self.reader.within_article, error=exc and str(exc)
+            )
         self.closed.set()
 
     def end(self, reason: str) -> None:
@@ -156,7 +158,7 @@ class FeederConnection(asyncio.Protocol):
         elif isinstance(error, IntakeFullError):
             batch.refuse(str(error))
         else:
-            log.error("articles could not be taken", exc_info=error)
+            log.error("failed to accept articles", exc_info=error)
             batch.refuse("internal error")
         self._flush()
 

@@ -112,7 +112,7 @@ class History:
         except OSError as error:
             if not tables or tables[-1].capacity(overfill=True) < count:
                 raise HistoryFullError(
-                    f"no room in {self._directory} for message-ids ({error.strerror}): free space or remember fewer days"
+                    f"history in {self._directory} is full ({error.strerror}): free space or lower history.remember"
                 ) from error
 
     def add_batch(self, keys: Sequence[bytes], arrival: int) -> None:
@@ -136,11 +136,11 @@ class History:
     def date_problem(self, date_ms: int | None, now: int) -> str:
         """Why an article of this date cannot be told from one seen before; nothing if it can."""
         if date_ms is None:
-            return "header Date is no date"
+            return "header Date is not a valid date"
         if date_ms < now - self._remembered_ms:
-            return f"too old: Date is over {self._remembered_ms / DAY_MS:g} days ago, and no more are remembered"
+            return f"too old: Date is over {self._remembered_ms / DAY_MS:g} days ago, beyond the history"
         if date_ms > now + DAY_MS:
-            return "header Date lies over a day ahead"
+            return "header Date is more than a day in the future"
         return ""
 
     def expire(self, now: int) -> int:
@@ -185,7 +185,7 @@ class History:
             path.rename(path.with_suffix(".damaged"))
             self.damaged.append(path.name)
             self.dirty = True
-            log.error("history file set aside", file=path.name, problem=str(error))
+            log.error("corrupt history file renamed and skipped", file=path.name, problem=str(error))
             return
         tables = self._days[table.day]
         tables.append(table)

@@ -29,7 +29,7 @@ _SCANNED_SLOTS = 8192
 
 
 class TableDamagedError(OutfeedError):
-    """A file is no table of remembered message-ids, or its header is damaged."""
+    """A file is no table of remembered message-ids, or the header is corrupt."""
 
 
 def halves(key: bytes) -> tuple[int, int]:
@@ -131,13 +131,13 @@ def _read_header(descriptor: int) -> tuple[int, int]:
     """Day and slots. Raises `TableDamagedError`."""
     raw = os.pread(descriptor, _HEADER.size + _CHECKSUM.size, 0)
     if len(raw) < _HEADER.size + _CHECKSUM.size:
-        raise TableDamagedError("it is shorter than a header")
+        raise TableDamagedError("the file is shorter than its header")
     header = raw[: _HEADER.size]
     magic, version, _, day, slots = _HEADER.unpack(header)
     if magic != MAGIC or _CHECKSUM.unpack(raw[_HEADER.size :]) != (google_crc32c.value(header),):
-        raise TableDamagedError("its header is damaged")
+        raise TableDamagedError("the header is corrupt")
     if version != VERSION:
-        raise TableDamagedError(f"its format is {version}, and this release reads {VERSION}")
+        raise TableDamagedError(f"the format version is {version}, but this release reads {VERSION}")
     if os.fstat(descriptor).st_size != HEADER_BYTES + slots * KEY_BYTES or slots & (slots - 1):
-        raise TableDamagedError(f"its length does not fit its {slots} slots")
+        raise TableDamagedError(f"the file size does not match its {slots} slots")
     return day, slots

@@ -74,7 +74,7 @@ class CommandReader:
             command = Command(*_split(line))
         else:
             verb, _ = _split(line[:MAX_LINE_BYTES].replace(b"\r", b" "))
-            command = Command(verb, b"", None, f"line is over the limit of {MAX_LINE_BYTES} octets")
+            command = Command(verb, b"", None, f"line is over the limit of {MAX_LINE_BYTES} bytes")
         if command.verb != b"TAKETHIS":
             commands.append(command)
             return end + 2
@@ -109,7 +109,7 @@ class CommandReader:
         verb, argument, _, error = self._sending or Command(b"", b"")
         self._sending = None
         if self._size > self.max_article_bytes:
-            error = error or f"article of {self._size} octets is over the limit of {self.max_article_bytes}"
+            error = error or f"article of {self._size} bytes is over the limit of {self.max_article_bytes}"
         return Command(verb, argument, b"" if error else b"".join(self._chunks), error)
 
 

@@ -105,7 +105,7 @@ class ReplyBatch:
         """Answer with verdicts, one for each of the articles."""
         for (index, message_id), (verdict, reason, _) in zip(self._reserved, judged, strict=True):
             if verdict in _TAKEN:
-                self.answers[index] = b"239 " + message_id + b"\r\n" if message_id else b"235 article taken\r\n"
+                self.answers[index] = b"239 " + message_id + b"\r\n" if message_id else b"235 article accepted\r\n"
             else:
                 self.answers[index] = _rejection(message_id, reason or "seen before")
         self._reserved.clear()
@@ -176,7 +176,7 @@ class NntpServer:
             problem = message_id_problem(command.argument)
             batch.answers.append(_line(b"438 " + _echo(command.argument), problem))
         elif handler is None:
-            batch.answers.append(_line(b"500", "unknown command; HELP lists what there is"))
+            batch.answers.append(_line(b"500", "unknown command; see HELP"))
         else:
             handler(command, batch)
 
@@ -222,7 +222,7 @@ class NntpServer:
 
     def _stat(self, command: Command, batch: ReplyBatch) -> None:
         if message_id_problem(command.argument):
-            batch.answers.append(b"412 no newsgroup is ever selected here; give a message-id\r\n")
+            batch.answers.append(b"412 no newsgroup selected; use a message-id\r\n")
             return
         match self._intake.wanted([command.argument]):
             case [CheckResult.HAVE]:
@@ -238,10 +238,10 @@ class NntpServer:
                 batch.answers.append(b"203 streaming permitted\r\n")
             case b"READER":
                 # RFC 3977 section 5.3.2: 502 says that there will never be a reader, and ends the connection.
-                batch.answers.append(b"502 no reading here\r\n")
+                batch.answers.append(b"502 reader mode is not supported\r\n")
                 batch.closing = True
             case _:
-                batch.answers.append(b"501 MODE STREAM is known\r\n")
+                batch.answers.append(b"501 only MODE STREAM is supported\r\n")
 
     def _date(self, _: Command, batch: ReplyBatch) -> None:
         batch.answers.append(time.strftime("111 %Y%m%d%H%M%S\r\n", time.gmtime()).encode())
@@ -260,7 +260,7 @@ def _upload_problem(message_id: bytes, body: bytes) -> str:
     if body[max(first - _ID_HEADER_BYTES, 0) : max(first, 0)].lower() == b"message-id: ":
         return ""
     header = _ID_HEADER.search(body, 0, body.find(b"\r\n\r\n") + 1)
-    return "header Message-ID is not the message-id of the command" if header and header[1] != message_id else ""
+    return "header Message-ID does not match the command's message-id" if header and header[1] != message_id else ""
 
 
 def _rejection(message_id: bytes, reason: str) -> bytes:

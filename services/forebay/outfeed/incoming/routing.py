@@ -61,7 +61,7 @@ class Routing:
         items = sorted(rules, key=lambda rule: rule.number)
         peers = {rule.number: rule for rule in items}
         if len(peers) != len(items):
-            raise ValueError("two peers have one number: each needs its own bit")
+            raise ValueError("duplicate peer number: each peer needs its own bit")
         self.rules: Mapping[int, PeerRules] = MappingProxyType(peers)
         self._subscriptions: dict[tuple[tuple[bytes, ...], tuple[bytes, ...]], int] = {}
         self._sizes = Ranges((rule.min_size, rule.max_size, rule.bit) for rule in items)

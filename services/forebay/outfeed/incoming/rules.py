@@ -143,7 +143,9 @@ class PeerRules:
             return None
         if any(self._distribution_passes(_text(word)) for word in distributions):
             return None
-        return Refusal("distributions", f"{_text(b','.join(distributions))} against {','.join(self.distributions)}")
+        return Refusal(
+            "distributions", f"{_text(b','.join(distributions))} does not match {','.join(self.distributions)}"
+        )
 
     def _distribution_passes(self, word: str) -> bool:
         for listed in self.distributions:
@@ -161,27 +163,27 @@ class PeerRules:
 
     def _size_refusal(self, article: Article) -> Refusal | None:
         if article.size < self.min_size:
-            return Refusal("minSize", f"{article.size} octets, at least {self.min_size} wanted")
+            return Refusal("minSize", f"{article.size} bytes, at least {self.min_size} required")
         if self.max_size is not None and article.size > self.max_size:
-            return Refusal("maxSize", f"{article.size} octets, at most {self.max_size} wanted")
+            return Refusal("maxSize", f"{article.size} bytes, at most {self.max_size} allowed")
         return None
 
     def _crosspost_refusal(self, count: int) -> Refusal | None:
         if count < self.min_crossposts:
-            return Refusal("minCrossposts", f"{count} groups, at least {self.min_crossposts} wanted")
+            return Refusal("minCrossposts", f"{count} groups, at least {self.min_crossposts} required")
         if self.max_crossposts is None or count <= self.max_crossposts:
             return None
-        return Refusal("maxCrossposts", f"{count} groups, at most {self.max_crossposts} wanted")
+        return Refusal("maxCrossposts", f"{count} groups, at most {self.max_crossposts} allowed")
 
     def _hops_refusal(self, article: Article) -> Refusal | None:
         if not self.min_hops and self.max_hops is None:
             return None
         hops = len(sites(article.path))
         if hops < self.min_hops:
-            return Refusal("minHops", f"it passed through {hops} sites, at least {self.min_hops} wanted")
+            return Refusal("minHops", f"it passed through {hops} sites, at least {self.min_hops} required")
         if self.max_hops is None or hops <= self.max_hops:
             return None
-        return Refusal("maxHops", f"it passed through {hops} sites, at most {self.max_hops} wanted")
+        return Refusal("maxHops", f"it passed through {hops} sites, at most {self.max_hops} allowed")
 
     def traits_refusal(self, traits: ArticleTraits) -> Refusal | None:
         """The first rule about traits that stops an article."""
@@ -190,24 +192,25 @@ class PeerRules:
     def _followups_refusal(self, traits: ArticleTraits) -> Refusal | None:
         if self.max_followups is not None and traits.followups > self.max_followups:
             return Refusal(
-                "maxFollowups", f"followups go to {traits.followups} groups, at most {self.max_followups} wanted"
+                "maxFollowups", f"followups go to {traits.followups} groups, at most {self.max_followups} allowed"
             )
         if self.max_spread is not None and traits.spread > self.max_spread:
-            return Refusal("maxSpread", f"groups and followups make {traits.spread}, at most {self.max_spread} wanted")
+            return Refusal("maxSpread", f"spread is {traits.spread}, at most {self.max_spread} allowed")
         return None
 
     def _kind_refusal(self, traits: ArticleTraits) -> Refusal | None:
         if not self.article_types or wanted(self.article_types, traits.kinds):
             return None
         return Refusal(
-            "articleTypes", f"it is {', '.join(sorted(traits.kinds - {ALL}))}, against {','.join(self.article_types)}"
+            "articleTypes",
+            f"it is {', '.join(sorted(traits.kinds - {ALL}))}, which does not match {','.join(self.article_types)}",
         )
 
     def _originator_refusal(self, traits: ArticleTraits) -> Refusal | None:
         if not self.originators:
             return None
         if not traits.originator:
-            return None if self.unnamed_originator else Refusal("originators", "it names no originator")
+            return None if self.unnamed_originator else Refusal("originators", "it has no originator")
         if compile_wildmat(self.originators).match(traits.originator) is Match.YES:
             return None
         return Refusal("originators", f"{_text(traits.originator)} is not in {self.originators}")
@@ -233,4 +236,4 @@ def _text(name: bytes) -> str:
 
 def _missed(share: HashShare, message_id: bytes) -> str:
     position = share.position(message_id)
-    return f"it falls on {position} of {share.modulus}, wanted is {share.first}-{share.last}"
+    return f"its hash is {position} of {share.modulus}, outside {share.first}-{share.last}"

@@ -79,11 +79,11 @@ def compile_wildmat(patterns: str) -> Wildmat:
 def _signed_items(patterns: str) -> list[tuple[Match, str]]:
     """Each pattern of a comma list, with what a match of it means."""
     if _LIST.fullmatch(patterns) is None:
-        raise PatternError(f"groups {patterns!r} has an open [ or a backslash at its end: put a backslash before it")
+        raise PatternError(f"groups {patterns!r} has an unclosed [ or a trailing backslash: escape it with a backslash")
     items = [item for found in _ITEMS.findall(patterns) if (item := found.strip())]
     signed = [(_SIGNS[item[0]], item[1:]) if item[0] in _SIGNS else (Match.YES, item) for item in items]
     if not signed or not all(text for _, text in signed):
-        raise PatternError(f"groups {patterns!r} has a pattern without text: use * for all groups")
+        raise PatternError(f"groups {patterns!r} has an empty pattern: use * for all groups")
     return signed
 
 

@@ -59,7 +59,7 @@ class LogThread:
             return await asyncio.get_running_loop().run_in_executor(self._pool, work)
         except OSError as error:
             if error.errno in DISK_FULL_ERRNOS:
-                raise DiskFullError("feed log: the disk is full; free some of it") from error
+                raise DiskFullError("feed log: the disk is full; free disk space") from error
             raise StoreFailedError(f"feed log: {error}; restart after checking the disk") from error
 
     def close(self) -> None:
@@ -94,7 +94,7 @@ class LogCapacity:
         """Raise `LogFullError` while it is full."""
         if self.is_full:
             raise LogFullError(
-                f"feed log: {self.backlog} octets wait for peers or for Redis, the limit is {self.limit}"
+                f"feed log: {self.backlog} bytes are waiting for peers or Redis; the limit is {self.limit}"
             )
 
     def measure(self) -> None:

@@ -125,7 +125,7 @@ def _recover_journal(disk: Disk, ownership: Ownership, files: LogFiles, *, was_c
 def _recover_peers(disk: Disk, ownership: Ownership) -> PeerNumbers:
     if not disk.exists(PEERS_NAME) and not all(segment.dead for segment in ownership.segments.values()):
         raise FormatError(
-            f"{PEERS_NAME} is missing: restore it, or remove the folders {LOG_FOLDER} and {JOURNAL_FOLDER}"
+            f"{PEERS_NAME} is missing: restore it, or remove the directories {LOG_FOLDER} and {JOURNAL_FOLDER}"
         )
     peers = PeerNumbers.open(disk)
     for number in peers.items().values():

@@ -71,13 +71,13 @@ class LogWriter:
         if self._failed:
             raise StoreFailedError("feed log: an earlier write or sync failed; restart after checking the disk")
         if self._disk.free_bytes() < self._reserve:
-            raise DiskFullError(f"feed log: less than {self._reserve} octets of disk are free; free some")
+            raise DiskFullError(f"feed log: less than {self._reserve} bytes are free; free disk space")
         touched = [self._current] if self._current else []
         try:
             chunks = self._write(list(chain.from_iterable(batch.records for batch in batches)), touched)
         except OSError as error:
             if error.errno in DISK_FULL_ERRNOS and not self._failed:
-                raise DiskFullError("feed log: the disk is full; free some of it") from error
+                raise DiskFullError("feed log: the disk is full; free disk space") from error
             self._failed = True
             raise StoreFailedError(f"feed log: write failed ({error}); restart after checking the disk") from error
         self._sync(touched)

@@ -55,7 +55,7 @@ class OutcomeFiles:
         """Append whole lines."""
         self.rotate()
         if self._disk.free_bytes() < self._settings.reserve:
-            raise OSError(f"less than {self._settings.reserve} octets of disk are free")
+            raise OSError(f"less than {self._settings.reserve} bytes of disk are free")
         if self._file is None:
             self._file = self._create()
             self._opened_at = self._clock.monotonic()

@@ -136,7 +136,7 @@ class OutcomeLog:
             work()
         except OSError as error:
             if not self._failing:
-                log.warning("the outcome log cannot be written: outcomes are lost", error=str(error))
+                log.warning("cannot write the outcome log; outcomes are being lost", error=str(error))
             self._failing = True
             return False
         self._failing = False

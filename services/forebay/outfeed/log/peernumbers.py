@@ -33,9 +33,11 @@ class PeerNumbers:
             content = json.loads(read_file(disk, NAME))
             version, numbers = content["version"], {str(uid): int(n) for uid, n in content["peers"].items()}
         except (ValueError, KeyError, TypeError, AttributeError) as error:
-            raise FormatError(f"{NAME} is damaged ({error}): restore it, or remove it with all of the log") from error
+            raise FormatError(
+                f"{NAME} is damaged ({error}): restore it, or remove it together with the feed log"
+            ) from error
         if version != VERSION:
-            raise FormatError(f"{NAME} is of version {version}; this release reads {VERSION}")
+            raise FormatError(f"{NAME} has format version {version}; this release reads {VERSION}")
         return cls(disk, numbers)
 
     def __getitem__(self, uid: str) -> int:
@@ -55,7 +57,7 @@ class PeerNumbers:
         """The peer's number; a new peer gets the lowest that is free, durably."""
         self.add_all([uid])
         if uid not in self._numbers:
-            raise OutfeedError(f"peer {uid}: the log has bits for {MAX_PEERS} peers; remove one first")
+            raise OutfeedError(f"peer {uid}: the feed log supports at most {MAX_PEERS} peers; remove one first")
         return self._numbers[uid]
 
     def add_all(self, uids: Iterable[str]) -> None:

@@ -57,4 +57,4 @@ class PeerDraft:
     def pause_with_note(self, location: SourceLocation, subject: str, reason: str) -> None:
         """A rule is lost that kept articles from the peer, or decided which it gets: until someone has looked, none."""
         self.put("pause", True)
-        self.note(location, subject, f"{reason}; the peer is paused until you have looked")
+        self.note(location, subject, f"{reason}; the peer is paused until you review it")

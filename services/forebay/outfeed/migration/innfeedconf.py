@@ -56,9 +56,7 @@ def conf_tokens(file: str, text: str) -> Iterator[ConfToken]:
     while position < len(text):
         found = _TOKEN.match(text, position)
         if found is None:
-            raise MigrationError(
-                SourceLocation(file, line), f"{text[position]} begins a text that has no end: close it"
-            )
+            raise MigrationError(SourceLocation(file, line), f"unterminated string: add the closing {text[position]}")
         if found["space"] is None:
             yield _token(found, SourceLocation(file, line))
         line += text.count("\n", position, found.end())
@@ -142,7 +140,7 @@ class _Reader:
         for token in self._tokens:
             self._statement(token)
         if self._scope.parent:
-            raise MigrationError(self._scope.location, f"the block of {self._scope.name} has no end: close it by }}")
+            raise MigrationError(self._scope.location, f"the block of {self._scope.name} is not closed: add }}")
 
     def _with_includes(self, file: Path, text: str, depth: int) -> Iterator[ConfToken]:
         for token in conf_tokens(str(file), text):
@@ -150,7 +148,7 @@ class _Reader:
                 yield token
             elif depth == MAX_INCLUDE_DEPTH:
                 raise MigrationError(
-                    token.location, f"$INCLUDE goes deeper than {MAX_INCLUDE_DEPTH} files: does it loop?"
+                    token.location, f"$INCLUDE is nested more than {MAX_INCLUDE_DEPTH} deep: check for a loop"
                 )
             else:
                 path = self._directory / token.text
@@ -166,18 +164,18 @@ class _Reader:
         elif first.kind == "word" and first.text.lower() in BLOCKS and second.kind in ("word", "string"):
             self._open(first.text.lower(), second)
         else:
-            problem = f"{first.text!r} begins neither KEY: VALUE nor a peer or group; a value with a colon needs quotes"
+            problem = f"expected KEY: VALUE, peer or group at {first.text!r}; quote values that contain a colon"
             raise MigrationError(first.location, problem)
 
     def _next(self, before: ConfToken) -> ConfToken:
         token = next(self._tokens, None)
         if token is None:
-            raise MigrationError(before.location, f"the file ends after {before.text!r}: finish what begins there")
+            raise MigrationError(before.location, f"unexpected end of file after {before.text!r}")
         return token
 
     def _set(self, key: ConfToken, value: ConfToken) -> None:
         if value.kind == "sign":
-            raise MigrationError(key.location, f"{key.text} has no value: give one, or remove the key")
+            raise MigrationError(key.location, f"{key.text} has no value: add one or remove the key")
         if key.text in self._scope.settings:
             raise MigrationError(key.location, f"{key.text} is given twice: remove one")
         self._scope.settings[key.text] = Setting(key.text, value.value, key.location)
@@ -185,11 +183,9 @@ class _Reader:
     def _open(self, kind: str, name: ConfToken) -> None:
         brace = self._next(name)
         if brace != ("sign", "{", brace.location):
-            raise MigrationError(name.location, f"{kind} {name.text} has no block: open one by {{")
+            raise MigrationError(name.location, f"{kind} {name.text} has no block: add {{")
         if self._scope.name in self._conf.peers:
-            raise MigrationError(
-                name.location, f"{kind} {name.text} stands within peer {self._scope.name}: move it out"
-            )
+            raise MigrationError(name.location, f"{kind} {name.text} is nested in peer {self._scope.name}: move it out")
         self._scope = Scope(name.text, name.location, self._scope)
         if kind == "group":
             self._conf.groups.append(self._scope)
@@ -200,5 +196,5 @@ class _Reader:
 
     def _close(self, brace: ConfToken) -> None:
         if self._scope.parent is None:
-            raise MigrationError(brace.location, "} closes nothing: remove it")
+            raise MigrationError(brace.location, "unmatched }: remove it")
         self._scope = self._scope.parent

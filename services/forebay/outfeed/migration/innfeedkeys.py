@@ -31,7 +31,7 @@ class KeyMapping:
 def parse_count(setting: Setting) -> int:
     """The value as a whole number that is not negative."""
     if type(setting.value) is not int or setting.value < 0:
-        raise ValueError(f"{setting.value!r} is no whole number of 0 or more")
+        raise ValueError(f"{setting.value!r} is not a non-negative integer")
     return setting.value
 
 
@@ -45,7 +45,7 @@ def parse_bool(setting: Setting) -> bool:
 def _number(path: str) -> Converter:
     def convert(draft: PeerDraft, setting: Setting) -> None:
         if isinstance(setting.value, bool | str):
-            raise ValueError(f"{setting.value!r} is no number")
+            raise ValueError(f"{setting.value!r} is not a number")
         draft.put(path, setting.value)
 
     return convert
@@ -81,7 +81,7 @@ def _max_connections(draft: PeerDraft, setting: Setting) -> None:
     wanted = parse_count(setting)
     maximum = min(wanted or MAX_CONNECTIONS, MAX_CONNECTIONS)
     if maximum != wanted:
-        draft.note(setting.location, setting.key, f"{wanted} became {maximum}, the most there can be")
+        draft.note(setting.location, setting.key, f"{wanted} was changed to the maximum, {maximum}")
     draft.put("connections.max", maximum)
 
 
@@ -92,7 +92,7 @@ def _initial_connections(draft: PeerDraft, setting: Setting) -> None:
 def _growth(draft: PeerDraft, setting: Setting) -> None:
     method = parse_count(setting)
     if method >= len(METHODS):
-        raise ValueError(f"{method} is no method, of which there are 0 to {len(METHODS) - 1}")
+        raise ValueError(f"{method} is not a valid method: expected 0 to {len(METHODS) - 1}")
     draft.put("connections.growth", METHODS[method])
 
 
@@ -151,25 +151,25 @@ def _force_ipv4(draft: PeerDraft, setting: Setting) -> None:
         draft.put("network.family", "ipv4")
 
 
-OWN_FILES = "nowhere: there is no such file; all that is durable is in the data folder and on Redis"
-OWN_LOGS = "nowhere: logs go to standard error as JSON"
-OWN_STATISTICS = "nowhere: the page `/status`, `forebay top` and `/metrics` tell at any time"
-OWN_CHECKPOINTS = "nowhere: checkpoints need no period; nothing that was answered is offered again"
-OWN_INPUT = "nowhere: articles come in over gRPC or NNTP"
-ONE_LIMIT = "nowhere: `backlog.maxBytes` is the limit itself, the oldest goes entry by entry"
-IMAP = "nowhere: delivery over IMAP is not what Forebay does"
+OWN_FILES = "not used: all state is in the data directory and Redis"
+OWN_LOGS = "not used: logs go to standard error as JSON"
+OWN_STATISTICS = "not used: the page `/status`, `forebay top` and `/metrics` show current statistics"
+OWN_CHECKPOINTS = "not used: checkpoints are continuous; answered articles are not offered again"
+OWN_INPUT = "not used: articles arrive over gRPC or NNTP"
+ONE_LIMIT = "not used: `backlog.maxBytes` is an exact limit; the oldest entries are dropped one by one"
+IMAP = "not used: Forebay does not deliver over IMAP"
 
 PEER_KEYS: Mapping[str, KeyMapping] = {
-    "ip-name": KeyMapping("`hosts`; without it the peer's name", _host),
+    "ip-name": KeyMapping("`hosts`; defaults to the peer's name", _host),
     "port-number": KeyMapping("`port`", _count("port")),
-    "max-connections": KeyMapping("`connections.max`; 0, which is no limit, becomes 100", _max_connections),
+    "max-connections": KeyMapping("`connections.max`; 0 (unlimited) becomes 100", _max_connections),
     "initial-connections": KeyMapping("`connections.initial`", _initial_connections),
     "close-period": KeyMapping("`timeouts.lifetime`; 0 becomes 365 days, below a minute becomes a minute", _lifetime),
     "dynamic-method": KeyMapping("`connections.growth`: 0 `free`, 1 `rate`, 2 `queue`, 3 `both`", _growth),
     "dynamic-backlog-low": KeyMapping("`connections.low`", _number("connections.low")),
     "dynamic-backlog-high": KeyMapping("`connections.high`", _number("connections.high")),
     "dynamic-backlog-filter": KeyMapping("`connections.filter`", _number("connections.filter")),
-    "min-queue-connection": KeyMapping("nowhere: the oldest connection with room gets the article"),
+    "min-queue-connection": KeyMapping("not used: the oldest connection with free capacity gets the article"),
     "max-queue-size": KeyMapping("`window`", _count("window")),
     "streaming": KeyMapping("`streaming`", _bool("streaming")),
     "no-check-high": KeyMapping("`noCheck.high`", _number("noCheck.high")),
@@ -180,8 +180,8 @@ PEER_KEYS: Mapping[str, KeyMapping] = {
         "`timeouts.response`; 0 becomes an hour", _seconds("timeouts.response", MAX_RESPONSE_TIMEOUT)
     ),
     "username": KeyMapping("`auth.username`", _username),
-    "password": KeyMapping("a Secret that `auth.passwordFrom` names", _password),
-    "drop-deferred": KeyMapping("`deferral.maxTries: 1`, which makes a dead letter of what is put off", _drop_deferred),
+    "password": KeyMapping("a Secret referenced by `auth.passwordFrom`", _password),
+    "drop-deferred": KeyMapping("`deferral.maxTries: 1`, which dead-letters deferred articles", _drop_deferred),
     "backlog-limit": KeyMapping("`backlog.maxBytes`; 0 is no limit", _backlog_limit),
     "backlog-factor": KeyMapping(ONE_LIMIT),
     "backlog-limit-highwater": KeyMapping(ONE_LIMIT),
@@ -197,17 +197,15 @@ PROCESS_KEYS: Mapping[str, KeyMapping] = {
     "host-queue-highwater": KeyMapping("`queue.size` of every peer; below 10 becomes 10", _queue_size),
     "initial-reconnect-time": KeyMapping("`reconnect.initial` of every peer", _seconds("reconnect.initial")),
     "max-reconnect-time": KeyMapping("`reconnect.maximum` of every peer", _seconds("reconnect.maximum")),
-    "dns-retry": KeyMapping("nowhere: names are looked up anew at each try to connect"),
+    "dns-retry": KeyMapping("not used: names are resolved on every connection attempt"),
     "dns-expire": KeyMapping("`timeouts.lifetime` of every peer without a `close-period`", _dns_expire),
-    "backlog-highwater": KeyMapping("nowhere: what a peer can't take goes to its backlog once `queue.size` is reached"),
-    "backlog-directory": KeyMapping("nowhere: backlogs are on the Redis of the Spill"),
+    "backlog-highwater": KeyMapping("not used: articles go to the backlog once `queue.size` is reached"),
+    "backlog-directory": KeyMapping("not used: backlogs are stored in the Spill's Redis"),
     "backlog-ckpt-period": KeyMapping(OWN_CHECKPOINTS),
-    "backlog-rotate-period": KeyMapping(
-        "nowhere: `backlog.rotateBytes` and `backlog.rotateAge` say when a stream is full"
-    ),
-    "backlog-newfile-period": KeyMapping("nowhere: no one else writes into a backlog"),
+    "backlog-rotate-period": KeyMapping("not used: `backlog.rotateBytes` and `backlog.rotateAge` control rotation"),
+    "backlog-newfile-period": KeyMapping("not used: no other program writes to a backlog"),
     "initial-sleep": KeyMapping("`connections.startDelay` of every peer", _seconds("connections.startDelay")),
-    "fast-exit": KeyMapping("nowhere: what is in flight at the end is kept in the backlog"),
+    "fast-exit": KeyMapping("not used: articles in flight at shutdown are kept in the backlog"),
     "news-spool": KeyMapping(OWN_INPUT),
     "input-file": KeyMapping(OWN_INPUT),
     "use-mmap": KeyMapping(OWN_INPUT),
@@ -220,8 +218,8 @@ PROCESS_KEYS: Mapping[str, KeyMapping] = {
     "gen-html": KeyMapping(OWN_STATISTICS),
     "connection-stats": KeyMapping(OWN_STATISTICS),
     "stats-period": KeyMapping(OWN_STATISTICS),
-    "stats-reset": KeyMapping("nowhere: counters never go back while the service runs"),
-    "stdio-fdmax": KeyMapping("nowhere: it was for systems that Forebay does not run on"),
+    "stats-reset": KeyMapping("not used: counters are never reset while the service runs"),
+    "stdio-fdmax": KeyMapping("not used: it applies to systems that Forebay does not support"),
     "deliver-authname": KeyMapping(IMAP),
     "deliver-password": KeyMapping(IMAP),
     "deliver-username": KeyMapping(IMAP),

@@ -67,7 +67,7 @@ def migrate(files: Sequence[tuple[Path, str]], outfeed: str, load: Callable[[Pat
         elif feeds is None and kind == NEWSFEEDS:
             feeds = read_newsfeeds(str(path), text)
         else:
-            raise MigrationError(SourceLocation(str(path), 1), f"is a second {kind}: give one of each server at a time")
+            raise MigrationError(SourceLocation(str(path), 1), f"is a second {kind}: import one server at a time")
     translation = Translator(conf, feeds).translate()
     peers = list(peer_manifests(translation.drafts, outfeed))
     notes = [*translation.notes, *(note for peer in peers for note in peer.notes)]

@@ -68,20 +68,20 @@ def read_newsfeeds(file: str, text: str) -> Newsfeeds:
         else:
             _add(feeds, _entry(location, _expanded(line, variables)))
     if feeds.me is None:
-        feeds.notes.append(Note(SourceLocation(file, 1), ME, "there is no such entry, with which INN would not start"))
+        feeds.notes.append(Note(SourceLocation(file, 1), ME, "this entry is missing; INN would not start without it"))
     return feeds
 
 
 def _add(feeds: Newsfeeds, entry: Entry) -> None:
     items = (*entry.excludes, *entry.patterns, *entry.distributions, *entry.flags)
     if lost := next((item for item in items if _VARIABLE.search(item)), None):
-        raise MigrationError(entry.location, f"{entry.name}: {lost} names a variable that is not set before it")
+        raise MigrationError(entry.location, f"{entry.name}: {lost} uses a variable that is not defined yet")
     if entry.name != ME:
         feeds.entries.append(entry)
     elif feeds.me is None:
         feeds.me = entry
     else:
-        raise MigrationError(entry.location, f"there is a second entry {ME}, and INN takes one: remove one")
+        raise MigrationError(entry.location, f"duplicate {ME} entry: remove one")
 
 
 def _logical_lines(file: str, text: str) -> Iterator[tuple[SourceLocation, str]]:
@@ -103,7 +103,7 @@ def _logical_lines(file: str, text: str) -> Iterator[tuple[SourceLocation, str]]
 def _assignment(location: SourceLocation, line: str) -> tuple[str, str]:
     found = _ASSIGNMENT.fullmatch(line.rstrip())
     if found is None:
-        raise MigrationError(location, f"{line.strip()} sets no variable: write $NAME=VALUE")
+        raise MigrationError(location, f"{line.strip()} is not a variable assignment: expected $NAME=VALUE")
     return found[1], found[2]
 
 
@@ -120,7 +120,7 @@ def _expanded(line: str, variables: dict[str, str]) -> str:
 def _entry(location: SourceLocation, line: str) -> Entry:
     fields = line.split(":", 3)
     if len(fields) < 3:
-        problem = f"{line.strip()!r:.60} is no entry: give SITE:PATTERNS:FLAGS:PARAMETER"
+        problem = f"{line.strip()!r:.60} is not a valid entry: expected SITE:PATTERNS:FLAGS:PARAMETER"
         raise MigrationError(location, problem)
     site, _, excludes = fields[0].partition("/")
     patterns, _, distributions = fields[1].partition("/")

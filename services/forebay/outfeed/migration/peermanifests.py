@@ -55,7 +55,7 @@ def peer_manifests(drafts: Iterable[PeerDraft], outfeed: str) -> Iterator[PeerMa
         name = _name(draft.site, taken)
         taken.add(name)
         if name != draft.site:
-            draft.note(draft.location, "metadata.name", f"names of resources are of another form: it is called {name}")
+            draft.note(draft.location, "metadata.name", f"not a valid or unique resource name; renamed to {name}")
         secret = _login(draft, name)
         manifest = _valid_manifest(draft, name, outfeed)
         yield PeerManifest(manifest, secret if manifest else None, draft.notes)
@@ -71,7 +71,7 @@ def _login(draft: PeerDraft, name: str) -> Manifest | None:
     if not draft.username and not draft.password:
         return None
     if not draft.username or not draft.password:
-        draft.note(draft.location, "username, password", "one of them is missing, so there is no login")
+        draft.note(draft.location, "username, password", "one of them is missing, so no login is configured")
         return None
     secret = f"{name}-login"
     draft.put("auth", {"username": draft.username, "passwordFrom": {"secretRef": {"name": secret, "key": PASSWORD}}})
@@ -90,7 +90,7 @@ def _valid_manifest(draft: PeerDraft, name: str, outfeed: str) -> Manifest:
         for violation in found:
             top = str(violation.path[1]) if len(violation.path) > 1 else ""
             if top in REQUIRED_FIELDS or top not in spec:
-                draft.note(draft.location, violation.field, f"{violation.description}; the peer is left out")
+                draft.note(draft.location, violation.field, f"{violation.description}; the peer is skipped")
                 return {}
             (draft.pause_with_note if top in SELECTION_FIELDS else draft.note)(
                 draft.location, violation.field, violation.description

@@ -29,7 +29,7 @@ def _count(text: str, default: int | None = None) -> int:
     if not text and default is not None:
         return default
     if not text.isdecimal():
-        raise ValueError(f"{text!r} is no number")
+        raise ValueError(f"{text!r} is not a number")
     return int(text)
 
 
@@ -59,7 +59,7 @@ def _above(draft: PeerDraft, location: SourceLocation, text: str) -> None:
 def _hashfeed(draft: PeerDraft, location: SourceLocation, text: str) -> None:
     found = _HASHFEED.fullmatch(text)
     if found is None or (found[1] and found[5]):
-        raise ValueError(f"{text!r} is no hash feed that can be carried over")
+        raise ValueError(f"{text!r} is not a supported hash feed")
     first, last, modulus, offset = (int(part) if part else None for part in found.groups()[1:])
     share: dict[str, object] = {"first": first, "last": first if last is None else last, "modulus": modulus}
     if found[1]:
@@ -80,7 +80,7 @@ def _kind(item: str) -> Converter:
         listed = [each for each in draft.spec.get("articleTypes", ()) if each.removeprefix("!") != kind]
         wanted = [each for each in (*listed, item) if not each.startswith("!")]
         if len(wanted) > 1:
-            raise ValueError(f"articles that are {' and '.join(wanted)} at once cannot be asked for")
+            raise ValueError(f"cannot require articles to be both {' and '.join(wanted)}")
         # The last that applies decides, so what is not wanted comes last.
         draft.put("articleTypes", wanted + [each for each in (*listed, item) if each.startswith("!")])
 
@@ -91,15 +91,15 @@ def _moderation(draft: PeerDraft, location: SourceLocation, text: str) -> None:
     if text not in _MODERATION:
         raise ValueError(f"{text!r} is neither m nor u")
     _MODERATION[text](draft, location, text)
-    draft.note(location, f"N{text}", "told by the Approved header, since Forebay knows no list of groups")
+    draft.note(location, f"N{text}", "based on the Approved header, because Forebay has no active file")
 
 
 _MODERATION = {"m": _kind("approved"), "u": _kind("!approved")}
 
-INND_DELIVERY = "nowhere: it is about how innd hands articles to a program or a file"
+INND_DELIVERY = "not used: it controls how innd passes articles to a program or a file"
 NO_ACTIVE_FILE = (
-    "nowhere: Forebay knows no list of groups, so not which exist; name those that do in `groups`, behind a `@*`, "
-    "which stops every article that is posted to another too"
+    "not used: Forebay has no active file; list the existing groups in `groups` after `@*`, "
+    "which blocks articles that are also posted to any other group"
 )
 
 FLAGS: Mapping[str, FlagMapping] = {
@@ -109,29 +109,29 @@ FLAGS: Mapping[str, FlagMapping] = {
     "AC": FlagMapping("`articleTypes: [control]`", _kind("control"), selects_articles=True),
     "Ad": FlagMapping("`needsDistribution`", _constant("needsDistribution", True), selects_articles=True),
     "Ae": FlagMapping(NO_ACTIVE_FILE, selects_articles=True),
-    "Af": FlagMapping("nowhere: it is always so, since Forebay takes nothing in that a filter rejected"),
-    "Aj": FlagMapping("nowhere: it is always so, patterns are matched against the Newsgroups header"),
-    "Ao": FlagMapping("nowhere: there is no overview"),
+    "Af": FlagMapping("not used: always in effect, because Forebay does not accept articles that a filter rejected"),
+    "Aj": FlagMapping("not used: always in effect; patterns are matched against the Newsgroups header"),
+    "Ao": FlagMapping("not used: there is no overview"),
     "AO": FlagMapping("`originators.unnamed`", lambda draft, location, text: None),
-    "Ap": FlagMapping("no `pathIdentity`, which is else the site's name"),
+    "Ap": FlagMapping("omits `pathIdentity`, which otherwise is the site's name"),
     "B": FlagMapping(INND_DELIVERY),
     "C": FlagMapping("`maxSpread`", _limit("maxSpread"), selects_articles=True),
     "F": FlagMapping(INND_DELIVERY),
     "G": FlagMapping("`maxCrossposts`", _limit("maxCrossposts"), selects_articles=True),
-    "H": FlagMapping("`maxHops`; 1 where it has no number", _limit("maxHops", 1), selects_articles=True),
+    "H": FlagMapping("`maxHops`; 1 if no number is given", _limit("maxHops", 1), selects_articles=True),
     "I": FlagMapping(INND_DELIVERY),
     "N": FlagMapping(
         'by the Approved header: `Nm` is `articleTypes: [approved]`, `Nu` `articleTypes: ["!approved"]`',
         _moderation,
         selects_articles=True,
     ),
-    "O": FlagMapping("`originators.patterns`, one an item", _originators, selects_articles=True),
+    "O": FlagMapping("`originators.patterns`, one pattern per item", _originators, selects_articles=True),
     "P": FlagMapping(INND_DELIVERY),
     "Q": FlagMapping(
-        "`hashfeed`; `method: sum` for `Q@`; each one more is in `further`", _hashfeed, selects_articles=True
+        "`hashfeed`; `method: sum` for `Q@`; additional ranges go in `further`", _hashfeed, selects_articles=True
     ),
     "S": FlagMapping(INND_DELIVERY),
-    "T": FlagMapping("nowhere: `Tm` into innfeed makes an entry a Peerfeed, others are told and left out"),
+    "T": FlagMapping("not used: `Tm` into innfeed makes an entry a Peerfeed; other types are reported and skipped"),
     "U": FlagMapping("`maxFollowups`", _limit("maxFollowups"), selects_articles=True),
     "W": FlagMapping(INND_DELIVERY),
 }
@@ -156,7 +156,7 @@ def _convert(draft: PeerDraft, location: SourceLocation, name: str, text: str) -
     flag = FLAGS.get(name)
     subject = f"{name}{text}"
     if flag is None:
-        draft.pause_with_note(location, subject, "no flag of newsfeeds is known by that letter")
+        draft.pause_with_note(location, subject, "unknown newsfeeds flag")
         return
     try:
         if flag.convert:

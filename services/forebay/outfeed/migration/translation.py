@@ -9,7 +9,7 @@ from forebay.outfeed.migration.innfeedkeys import KEYS
 from forebay.outfeed.migration.newsfeeds import ME, Entry, Funnel, Newsfeeds, innfeed_funnel, resolve_funnel
 from forebay.outfeed.migration.siteflags import convert_flags
 
-NOT_FED = "is not fed by innfeed, so it is left out"
+NOT_FED = "is not fed by innfeed, so it is skipped"
 
 
 @dataclass
@@ -53,7 +53,7 @@ class Translator:
         end = resolve_funnel(entry, self._entries)
         funnel = innfeed_funnel(end) if end else None
         if end is None:
-            self._note(entry.location, entry.name, f"there is no entry {entry.parameter}, so it is left out")
+            self._note(entry.location, entry.name, f"there is no entry {entry.parameter}, so it is skipped")
         elif funnel is None:
             self._note(entry.location, entry.name, f"{_kind(end)}: {NOT_FED}")
         else:
@@ -63,16 +63,14 @@ class Translator:
         draft = PeerDraft(entry.name, entry.location)
         peer = self._find_peer(entry)
         if peer is None and self._conf and not funnel.names_are_hosts:
-            reason = "innfeed.conf has no such peer and innfeed is run without -y, so it is left out"
+            reason = "innfeed.conf has no such peer and innfeed is run without -y, so it is skipped"
             self._note(entry.location, entry.name, reason)
             return
         draft.put("hosts", [peer.name if peer else entry.name])
         if peer:
             self._fed.add(peer.name)
         elif self._conf is None and not funnel.names_are_hosts:
-            draft.note(
-                entry.location, "hosts", "the site's name is taken for its host: innfeed.conf, which tells, is missing"
-            )
+            draft.note(entry.location, "hosts", "innfeed.conf was not provided, so the site name is used as the host")
         if scope := peer or (self._conf and self._conf.top):
             convert_settings(draft, scope)
         if not self._convert_subscription(draft, entry):
@@ -93,7 +91,7 @@ class Translator:
         patterns = [*(me.patterns if me else ()), *entry.patterns] or ["*"]
         groups = list(without_leading_negations(patterns))
         if not any(not pattern.startswith("@") for pattern in groups):
-            self._note(entry.location, entry.name, f"{','.join(patterns)} asks for no group, so it is left out")
+            self._note(entry.location, entry.name, f"{','.join(patterns)} matches no group, so it is skipped")
             return False
         draft.put("groups", groups)
         distributions = intersect_distributions(me.distributions if me else (), entry.distributions)
@@ -113,12 +111,14 @@ class Translator:
         if peer.name in self._fed:
             return
         if self._feeds:
-            self._note(peer.location, f"peer {peer.name}", "newsfeeds sends it nothing, so it is left out")
+            self._note(peer.location, f"peer {peer.name}", "newsfeeds sends it nothing, so it is skipped")
             return
         draft = PeerDraft(peer.name, peer.location)
         draft.put("hosts", [peer.name])
         convert_settings(draft, peer)
-        draft.pause_with_note(peer.location, "groups", "what it gets is said in newsfeeds, which is missing")
+        draft.pause_with_note(
+            peer.location, "groups", "its subscription is defined in newsfeeds, which was not provided"
+        )
         self._translation.drafts.append(draft)
 
 
@@ -131,7 +131,7 @@ def convert_settings(draft: PeerDraft, scope: Scope) -> None:
         try:
             key.convert(draft, setting)
         except ValueError as error:
-            draft.note(setting.location, name, f"{error}, so the default stays")
+            draft.note(setting.location, name, f"{error}, so the default is used")
 
 
 def conf_notes(conf: InnfeedConf) -> Iterator[Note]:
@@ -142,9 +142,7 @@ def conf_notes(conf: InnfeedConf) -> Iterator[Note]:
             key = KEYS.get(setting.key)
             if setting.key not in reported and (key is None or key.convert is None):
                 reported.add(setting.key)
-                yield Note(
-                    setting.location, setting.key, key.description if key else "innfeed knows no such key either"
-                )
+                yield Note(setting.location, setting.key, key.description if key else "not a known innfeed key")
 
 
 def without_leading_negations(patterns: list[str]) -> Iterator[str]:
@@ -165,7 +163,7 @@ def _unique(names: Iterable[str]) -> list[str]:
 
 
 def _kind(entry: Entry) -> str:
-    kinds = {"c": "a channel to", "x": "an exploder to", "p": "a program", "f": "a file", "l": "a line in the log"}
+    kinds = {"c": "a channel to", "x": "an exploder to", "p": "a program", "f": "a file", "l": "a log entry"}
     named = f"{entry.parameter:.60}" if entry.kind in "cxp" else ""
     return f"it is {kinds.get(entry.kind, 'of an unknown kind')} {named}".rstrip()
 

@@ -13,6 +13,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.statuspage import Table, render_status_page
 
 PATH = "/status"
+_TITLES = {"put_offs": "deferrals", "put_off_bytes": "deferred"}
 CACHE_SECONDS = 1.0
 """Seconds that figures are shown to whoever asks: many who look cost little more than one."""
 TOP_REFUSALS = 10
@@ -33,12 +34,12 @@ class StatusPage:
         """The page; the query `format` may be `html` or `json`, and `peer` the name of one peer."""
         wanted = request.query.get("format", "html")
         if wanted not in ("html", "json"):
-            raise web.HTTPBadRequest(text="format is html or json\n")
+            raise web.HTTPBadRequest(text="format must be html or json\n")
         peers = self._cached_stats()
         if (name := request.query.get("peer")) is not None:
             peers = [each for each in peers if each["name"] == name]
             if not peers:
-                raise web.HTTPNotFound(text=f"there is no peer {name!r}: leave `peer` out for all\n")
+                raise web.HTTPNotFound(text=f"peer {name!r} not found: omit `peer` to show all\n")
         if wanted == "json":
             return web.Response(text=json.dumps(self._json(peers), indent=1) + "\n", content_type="application/json")
         return web.Response(text=status_html(self._title, peers), content_type="text/html")
@@ -64,7 +65,7 @@ def status_html(title: str, peers: Sequence[Json]) -> str:
 def _peers(peers: Sequence[Json]) -> Table:
     headers = (
         *("peer", "state", ">accepted", ">accept %", ">articles/s", ">waiting", ">oldest, s", ">active", ">idle"),
-        *(">sleeping", ">most", ">window", "streams", "skips CHECK", "TLS", "compressed"),
+        *(">sleeping", ">max", ">window", "streams", "skips CHECK", "TLS", "compressed"),
     )
     rows = [
         [
@@ -94,8 +95,8 @@ def _articles(peers: Sequence[Json]) -> Table:
 def _spooling(peers: Sequence[Json]) -> Table:
     names = ("spooled_overflow", "spooled_on_close", "spooled_sleeping", "unspooled")
     headers = (
-        *("peer", ">overflow", ">on close", ">sleeping", ">unspooled", ">entries now", ">octets now", ">segments"),
-        *(">most octets", ">longest, s"),
+        *("peer", ">overflow", ">on close", ">sleeping", ">unspooled", ">entries now", ">bytes now", ">segments"),
+        *(">max bytes", ">max age, s"),
     )
     rows = [[each["name"], *(each[name] for name in names), *_backlog(each["backlog"])] for each in peers]
     return Table("Spooled to the backlog", headers, rows)
@@ -107,7 +108,7 @@ def _backlog(peers: Json) -> list[object]:
 
 def _dropped(peers: Sequence[Json]) -> Table | None:
     rows = [[each["name"], count, reason] for each in peers for reason, count in each["dropped_by_reason"].items()]
-    return Table("Dropped", ("peer", ">articles", "why"), rows) if rows else None
+    return Table("Dropped", ("peer", ">articles", "reason"), rows) if rows else None
 
 
 def _waiting(peers: Sequence[Json]) -> Table:
@@ -120,7 +121,7 @@ def _waiting(peers: Sequence[Json]) -> Table:
 
 
 def _queues(peers: Sequence[Json]) -> Table:
-    headers = ("peer", ">now", ">mean", ">longest", ">size", *(f">{name}" for name in BUCKETS))
+    headers = ("peer", ">now", ">mean", ">max", ">size", *(f">{name}" for name in BUCKETS))
     rows = [
         [
             each["name"],
@@ -129,12 +130,12 @@ def _queues(peers: Sequence[Json]) -> Table:
         ]
         for each in peers
     ]
-    return Table("Queue in memory, and how full it was", headers, rows)
+    return Table("Memory queue occupancy", headers, rows)
 
 
 def _bytes(peers: Sequence[Json]) -> Table:
     return _columns(
-        "Octets", peers, [f"{name}_bytes" for name in ("offered", "accepted", "refused", "rejected", "put_off")]
+        "Bytes", peers, [f"{name}_bytes" for name in ("offered", "accepted", "refused", "rejected", "put_off")]
     )
 
 
@@ -144,18 +145,18 @@ def _refusals(peers: Sequence[Json]) -> Table:
         for each in peers
         for refusal in each["refusals"][:TOP_REFUSALS]
     ]
-    return Table("What peers say when they do not take articles", ("peer", ">articles", "outcome", "text"), rows)
+    return Table("Refusals", ("peer", ">articles", "outcome", "text"), rows)
 
 
 def _errors(peers: Sequence[Json]) -> Table | None:
     rows = [
         [each["name"], each["reason"], each["last_error"]] for each in peers if each["reason"] or each["last_error"]
     ]
-    return Table("Troubles", ("peer", "why it is in its state", "last error"), rows) if rows else None
+    return Table("Errors", ("peer", "state reason", "last error"), rows) if rows else None
 
 
 def _columns(caption: str, peers: Sequence[Json], names: Sequence[str]) -> Table:
-    headers = ("peer", *(f">{name.removesuffix('_bytes').replace('_', ' ')}" for name in names))
+    headers = ("peer", *(f">{_TITLES.get(name) or name.removesuffix('_bytes').replace('_', ' ')}" for name in names))
     return Table(caption, headers, [[each["name"], *(each[name] for name in names)] for each in peers])
 
 

@@ -232,7 +232,7 @@ class Backlog:
         self.spool = spool
         self.deferral_backoff = deferral_backoff
         """How long what was put off rests."""
-        self.error: SpillError | None = SpillUnavailableError("Redis was not reached yet")
+        self.error: SpillError | None = SpillUnavailableError("not connected to Redis yet")
         """Why nothing can be appended; None while it can."""
         self.unsynced = UnsyncedAppends()
         self.discards = DroppedEntryReleaser(owner, spool, self.lacks)

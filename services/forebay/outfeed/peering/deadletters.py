@@ -19,7 +19,7 @@ async def page(peer: Peer, size: int, token: str) -> list[DeadLetter]:
     """
     milliseconds, dash, number = token.partition("-")
     if token and not (token.isascii() and dash and milliseconds.isdecimal() and number.isdecimal()):
-        problem = "is not a token that was given out: leave it empty for the first page"
+        problem = "is invalid: use next_page_token from the previous page, or omit it for the first page"
         raise InvalidArgumentError(f"page_token: {problem}", violations=[FieldViolation("page_token", problem)])
     return await _letters(peer, size, token.encode() or None)
 

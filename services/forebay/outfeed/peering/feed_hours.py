@@ -52,7 +52,7 @@ def feed_hours(windows: Iterable[tuple[Iterable[int], str, str]], zone: str) -> 
     try:
         return FeedHours(parsed, ZoneInfo(zone))
     except (ZoneInfoNotFoundError, ValueError, OSError) as error:
-        raise ValueError(f"this machine knows no time zone {zone}; give another, as UTC or Europe/Berlin") from error
+        raise ValueError(f"unknown time zone {zone}; use a name such as UTC or Europe/Berlin") from error
 
 
 def _minute(text: str) -> int:

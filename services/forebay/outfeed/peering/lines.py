@@ -217,7 +217,7 @@ class ConnectionPool:
     def _shrink(self, limit: int) -> None:
         active = [pooled for pooled in self._connections if not pooled.connection.close_requested]
         for pooled in active[limit:]:
-            pooled.connection.close("fewer connections do as well", SURPLUS_GRACE)
+            pooled.connection.close("scaling down connections", SURPLUS_GRACE)
 
     def _may_open(self) -> bool:
         return not self.held and not self.next_try_in and self._clock.monotonic() >= self._start
@@ -271,7 +271,7 @@ class ConnectionPool:
         """`pooled` got its first proper answer about an article: the peer works."""
         pooled.has_replied = True
         self._backoff.reset()
-        log.debug("peer answers", peer=self._peer, connection=pooled.number, address=pooled.address)
+        log.debug("first valid reply from peer", peer=self._peer, connection=pooled.number, address=pooled.address)
 
     def up(self, pooled: PooledConnection) -> None:
         """`pooled` may be used."""
@@ -279,7 +279,7 @@ class ConnectionPool:
         pooled.is_up = True
         pooled.opened = self._clock.wall()
         self._cause = None
-        log.info("line up", peer=self._peer, connection=pooled.number, address=pooled.address)
+        log.info("connection established", peer=self._peer, connection=pooled.number, address=pooled.address)
         if first:
             self.source.connected()
         pooled.connection.wake()
@@ -293,7 +293,9 @@ class ConnectionPool:
             self._backoff.fail()
             if ending.cause is not Cause.INTERNAL_ERROR:
                 self._host += 1
-        log.info("line down", peer=self._peer, connection=pooled.number, address=pooled.address, reason=ending.reason)
+        log.info(
+            "connection closed", peer=self._peer, connection=pooled.number, address=pooled.address, reason=ending.reason
+        )
         if pooled.is_up and not self.is_up:
             self.source.disconnected()
 

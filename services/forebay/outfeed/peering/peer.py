@@ -17,8 +17,8 @@ from forebay.runtime.tasks import Supervisor
 from forebay.spill import Spill, SpillError, SpillFullError
 
 PAUSED_BY_SPEC = "spec.pause is set"
-OUTSIDE_HOURS = "it is not the time of spec.hours"
-PAUSED_BY_CALL = "paused by a call"
+OUTSIDE_HOURS = "outside spec.hours"
+PAUSED_BY_CALL = "paused through the API"
 CLOSE_GRACE = 10.0
 """Seconds that articles in flight have to be answered when a line is closed."""
 RESTART = BackoffSettings(first=0.5, longest=30.0)
@@ -104,9 +104,9 @@ class Peer:
         """The field of the Peerfeed that makes articles wait now, and what it does; empty when none does."""
         fields = {PAUSED_BY_SPEC: "pause", OUTSIDE_HOURS: "hours"}
         if reason := self._reason_to_hold():
-            return fields.get(reason, ""), f"kept for later: {reason}"
+            return fields.get(reason, ""), f"held: {reason}"
         delay = self.options.flow.delay
-        return ("delay", f"rests for {delay:g} s first") if delay else ("", "")
+        return ("delay", f"delayed by {delay:g} s") if delay else ("", "")
 
     def _hold(self) -> None:
         self._reason = self._reason_to_hold()
@@ -131,7 +131,7 @@ class Peer:
 
     async def stop(self, grace: float) -> None:
         """Let what is in flight be answered, move the rest to the backlog, and give the spool up."""
-        self.pool.hold("the service stops", grace)
+        self.pool.hold("the service is shutting down", grace)
         await self.pool.wait_closed()
         # The feed log still owns what Redis does not take.
         with suppress(SpillError, TimeoutError):

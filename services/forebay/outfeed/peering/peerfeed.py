@@ -355,7 +355,9 @@ class Peerfeed:
     def _missing(self, tokens: list[Token], reply: str) -> None:
         self.ledger.lose(len(tokens), "missing")
         names = [token.message_id.decode("ascii", "replace") for token in tokens[:10]]
-        log.error("bodies are gone: not sent", peer=self.name, articles=len(tokens), first=names)
+        log.error(
+            "article bodies are missing; dropping the articles", peer=self.name, articles=len(tokens), first=names
+        )
         self._finish(tokens)
 
     def _deferred(self, tokens: list[Token], reply: str) -> None:
@@ -368,7 +370,7 @@ class Peerfeed:
         self._defer(retry)
         self._dead_letter(dead_letters, reply)
         if self.poison.peer_is_failing:
-            self.pool.fail(f"the peer answers nothing but errors: {reply}")
+            self.pool.fail(f"the peer replies only with errors: {reply}")
 
     def broke(self, token: Token) -> None:
         """The peer broke the connection at this article: it makes way for the others."""
@@ -380,7 +382,7 @@ class Peerfeed:
 
     def _dead_letter(self, tokens: list[Token], reply: str) -> None:
         if tokens:
-            log.warning("articles are given up", peer=self.name, articles=len(tokens), reply=reply)
+            log.warning("articles dead-lettered", peer=self.name, articles=len(tokens), reply=reply)
             self.ledger.dead_letter(len(tokens))
             self.backlog.dead_letter(tokens, reply)
             self._context.outcomes.add(self.name, "dead-lettered", reply, tokens)

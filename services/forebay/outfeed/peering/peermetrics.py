@@ -12,11 +12,11 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 _COLUMNS = ("offered", "accepted", "refused", "rejected", "expired", "dead_lettered")
 _GAUGES = ("queued", "deferred", "in_flight")
 _BYTES = {
-    "offered": "Octets of articles that came in for a peer.",
-    "accepted": "Octets of accepted articles.",
-    "refused": "Octets of refused articles, which were not sent for that.",
-    "rejected": "Octets of rejected articles.",
-    "deferred": "Octets of articles that were put off, each time.",
+    "offered": "Bytes of articles routed to a peer.",
+    "accepted": "Bytes of articles accepted by a peer.",
+    "refused": "Bytes of articles refused by a peer, and therefore not sent.",
+    "rejected": "Bytes of articles rejected by a peer.",
+    "deferred": "Bytes of articles deferred by a peer, counted on every deferral.",
 }
 _STATES = {number: name.removeprefix("PEER_STATE_").lower() for name, number in pb.PeerState.items() if number}
 
@@ -55,15 +55,15 @@ def _family(column: str, peers: list[Peer]) -> Metric:
 
 
 def _connections(peers: list[Peer]) -> Iterable[Metric]:
-    up = GaugeMetricFamily("forebay_outfeed_connections", "Connections that are up.", labels=["peer"])
+    up = GaugeMetricFamily("forebay_outfeed_connections", "Established connections to a peer.", labels=["peer"])
     requeued = CounterMetricFamily(
-        "forebay_outfeed_requeued", "Articles given back unanswered by a lost connection.", labels=["peer"]
+        "forebay_outfeed_requeued", "Unanswered articles requeued after a connection closed.", labels=["peer"]
     )
     states = GaugeMetricFamily(
-        "forebay_outfeed_peer_state", "1 for what a peer's sending side does, by state.", labels=["peer", "state"]
+        "forebay_outfeed_peer_state", "1 for the peer's current state, otherwise 0.", labels=["peer", "state"]
     )
     errors = GaugeMetricFamily(
-        "forebay_outfeed_peer_error", "1 for why no connection to a peer is up, by reason.", labels=["peer", "reason"]
+        "forebay_outfeed_peer_error", "1 for the last error of a peer that is not connected.", labels=["peer", "reason"]
     )
     for peer in peers:
         name, (state, _) = [peer.options.name], peer_state(peer)
@@ -77,8 +77,12 @@ def _connections(peers: list[Peer]) -> Iterable[Metric]:
 
 
 def _backlog_depths(peers: list[Peer]) -> Iterable[Metric]:
-    entries = GaugeMetricFamily("forebay_outfeed_backlog_entries", "Entries on Redis.", labels=["peer", "stream"])
-    sizes = GaugeMetricFamily("forebay_outfeed_backlog_bytes", "Octets of them.", labels=["peer", "stream"])
+    entries = GaugeMetricFamily(
+        "forebay_outfeed_backlog_entries", "Entries in Redis, by stream.", labels=["peer", "stream"]
+    )
+    sizes = GaugeMetricFamily(
+        "forebay_outfeed_backlog_bytes", "Bytes of entries in Redis, by stream.", labels=["peer", "stream"]
+    )
     for peer in peers:
         for stream in ("backlog", "deferred", "resend", "dead"):
             depth = getattr(peer.spool.state, stream)
@@ -98,7 +102,7 @@ def _byte_counters(peers: list[Peer]) -> Iterable[Metric]:
 def _answers(peers: list[Peer]) -> Metric:
     family = CounterMetricFamily(
         "forebay_outfeed_answers",
-        "Articles by the code of the peer's answer that settled them or put them off.",
+        "Articles settled or deferred, by the peer's reply code.",
         labels=["peer", "code"],
     )
     for peer in peers:
@@ -108,12 +112,12 @@ def _answers(peers: list[Peer]) -> Metric:
 
 
 def _spooling(peers: list[Peer]) -> Iterable[Metric]:
-    deferrals = CounterMetricFamily("forebay_outfeed_put_offs", "How often an article was put off.", labels=["peer"])
+    deferrals = CounterMetricFamily("forebay_outfeed_put_offs", "Deferrals of articles.", labels=["peer"])
     spooled = CounterMetricFamily(
-        "forebay_outfeed_spooled", "Articles that went to the backlog, by why.", labels=["peer", "reason"]
+        "forebay_outfeed_spooled", "Articles moved to the backlog, by reason.", labels=["peer", "reason"]
     )
     unspooled = CounterMetricFamily(
-        "forebay_outfeed_unspooled", "Articles that were read back from the backlog.", labels=["peer"]
+        "forebay_outfeed_unspooled", "Articles read back from the backlog.", labels=["peer"]
     )
     restored = CounterMetricFamily(
         "forebay_outfeed_restored", "Articles missing in Redis that were requeued from the feed log.", labels=["peer"]
@@ -131,7 +135,7 @@ def _spooling(peers: list[Peer]) -> Iterable[Metric]:
 def _ages(peers: list[Peer], now: float) -> Metric:
     family = GaugeMetricFamily(
         "forebay_outfeed_oldest_age_seconds",
-        "Seconds that the oldest article of a peer has waited, by place; 0 where none waits.",
+        "Age of a peer's oldest waiting article, by location; 0 if none is waiting.",
         labels=["peer", "place"],
     )
     for peer in peers:

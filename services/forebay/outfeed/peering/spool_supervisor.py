@@ -124,7 +124,7 @@ def _token(kind: Kind, entry: Entry) -> Token | None:
     try:
         return read_token(decode_letter(*entry).data)
     except SpillAnswerError as error:
-        log.error("a dead letter is left out", reason=str(error))
+        log.error("skipping an unreadable dead letter", reason=str(error))
         return None
 
 
@@ -154,14 +154,14 @@ class SpoolSupervisor:
                 await self._backlog.drain()
             except LeaseLostError as error:
                 self._backlog.error = error
-                log.warning("the spool was lost, it is taken over again", peer=self._owner.name, reason=str(error))
+                log.warning("spool lease lost; reacquiring", peer=self._owner.name, reason=str(error))
             except SpillError as error:
                 self._record_error(error)
                 await self._wait()
 
     def _record_error(self, error: SpillError) -> None:
         if self._backlog.error is None:
-            log.warning("the backlog cannot be used", peer=self._owner.name, reason=str(error))
+            log.warning("backlog unavailable", peer=self._owner.name, reason=str(error))
         self._backlog.error = error
 
     async def _wait(self) -> None:

@@ -136,7 +136,7 @@ class Connection(asyncio.Protocol):
         except TimeoutError:
             self._end(Cause.TIMEOUT, f"no connection to {host} port {port} within {timeout:g} s")
         except ssl.SSLError as error:
-            self._end(Cause.TLS_FAILED, f"the connection to {host} port {port} cannot be secured: {error}")
+            self._end(Cause.TLS_FAILED, f"TLS handshake with {host} port {port} failed: {error}")
         except (OSError, UnicodeError) as error:
             self._end(Cause.CONNECT_FAILED, f"cannot connect to {host} port {port}: {error}")
         except asyncio.CancelledError:
@@ -214,7 +214,7 @@ class Connection(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """The socket is gone (asyncio)."""
-        self._closed(f"the connection broke: {exc}" if exc else "the peer closed the connection")
+        self._closed(f"the connection was lost: {exc}" if exc else "the peer closed the connection")
 
     def _closed(self, reason: str) -> None:
         if self.phase is Phase.QUITTING:
@@ -265,7 +265,7 @@ class Connection(asyncio.Protocol):
     def _secure(self) -> None:
         if self._greeting:
             # It would pass for something that the peer said under TLS.
-            self._end(Cause.TLS_FAILED, "the peer said more in clear after it had agreed to STARTTLS")
+            self._end(Cause.TLS_FAILED, "the peer sent unencrypted data after accepting STARTTLS")
         else:
             self._securing = self._loop.create_task(self._start_tls(), name="STARTTLS")
 
@@ -274,7 +274,7 @@ class Connection(asyncio.Protocol):
         try:
             await self._transport.secure(self, settings.tls or TlsSettings(), self._host, settings.connect_timeout)
         except OSError as error:
-            self._end(Cause.TLS_FAILED, f"the connection cannot be secured: {error}")
+            self._end(Cause.TLS_FAILED, f"TLS handshake failed: {error}")
         else:
             self._active_at = self._loop.time()
             self._proceed(self._handshake.secured())
@@ -314,7 +314,7 @@ class Connection(asyncio.Protocol):
 
     def _check_lifetime(self, now: float) -> None:
         if now - self._connected_at >= self._settings.lifetime and not self._close_reason:
-            self._drain_and_close("it lasted as long as it may", now + self._settings.response_timeout)
+            self._drain_and_close("maximum connection lifetime reached", now + self._settings.response_timeout)
 
     def _drain_and_close(self, reason: str, deadline: float) -> None:
         self.close_requested = True

@@ -89,4 +89,4 @@ def _choose_algorithm(connection: socket.socket, name: str) -> None:
     try:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, name.encode())
     except (AttributeError, OSError) as error:
-        raise OSError(f"the kernel does not have or allow the congestion control {name}") from error
+        raise OSError(f"congestion control algorithm {name} is unavailable or not permitted") from error

@@ -14,13 +14,13 @@ from forebay.runtime.secret import Secret
 Step = Callable[[bytes], bytes]
 
 LOGIN_REFUSALS = {
-    b"480": "the peer wants another way to log in",
-    b"481": "the peer does not accept the user name and password",
-    b"482": "the peer does not accept the order of the login",
-    b"483": "the peer takes no password over a connection without TLS",
-    b"500": "the peer knows no AUTHINFO, so leave spec.auth out",
-    b"501": "the peer does not understand the login",
-    b"502": "the peer allows no login, so leave spec.auth out or ask its administrator",
+    b"480": "the peer requires another authentication method",
+    b"481": "the peer rejected the user name or password",
+    b"482": "the peer reports the login commands as out of sequence",
+    b"483": "the peer requires TLS for login, so set spec.tls",
+    b"500": "the peer does not support AUTHINFO, so remove spec.auth",
+    b"501": "the peer reports a syntax error in the login",
+    b"502": "the peer does not permit login, so remove spec.auth or ask its administrator",
 }
 """What the answers to AUTHINFO mean (RFC 4643, section 2.3)."""
 MAX_CAPABILITIES = 100
@@ -43,9 +43,9 @@ def argument_problem(text: str) -> str:
     if not encoded:
         return "is empty"
     if len(encoded) > MAX_ARGUMENT_BYTES:
-        return f"has {len(encoded)} octets; NNTP takes at most {MAX_ARGUMENT_BYTES}"
+        return f"is {len(encoded)} bytes long; NNTP allows at most {MAX_ARGUMENT_BYTES}"
     if any(byte <= 0x20 or byte == 0x7F for byte in encoded):
-        return "holds a blank, a line end or another control character, which NNTP cannot send; take it out"
+        return "contains a space, line break or control character, which NNTP cannot send; remove it"
     return ""
 
 
@@ -112,7 +112,7 @@ class Handshake:
             return b""
         if line[:3] == b"400":
             return self._end(line, "STARTTLS was answered")
-        return self._refuse(Cause.TLS_FAILED, "the peer does not secure connections: STARTTLS was answered", line)
+        return self._refuse(Cause.TLS_FAILED, "the peer declined TLS: STARTTLS was answered", line)
 
     def secured(self) -> bytes:
         """TLS has begun; returns the command to send next, or nothing."""
@@ -135,7 +135,7 @@ class Handshake:
             return self._compress()
         if code == b"400":
             return self._end(line, f"{self.awaiting} was answered")
-        meaning = LOGIN_REFUSALS.get(code, "the login went wrong")
+        meaning = LOGIN_REFUSALS.get(code, "the login failed")
         return self._refuse(Cause.AUTH_FAILED, f"{meaning}: {self.awaiting} was answered", line)
 
     def _compress(self) -> bytes:
@@ -153,7 +153,7 @@ class Handshake:
             label, *arguments = line.upper().split() or [b""]
             self._capabilities[label] = arguments
             if len(self._capabilities) > MAX_CAPABILITIES:
-                return self._refuse(Cause.PROTOCOL_ERROR, "the list of capabilities has no end", line)
+                return self._refuse(Cause.PROTOCOL_ERROR, "the capability list is too long", line)
             return b""
         self._listing = False
         if b"DEFLATE" in self._capabilities.get(b"COMPRESS", ()):
@@ -189,7 +189,7 @@ class Handshake:
             self.done = True
             return b""
         return self._refuse(
-            Cause.REFUSED, "the peer takes no articles without bodies: MODE HEADFEED was answered", line
+            Cause.REFUSED, "the peer does not accept header-only feeds: MODE HEADFEED was answered", line
         )
 
     def _send(self, command: str, step: Step, *arguments: str) -> bytes:

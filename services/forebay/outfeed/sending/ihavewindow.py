@@ -112,7 +112,7 @@ class IhaveWindow:
         if body is None:
             self._wanted = None
             # The peer waits for an article that there is not: nothing else can be said to it.
-            self.error = Ending(Cause.WANTED, "the article that the peer waits for is gone")
+            self.error = Ending(Cause.WANTED, "the body of the requested article is missing")
             self._feed.settle(Outcome.MISSING, run.tokens, "")
             return []
         self._sent, self._wanted = SentRun(0, run.tokens, Command.ARTICLE, now), None

@@ -36,9 +36,9 @@ class DeflateCodec:
         try:
             plain = self._decompressor.decompress(data, MAX_DECOMPRESSED_BYTES)
         except zlib.error as error:
-            raise CompressionError(f"the peer sent what is not compressed: {error}") from error
+            raise CompressionError(f"the peer sent invalid compressed data: {error}") from error
         if len(plain) >= MAX_DECOMPRESSED_BYTES:
-            raise CompressionError("the peer sent more at once than replies need")
+            raise CompressionError("the peer's reply exceeds the decompression limit")
         return plain
 
 
@@ -68,7 +68,7 @@ class PeerTransport:
             ssl_handshake_timeout=handshake_timeout,
         )
         if secured is None:
-            raise ConnectionError("the connection broke")
+            raise ConnectionError("the connection was lost")
         self.open(secured)
 
     def compress(self) -> None:
@@ -76,7 +76,7 @@ class PeerTransport:
         self._deflate = DeflateCodec()
 
     def write(self, batch: list[Buffer]) -> None:
-        """Send a batch, unless the connection broke: uvloop would raise, and `connection_lost` follows anyway."""
+        """Send a batch, unless the connection was lost: uvloop would raise, and `connection_lost` follows anyway."""
         if self._transport and not self._transport.is_closing():
             self.wrote = True
             self._transport.writelines([self._deflate.pack(batch)] if self._deflate else batch)

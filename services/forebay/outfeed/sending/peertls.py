@@ -25,7 +25,7 @@ def ssl_context(settings: TlsSettings) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cadata=settings.ca_bundle or None)
     except (ssl.SSLError, ValueError) as error:
-        raise ValueError("is no certificate in PEM") from error
+        raise ValueError("is not a PEM certificate") from error
     if not settings.verify:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

@@ -8,7 +8,7 @@ from forebay.outfeed.sending.feed import Outcome
 MAX_LINE = 1024
 """Octets of a reply line without its end and its message-id. RFC 3977 allows 512 with both; some servers exceed it."""
 
-TOO_LONG = Ending(Cause.PROTOCOL_ERROR, "the peer sent a line that is too long for a reply")
+TOO_LONG = Ending(Cause.PROTOCOL_ERROR, "the peer sent a reply line that is too long")
 
 ACCEPTED = frozenset((b"235", b"239"))
 
@@ -118,5 +118,5 @@ def fatal_reply(line: bytes, prefix: str = "") -> Ending:
     """What a reply means that ends the connection (one of `FATAL_CODES`, or a greeting), told in the peer's own words."""
     text = f"{prefix}{printable(line)[:200]}"
     if line[:3] == b"480":
-        return Ending(Cause.AUTH_FAILED, f"the peer wants a login, see spec.auth: {text}")
+        return Ending(Cause.AUTH_FAILED, f"the peer requires a login, see spec.auth: {text}")
     return Ending(Cause.REFUSED, text)

@@ -108,7 +108,7 @@ class ReplyClassifier:
 
     def unsolicited(self, line: bytes) -> None:
         """A reply came while no command was unanswered."""
-        self.error = self._fatal_error(line, line, b"") or _protocol_error("a reply without a command", line)
+        self.error = self._fatal_error(line, line, b"") or _protocol_error("unsolicited reply", line)
 
     def _fatal_error(self, line: bytes, form: bytes, message_id: bytes) -> Ending | None:
         """Why the connection cannot go on after the reply, if so. `form` alone decides: it need not be asked twice."""

@@ -99,7 +99,7 @@ async def test_a_peer_without_tls_gets_nothing(peer, feed):
     peer.tls = None
     await peer.start()
     async with polled(feed, peer.port, tls=TlsSettings(starttls=True, verify=False)):
-        assert "does not secure connections: STARTTLS was answered: 500" in await ended(feed)
+        assert "declined TLS: STARTTLS was answered: 500" in await ended(feed)
     assert feed.cause is Cause.TLS_FAILED
 
 
@@ -117,7 +117,7 @@ async def test_a_peer_that_speaks_before_tls_is_not_believed(feed):
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
     async with polled(feed, server.sockets[0].getsockname()[1], tls=TlsSettings(starttls=True, verify=False)):
-        assert await ended(feed) == "the peer said more in clear after it had agreed to STARTTLS"
+        assert await ended(feed) == "the peer sent unencrypted data after accepting STARTTLS"
     await served.wait()
     server.close()
     await server.wait_closed()
@@ -126,7 +126,7 @@ async def test_a_peer_that_speaks_before_tls_is_not_believed(feed):
 async def test_a_peer_that_is_no_tls_server_is_told(peer, feed):
     await peer.start()
     async with polled(feed, peer.port, connect_timeout=60, tls=TlsSettings(verify=False)):
-        assert "cannot be secured" in await ended(feed)
+        assert "TLS handshake" in await ended(feed)
     assert feed.cause is Cause.TLS_FAILED
 
 
@@ -152,5 +152,5 @@ async def test_a_peer_that_does_not_compress_is_fed_plainly(peer, feed):
 
 
 def test_authorities_that_are_none_are_told():
-    with pytest.raises(ValueError, match="is no certificate in PEM"):
+    with pytest.raises(ValueError, match="is not a PEM certificate"):
         ssl_context(TlsSettings(ca_bundle="nonsense"))

@@ -75,7 +75,7 @@ async def test_packets_are_marked_for_routers(address, level, option):
 
 async def test_an_algorithm_that_the_kernel_lacks_is_told(listener):
     port, _ = listener
-    with pytest.raises(OSError, match="does not have or allow the congestion control mystery"):
+    with pytest.raises(OSError, match="algorithm mystery is unavailable or not permitted"):
         await dial("127.0.0.1", port, NetworkSettings(congestion_control="mystery"))
 
 

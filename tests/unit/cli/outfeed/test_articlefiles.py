@@ -29,7 +29,7 @@ def test_a_file_that_is_named_may_have_any_name(folder):
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        pytest.param("gone", "there is no such file or folder", id="missing"),
+        pytest.param("gone", "no such file or directory", id="missing"),
         pytest.param("more.article", "holds no file that ends in .article", id="empty"),
     ],
 )

@@ -135,7 +135,7 @@ def test_accepts(content):
         pytest.param(plain(Path=None), "Path is missing", id="no Path"),
         pytest.param(plain(From=b""), "From is empty", id="empty From"),
         pytest.param(plain(Subject=b" \r\n \t"), "Subject is empty", id="Subject of white space"),
-        pytest.param(plain(Newsgroups=b" , "), "Newsgroups names no group", id="no group"),
+        pytest.param(plain(Newsgroups=b" , "), "Newsgroups lists no group", id="no group"),
         pytest.param(plain(Newsgroups=b"a b"), "white space within a name: a b", id="space in a group"),
         pytest.param(plain(Message_ID=b"<" + b"x" * 240 + b"@forebay.example>"), "over the limit of 250", id="long id"),
         pytest.param(plain(Message_ID=b"one@forebay.example"), "Message-ID has a syntax error", id="no brackets"),

@@ -174,7 +174,7 @@ def test_a_full_disk_leaves_the_room_of_the_open_file(history, folder, monkeypat
     monkeypatch.setattr(os, "posix_fallocate", no_space)
     history.add_batch(keys(10_000, "more"), NOW)
     assert all(map(history.seen, keys(10_000, "more")))
-    with pytest.raises(HistoryFullError, match="free space or remember fewer days"):
+    with pytest.raises(HistoryFullError, match="free space or lower history.remember"):
         history.add_batch(keys(10_000, "too many"), NOW)
     assert len(list(folder.iterdir())) == 1
 
@@ -186,11 +186,11 @@ def no_space(descriptor, offset, length):
 @pytest.mark.parametrize(
     ("age", "told"),
     [
-        pytest.param(None, "header Date is no date", id="no date"),
+        pytest.param(None, "header Date is not a valid date", id="not a valid date"),
         pytest.param(10 * DAY_MS, "", id="just remembered"),
         pytest.param(10 * DAY_MS + 1, "too old: Date is over 10 days ago", id="too old"),
-        pytest.param(-DAY_MS, "", id="a day ahead"),
-        pytest.param(-DAY_MS - 1, "over a day ahead", id="in the future"),
+        pytest.param(-DAY_MS, "", id="a day in the future"),
+        pytest.param(-DAY_MS - 1, "more than a day in the future", id="in the future"),
     ],
 )
 def test_dates_outside_of_what_is_remembered_are_a_problem(history, age, told):

@@ -79,10 +79,10 @@ def test_sync_after_close_does_nothing(path):
 @pytest.mark.parametrize(
     ("harm", "told"),
     [
-        pytest.param(lambda path: os.truncate(path, 10), "shorter than a header", id="cut short"),
-        pytest.param(lambda path: os.truncate(path, 5000), "length does not fit", id="slots missing"),
-        pytest.param(lambda path: overwrite(path, 0, bytes(64)), "header is damaged", id="zeros"),
-        pytest.param(lambda path: overwrite(path, 16, b"\1"), "header is damaged", id="flipped"),
+        pytest.param(lambda path: os.truncate(path, 10), "shorter than its header", id="cut short"),
+        pytest.param(lambda path: os.truncate(path, 5000), "size does not match", id="slots missing"),
+        pytest.param(lambda path: overwrite(path, 0, bytes(64)), "header is corrupt", id="zeros"),
+        pytest.param(lambda path: overwrite(path, 16, b"\1"), "header is corrupt", id="flipped"),
     ],
 )
 def test_a_damaged_file_is_refused(path, harm, told):

@@ -86,7 +86,7 @@ def test_an_article_may_have_as_many_octets_as_the_limit():
 def test_a_longer_article_is_swallowed_and_told(step):
     text = b"TAKETHIS <a@b>\r\n" + b"x" * (LIMIT - 4) + b"\r\n.\r\nDATE\r\n"
     swallowed, date = read(*(text[at : at + step] for at in range(0, len(text), step)))
-    assert swallowed == Command(b"TAKETHIS", b"<a@b>", b"", "article of 101 octets is over the limit of 100")
+    assert swallowed == Command(b"TAKETHIS", b"<a@b>", b"", "article of 101 bytes is over the limit of 100")
     assert date.verb == b"DATE"
 
 
@@ -101,7 +101,7 @@ def test_of_a_longer_article_nothing_is_kept():
 def test_a_line_over_the_limit_is_told_without_its_argument():
     long = b"CHECK <" + b"x" * 1000 + b"@b>\r\nDATE\r\n"
     over, date = read(long[:300], long[300:700], long[700:])
-    assert over == Command(b"CHECK", b"", None, "line is over the limit of 512 octets")
+    assert over == Command(b"CHECK", b"", None, "line is over the limit of 512 bytes")
     assert date.verb == b"DATE"
 
 

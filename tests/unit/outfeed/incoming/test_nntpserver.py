@@ -66,7 +66,7 @@ def answer(server: NntpServer, text: bytes) -> bytes:
         (b"CHECK <no-at>", b"438 <no-at> Message-ID has a syntax error"),
         (b"CHECK <" + b"x" * 260 + b"@b>", b"438 <xxx"),
         (b"CHECK \x01\xff", b"438 ?? "),
-        (b"CHECK " + b"x" * 600, b"501 line is over the limit of 512 octets"),
+        (b"CHECK " + b"x" * 600, b"501 line is over the limit of 512 bytes"),
         (b"IHAVE", b"501 "),
         (b"IHAVE <no-at>", b"435 Message-ID has a syntax error"),
         (b"STAT", b"412 "),
@@ -137,9 +137,9 @@ def test_answers_to_articles_wait_for_their_verdicts(server):
 @pytest.mark.parametrize(
     ("judged", "takethis", "ihave"),
     [
-        (IntakeResult(Verdict.ACCEPTED), b"239 <a@b>\r\n", b"235 article taken\r\n"),
+        (IntakeResult(Verdict.ACCEPTED), b"239 <a@b>\r\n", b"235 article accepted\r\n"),
         (IntakeResult(Verdict.DUPLICATE), b"439 <a@b> seen before\r\n", b"437 seen before\r\n"),
-        (IntakeResult(Verdict.NO_PEER), b"239 <a@b>\r\n", b"235 article taken\r\n"),
+        (IntakeResult(Verdict.NO_PEER), b"239 <a@b>\r\n", b"235 article accepted\r\n"),
         (IntakeResult(Verdict.REJECTED, "why"), b"439 <a@b> why\r\n", b"437 why\r\n"),
     ],
 )
@@ -160,7 +160,7 @@ def test_tells_verdicts(server, judged, takethis, ihave):
         (b"TAKETHIS <" + b"x" * 600 + b"@b>\r\n" + ARTICLE, b"501 line is over"),
         (b"TAKETHIS <no-at>\r\n" + ARTICLE, b"439 <no-at> Message-ID has a syntax error"),
         (b"TAKETHIS <c@d>\r\n" + ARTICLE, b"439 <c@d> header Message-ID is not the message-id"),
-        (b"TAKETHIS <a@b>\r\n" + b"x" * 1000 + b"\r\n.\r\n", b"439 <a@b> article of 1005 octets is over the limit"),
+        (b"TAKETHIS <a@b>\r\n" + b"x" * 1000 + b"\r\n.\r\n", b"439 <a@b> article of 1005 bytes is over the limit"),
     ],
 )
 def test_refuses_an_article_by_itself_and_goes_on(server, text, expected):

@@ -62,19 +62,19 @@ def article(
             "originators",
             "b.example is not",
         ),
-        ({"originators": "*"}, article(), "originators", "names no originator"),
+        ({"originators": "*"}, article(), "originators", "has no originator"),
         ({"originators": "*", "unnamed_originator": True}, article(), "", ""),
         ({"exclude_path": frozenset({"B.Example"})}, article(), "excludePath", "b.example"),
         ({"exclude_path": frozenset({"b", "example"})}, article(), "", ""),
-        ({"min_size": 1001}, article(), "minSize", "1000 octets, at least 1001"),
+        ({"min_size": 1001}, article(), "minSize", "1000 bytes, at least 1001"),
         ({"min_size": 1000, "max_size": 1000}, article(), "", ""),
-        ({"max_size": 999}, article(), "maxSize", "1000 octets, at most 999"),
+        ({"max_size": 999}, article(), "maxSize", "1000 bytes, at most 999"),
         ({"max_crossposts": 1}, article((b"a", b"b")), "maxCrossposts", "2 groups"),
         ({"max_crossposts": 2}, article((b"a", b"b")), "", ""),
         ({"max_hops": 2}, article(), "maxHops", "3 sites"),
         ({"max_hops": 3}, article(), "", ""),
         ({"hashfeed": (HashShare(1, 1000, 1000),)}, article(), "", ""),
-        ({"hashfeed": (HashShare(1, 1, 1 << 31),)}, article(), "hashfeed", "wanted is 1-1"),
+        ({"hashfeed": (HashShare(1, 1, 1 << 31),)}, article(), "hashfeed", "outside 1-1"),
     ],
 )
 def test_a_rule_stops_an_article_or_does_not(rules, offered, rule, detail):
@@ -103,7 +103,7 @@ def test_peer_numbers_may_have_gaps_and_are_bits():
 
 
 def test_two_peers_cannot_have_one_number():
-    with pytest.raises(ValueError, match="two peers have one number"):
+    with pytest.raises(ValueError, match="duplicate peer number"):
         Routing([PeerRules(1), PeerRules(1)])
 
 

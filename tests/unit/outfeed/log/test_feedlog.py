@@ -314,7 +314,7 @@ async def test_the_reserve_lets_releases_through_when_appends_are_not(disk):
     async with opened(disk, FeedLogSettings(limit=1 << 30, reserve=10_000)) as log:
         await log.append(records(0, 10))
         disk.limit = disk.used() + 9_000
-        with pytest.raises(DiskFullError, match="10000 octets"):
+        with pytest.raises(DiskFullError, match="10000 bytes"):
             await log.append(records(10, 1))
         log.release(0, tokens(0, 10))
         assert len(await log.flush()) == 10

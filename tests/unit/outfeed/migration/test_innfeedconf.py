@@ -102,24 +102,24 @@ def test_includes_may_open_and_close_blocks():
 
 
 def test_an_include_of_itself_ends():
-    with pytest.raises(MigrationError, match="deeper than 10"):
+    with pytest.raises(MigrationError, match="more than 10 deep"):
         read("$INCLUDE loop", {"etc/loop": "$INCLUDE loop"})
 
 
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        pytest.param('a: 1\nb: "x', "etc/innfeed.conf:2: .*no end: close it", id="open quote"),
+        pytest.param('a: 1\nb: "x', "etc/innfeed.conf:2: unterminated string", id="open quote"),
         pytest.param("a: 1\na: 2", "2: a is given twice", id="key twice"),
         pytest.param("peer p {}\npeer p {}", "2: peer p is given twice", id="peer twice"),
-        pytest.param("peer p { group g { } }", "group g stands within peer p", id="group in a peer"),
-        pytest.param("}", "closes nothing", id="stray brace"),
+        pytest.param("peer p { group g { } }", "group g is nested in peer p", id="group in a peer"),
+        pytest.param("}", "unmatched }", id="stray brace"),
         pytest.param("a: 1\npeer p {", "2: the block of p has no end", id="open block"),
         pytest.param("peer p a: 1", "peer p has no block", id="no block"),
-        pytest.param("a:", "the file ends after ':'", id="ends early"),
+        pytest.param("a:", "unexpected end of file after ':'", id="ends early"),
         pytest.param("a: }", "a has no value", id="no value"),
-        pytest.param("a: 2001:db8::1", "a value with a colon needs quotes", id="colons"),
-        pytest.param("a b", "begins neither", id="no colon"),
+        pytest.param("a: 2001:db8::1", "quote values that contain a colon", id="colons"),
+        pytest.param("a b", "expected KEY: VALUE", id="no colon"),
     ],
 )
 def test_tells_what_cannot_be_read(text, problem):

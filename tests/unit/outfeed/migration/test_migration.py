@@ -96,7 +96,7 @@ def test_a_site_with_files_funnels_and_programs():
     }
     told = "\n".join(notes(found))
     assert "peer mill: newsfeeds sends it nothing" in told
-    assert "x-integer: innfeed knows no such key either" in told
+    assert "x-integer: not a known innfeed key" in told
     assert 'keeper@lock.example: it is a program /opt/notify %s | tee "new posts" *: is not fed by innfeed' in told
 
 
@@ -215,15 +215,15 @@ def test_a_setting_that_means_the_default_becomes_nothing(setting):
 @pytest.mark.parametrize(
     ("setting", "note"),
     [
-        ("max-connections: many", "innfeed.conf:1: p: max-connections: 'many' is no whole number of 0 or more"),
-        ("drop-deferred: 1", "innfeed.conf:1: p: drop-deferred: 1 is neither true nor false, so the default stays"),
-        ("no-check-high: x", "innfeed.conf:1: p: no-check-high: 'x' is no number, so the default stays"),
+        ("max-connections: many", "innfeed.conf:1: p: max-connections: 'many' is not a non-negative integer"),
+        ("drop-deferred: 1", "innfeed.conf:1: p: drop-deferred: 1 is neither true nor false, so the default is used"),
+        ("no-check-high: x", "innfeed.conf:1: p: no-check-high: 'x' is not a number, so the default is used"),
         ("no-check-high: 50", "innfeed.conf:1: p: spec.noCheck.low: is above high"),
         ("port-number: 70000", "innfeed.conf:1: p: spec.port: 70000 is above 65535"),
         ("max-connections: 200", "innfeed.conf:1: p: max-connections: 200 became 100"),
         ("log-file: x", "innfeed.conf:1: log-file: nowhere: logs go to standard error"),
         ("username: x", "innfeed.conf:1: p: username, password: one of them is missing"),
-        ("mystery: 1", "innfeed.conf:1: mystery: innfeed knows no such key either"),
+        ("mystery: 1", "innfeed.conf:1: mystery: not a known innfeed key"),
     ],
 )
 def test_a_setting_that_cannot_be_carried_over_is_told(setting, note):
@@ -293,12 +293,12 @@ def test_a_peer_is_paused_when_a_flag_that_decides_is_lost(flag):
     found = migrated(None, f"ME:::\n{FUNNEL}p:*:{flag},Tm:innfeed!")
     [peer] = found.peers
     assert peer.manifest["spec"]["pause"]
-    assert any("the peer is paused until you have looked" in str(note) for note in peer.notes)
+    assert any("the peer is paused until you review it" in str(note) for note in peer.notes)
 
 
 def test_that_moderated_groups_are_told_by_a_header_is_noted():
     [peer] = migrated(None, f"ME:::\n{FUNNEL}p:*:Nm,Tm:innfeed!").peers
-    told = "newsfeeds:3: p: Nm: told by the Approved header, since Forebay knows no list of groups"
+    told = "newsfeeds:3: p: Nm: based on the Approved header, because Forebay has no active file"
     assert told in [str(note) for note in peer.notes]
 
 
@@ -324,7 +324,7 @@ def test_patterns(me, patterns, groups):
 def test_an_entry_that_asks_for_nothing_makes_no_peer():
     found = migrated(None, f"ME:::\n{FUNNEL}p:!*:Tm:innfeed!")
     assert found.peers == []
-    assert notes(found) == ["newsfeeds:3: p: !* asks for no group, so it is left out"]
+    assert notes(found) == ["newsfeeds:3: p: !* matches no group, so it is skipped"]
 
 
 def test_a_pattern_that_cannot_be_carried_over_pauses_the_peer():
@@ -393,11 +393,11 @@ def test_a_funnel_may_lead_through_another():
 @pytest.mark.parametrize(
     ("entry", "note"),
     [
-        ("p:*:Tm:gone!", "newsfeeds:3: p: there is no entry gone!, so it is left out"),
-        ("p:*:Tm:p", "newsfeeds:3: p: there is no entry p, so it is left out"),
-        ("p:*:Tf,Wnm:", "newsfeeds:3: p: it is a file: is not fed by innfeed, so it is left out"),
+        ("p:*:Tm:gone!", "newsfeeds:3: p: there is no entry gone!, so it is skipped"),
+        ("p:*:Tm:p", "newsfeeds:3: p: there is no entry p, so it is skipped"),
+        ("p:*:Tf,Wnm:", "newsfeeds:3: p: it is a file: is not fed by innfeed, so it is skipped"),
         ("p:*:Tc,Wn:nntplink x", "newsfeeds:3: p: it is a channel to nntplink x: is not fed by innfeed"),
-        ("p:*:Tl:", "newsfeeds:3: p: it is a line in the log: is not fed by innfeed, so it is left out"),
+        ("p:*:Tl:", "newsfeeds:3: p: it is a log entry: is not fed by innfeed, so it is skipped"),
         ("p:*:Tc,Wn:imapfeed 'x", "newsfeeds:3: p: it is a channel to imapfeed 'x: is not fed by innfeed"),
     ],
 )
@@ -422,9 +422,7 @@ def test_with_y_a_site_that_innfeed_does_not_know_has_the_values_of_the_file():
 def test_names_become_those_of_resources():
     found = migrated("peer News_1 {} peer news-1 {} peer x@y { ip-name: a }")
     assert list(specs(found)) == ["news-1", "news-1-2", "x-y"]
-    assert "News_1: metadata.name: names of resources are of another form: it is called news-1" in "\n".join(
-        notes(found)
-    )
+    assert "News_1: metadata.name: not a valid or unique resource name; renamed to news-1" in "\n".join(notes(found))
 
 
 def test_notes_hold_no_password():

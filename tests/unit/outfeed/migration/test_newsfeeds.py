@@ -98,7 +98,7 @@ def test_reads_all_fields():
     ("text", "problem"),
     [
         pytest.param("s:a", "nf:1: 's:a' is no entry", id="fields missing"),
-        pytest.param("\n$=a", "nf:2: .* sets no variable", id="nameless variable"),
+        pytest.param("\n$=a", "nf:2: .* is not a variable assignment", id="nameless variable"),
         pytest.param("s:!$X:Tm:", r"s: !\$X names a variable that is not set", id="unknown variable"),
         pytest.param("ME:::\n\nME:::", "nf:3: there is a second entry ME", id="two ME"),
     ],

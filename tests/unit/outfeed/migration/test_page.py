@@ -47,4 +47,4 @@ def test_what_is_carried_over_names_a_field_and_the_rest_says_nowhere():
         if known.convert:
             assert "`" in known.description or "Secret" in known.description, name
         else:
-            assert known.description.startswith("nowhere") or name == "Ap", name
+            assert known.description.startswith("not used") or name == "Ap", name

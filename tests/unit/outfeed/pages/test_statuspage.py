@@ -90,7 +90,7 @@ async def test_html_has_the_figures_of_a_peer(page, fed):
     assert (peer["peer"], peer["state"], peer["accepted"], peer["accept %"]) == ("west", "connected", "1", "33.3")
     assert (peer["active"], peer["idle"], peer["sleeping"], peer["waiting"]) == ("1", "0", "0", "2")
     (articles,) = outline.rows("Articles")
-    names = ("offered", "refused", "rejected", "deferred", "missing", "in flight", "put offs")
+    names = ("offered", "refused", "rejected", "deferred", "missing", "in flight", "deferrals")
     assert [articles[name] for name in names] == ["6", "1", "1", "1", "1", "1", "1"]
 
 
@@ -110,8 +110,8 @@ async def test_limits_of_the_backlog_and_what_they_cost_are_told(house, page, ma
     ledger.dropped["limit-bytes"] = 7
     outline = Outline(await shown(page))
     (spooled,) = outline.rows("Spooled to the backlog")
-    assert (spooled["most octets"], spooled["longest, s"]) == ("5,000,000", "7,200.0")
-    assert outline.rows("Dropped") == [{"peer": "west", "articles": "7", "why": "limit-bytes"}]
+    assert (spooled["max bytes"], spooled["max age, s"]) == ("5,000,000", "7,200.0")
+    assert outline.rows("Dropped") == [{"peer": "west", "articles": "7", "reason": "limit-bytes"}]
     (peer,) = json.loads(await shown(page, "?format=json"))["peers"]
     assert (peer["dropped"], peer["dropped_by_reason"]) == (7, {"limit-bytes": 7})
 
@@ -132,7 +132,7 @@ async def test_what_peers_say_is_escaped(house, page, made):
     made.last.feed.settle(Outcome.REJECTED, made.last.feed.take(1), "439 <script>alert(1)</script>")
     text = await shown(page)
     assert "<script" not in text
-    (row,) = Outline(text).rows("What peers say when they do not take articles")
+    (row,) = Outline(text).rows("Refusals")
     assert row["text"] == "439 <script>alert(#)</script>"
 
 
@@ -141,7 +141,7 @@ async def test_only_the_most_frequent_texts_are_in_html(house, page, made):
     for letter in "abcdefghijklmnopq":
         house.peers["west"].feed.replies.add(Outcome.REJECTED, f"439 {letter}", 1)
     text = await shown(page)
-    assert len(Outline(text).rows("What peers say when they do not take articles")) == TOP_REFUSALS
+    assert len(Outline(text).rows("Refusals")) == TOP_REFUSALS
 
 
 async def test_a_peer_that_cannot_be_reached_sleeps_and_says_why(house, page, made):
@@ -149,10 +149,8 @@ async def test_a_peer_that_cannot_be_reached_sleeps_and_says_why(house, page, ma
     made.last.end("no route")
     outline = Outline(await shown(page))
     (peer,) = outline.rows("Peers")
-    assert (peer["state"], peer["sleeping"]) == ("backing off", peer["most"])
-    assert outline.rows("Troubles") == [
-        {"peer": "west", "why it is in its state": "no route", "last error": "no route"}
-    ]
+    assert (peer["state"], peer["sleeping"]) == ("backing off", peer["max"])
+    assert outline.rows("Errors") == [{"peer": "west", "state reason": "no route", "last error": "no route"}]
 
 
 async def test_one_peer_can_be_asked_for(house, page, made):

@@ -256,5 +256,10 @@ async def test_a_peer_that_comes_and_goes_for_a_day_gets_every_article_once_and_
     assert {name: (earlier[name], size) for name, size in later.items() if size > earlier[name] + 3} == {}
     assert later["entries"] == 0
     events = Counter(entry["event"] for entry in journal)
-    assert events.keys() <= {"line up", "line down", "peer answers", "articles are given up"}, events
+    assert events.keys() <= {
+        "connection established",
+        "connection closed",
+        "first valid reply from peer",
+        "articles dead-lettered",
+    }, events
     assert len(journal) <= 3 * (day.flips + sum(day.tries)) + poison

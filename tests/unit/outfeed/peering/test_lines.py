@@ -267,7 +267,7 @@ async def test_while_a_line_is_up_the_failure_of_another_counts_for_nothing(line
 async def test_a_peer_that_is_wrong_altogether_has_a_cause_of_its_own(lines, made):
     lines.connect_if_needed()
     made.last.open()
-    lines.fail("the peer answers nothing but errors")
+    lines.fail("the peer replies only with errors")
     assert lines.error_cause is Cause.ARTICLES_FAILED
 
 
@@ -284,9 +284,9 @@ async def test_a_line_that_was_asked_to_end_is_no_failure(lines, made):
 async def test_a_peer_that_is_wrong_altogether_is_left_alone_as_long_as_one_that_cannot_be_reached(lines, made):
     lines.connect_if_needed()
     made.last.open()
-    lines.fail("the peer answers nothing but errors")
+    lines.fail("the peer replies only with errors")
     assert not lines.open
-    assert (lines.last_error, lines.next_try_in) == ("the peer answers nothing but errors", 2)
+    assert (lines.last_error, lines.next_try_in) == ("the peer replies only with errors", 2)
 
 
 async def test_a_peer_that_stays_wrong_is_tried_ever_more_seldom(lines, made):
@@ -295,7 +295,7 @@ async def test_a_peer_that_stays_wrong_is_tried_ever_more_seldom(lines, made):
         lines.connect_if_needed()
         made.last.open()
         made.last.answer(Outcome.FAILED, "502 go away")
-        lines.fail("the peer answers nothing but errors")
+        lines.fail("the peer replies only with errors")
         waits.append(lines.next_try_in)
         wait(lines, waits[-1])
     assert waits == [2, 4, 8]
@@ -346,7 +346,7 @@ async def test_the_queue_bounds_how_many_lines_there_are(made):
     made.last.open(capacity=0)
     assert len(lines.open) == 2
     lines.poll(100, 0.0)
-    assert [connection.ended for connection in made.made] == ["", "fewer connections do as well"]
+    assert [connection.ended for connection in made.made] == ["", "scaling down connections"]
     lines.renew(settings(), 10.0)
     lines.poll(100, 0.0)
     lines.poll(100, 0.0)
@@ -377,7 +377,7 @@ async def test_articles_a_second_bound_how_many_lines_there_are(made):
         lines.poll(100, 1.0)
         if lines.dialling:
             made.last.open(capacity=0)
-    assert [connection.ended for connection in made.made] == ["", "fewer connections do as well"]
+    assert [connection.ended for connection in made.made] == ["", "scaling down connections"]
 
 
 # Holding, changing

@@ -245,7 +245,7 @@ async def test_outside_its_hours_a_peer_is_held_and_its_articles_are_kept(house,
     peer = new_peer(house, hours={"windows": [{"days": ["Tue"], "start": "23:00", "end": "01:00"}]})
     peer.start(house.tasks)
     await settle(IDLE)
-    assert peer.pool.held == "it is not the time of spec.hours"
+    assert peer.pool.held == "outside spec.hours"
     assert not made.made
     house.clock.advance(3600)
     peer.poll()
@@ -256,7 +256,7 @@ async def test_outside_its_hours_a_peer_is_held_and_its_articles_are_kept(house,
     made.last.open()
     house.clock.advance(2 * 3600)
     peer.poll()
-    assert made.last.ended == "it is not the time of spec.hours"
+    assert made.last.ended == "outside spec.hours"
 
 
 async def test_a_pause_counts_more_than_the_hours(house, made):

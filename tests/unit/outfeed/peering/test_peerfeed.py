@@ -300,7 +300,7 @@ async def test_a_peer_that_fails_at_everything_is_left_alone_and_nothing_is_give
     await peer.offer(MAX_CONSECUTIVE_FAILURES)
     peer.take()
     peer.settle(Outcome.FAILED, reply="502 go away")
-    assert peer.pool.failures == ["the peer answers nothing but errors: 502 go away"]
+    assert peer.pool.failures == ["the peer replies only with errors: 502 go away"]
     await peer.rest()
     assert not peer.spilled(Kind.DEAD)
     assert peer.feed.ledger.deferred == MAX_CONSECUTIVE_FAILURES

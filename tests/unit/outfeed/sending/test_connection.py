@@ -153,7 +153,7 @@ async def test_a_greeting_without_end_ends_the_connection():
 async def test_replies_after_the_handshake_that_answer_nothing_end_the_connection():
     bench = Bench(1).made()
     bench.say(b"200 hello", b"203 go on", b"238 <0@t>")
-    assert bench.feed.reason == "a reply without a command: 238 <0@t>"
+    assert bench.feed.reason == "unsolicited reply: 238 <0@t>"
 
 
 @pytest.mark.parametrize(("said", "awaited"), [([], "the greeting"), ([b"200 hello"], "MODE STREAM")])
@@ -402,7 +402,7 @@ async def test_a_connection_that_lasted_its_time_runs_empty_and_ends():
     await asyncio.sleep(0)
     assert bench.transport.taken() == b"QUIT\r\n"
     bench.say(b"205 bye")
-    assert bench.feed.reason == "it lasted as long as it may"
+    assert bench.feed.reason == "maximum connection lifetime reached"
     assert len(bench.feed.waiting) == 2
 
 

@@ -30,5 +30,5 @@ def test_what_is_not_compressed_is_told():
 def test_a_bomb_is_not_unpacked():
     packer = zlib.compressobj(9, zlib.DEFLATED, -15)
     bomb = packer.compress(b"\0" * (MAX_DECOMPRESSED_BYTES + 1)) + packer.flush()
-    with pytest.raises(CompressionError, match="more at once than replies need"):
+    with pytest.raises(CompressionError, match="exceeds the decompression limit"):
         DeflateCodec().unpack(bomb)

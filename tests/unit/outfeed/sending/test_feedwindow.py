@@ -338,7 +338,7 @@ def test_a_line_without_an_end_ends_the_connection():
 def test_a_reply_without_a_command_ends_the_connection():
     bench = Bench(1)
     bench.fill()
-    assert bench.reply(*lines(438, 0), *lines(438, 0)).reason == "a reply without a command: 438 <0@t>"
+    assert bench.reply(*lines(438, 0), *lines(438, 0)).reason == "unsolicited reply: 438 <0@t>"
     assert bench.feed.outcomes == {b"<0@t>": Outcome.REFUSED}
 
 

@@ -97,13 +97,13 @@ def test_a_user_may_need_no_password():
 @pytest.mark.parametrize(
     ("line", "meaning"),
     [
-        (b"481 wrong", "does not accept the user name and password"),
+        (b"481 wrong", "rejected the user name or password"),
         (b"482 not now", "the order of the login"),
         (b"483 not in plain", "without TLS"),
         (b"480 use SASL", "another way to log in"),
-        (b"500 what?", "knows no AUTHINFO"),
-        (b"502 no need", "leave spec.auth out"),
-        (b"599 hm", "the login went wrong"),
+        (b"500 what?", "does not support AUTHINFO"),
+        (b"502 no need", "remove spec.auth"),
+        (b"599 hm", "the login failed"),
     ],
 )
 @pytest.mark.parametrize("before", [[], [b"381 password"]], ids=["USER", "PASS"])
@@ -138,7 +138,7 @@ def test_a_peer_that_wants_a_login_says_so(lines):
     for line in lines:
         handshake.answer(line)
     assert handshake.refusal.cause is Cause.AUTH_FAILED
-    assert "the peer wants a login, see spec.auth" in handshake.refusal.reason
+    assert "the peer requires a login, see spec.auth" in handshake.refusal.reason
 
 
 @pytest.mark.parametrize(
@@ -258,4 +258,4 @@ def test_headers_alone_are_asked_for_last(answer):
 def test_a_peer_that_wants_bodies_is_not_fed_headers():
     refusal = after(HandshakeOptions(headfeed=True, streaming=False), b"200 welcome", b"500 what?")[0].refusal
     assert refusal.cause is Cause.REFUSED
-    assert "takes no articles without bodies" in refusal.reason
+    assert "does not accept header-only feeds" in refusal.reason

@@ -116,7 +116,7 @@ def test_a_body_that_is_gone_ends_the_connection():
     bench.reply(b"335 go")
     assert bench.fill() == b""
     assert bench.feed.outcomes == {FIRST: Outcome.MISSING}
-    assert bench.window.error.reason == "the article that the peer waits for is gone"
+    assert bench.window.error.reason == "the body of the requested article is missing"
     assert bench.window.abandon() == []
 
 

@@ -15,7 +15,7 @@ def test_what_is_one_word_can_be_sent(text):
 @pytest.mark.parametrize("text", ["two words", "secret\n", "secret\r", "tab\there", "\x00", "del\x7f"])
 def test_what_would_break_the_command_cannot(text):
     problem = argument_problem(text)
-    assert "take it out" in problem
+    assert "remove it" in problem
     assert text not in problem
 
 
