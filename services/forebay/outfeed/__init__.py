@@ -1,4 +1,4 @@
-"""Outfeed: one masterfeed of articles, fanned out to many peers over streaming NNTP."""
+"""The outfeed service: accepts news articles once and fans them out to many peers over streaming NNTP."""
 
 from forebay.outfeed.configuration import Surroundings
 from forebay.outfeed.service import OutfeedService

@@ -1,4 +1,4 @@
-"""Bodies for connections: from memory while they are new, else from the message store."""
+"""Loads article bodies for sending: recent ones from memory, older ones from the message store."""
 
 import asyncio
 from collections import OrderedDict
@@ -12,21 +12,21 @@ from forebay.outfeed.token import Token
 _key = itemgetter(1)
 
 RECENT_BYTES = 4 << 20
-"""Octets of the newest articles that are kept in memory: a live feed to any number of peers then reads nothing."""
+"""Size of the cache of recent articles. Peers that keep up with the feed cause no disk reads."""
 
 
 class BodyCache:
-    """Loads bodies in wire form."""
+    """A cache of recent article bodies, in wire form, in front of the message store."""
 
     def __init__(self, store: MessageStore) -> None:
         self._store = store
         self._recent: OrderedDict[bytes, bytes] = OrderedDict()
-        """By key, the oldest first."""
+        """Bodies by key, oldest first."""
         self._recent_bytes = 0
         self._fetches: set[asyncio.Task[None]] = set()
 
     def add(self, bodies: Iterable[tuple[bytes, bytes]]) -> None:
-        """Articles that just came in; the oldest make room for them."""
+        """Cache newly accepted bodies, evicting the oldest."""
         recent = self._recent
         for key, body in bodies:
             if key not in recent:
@@ -36,7 +36,7 @@ class BodyCache:
             self._recent_bytes -= len(recent.popitem(last=False)[1])
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
-        """As `Feed.load` has it: bodies in order, or None, and `on_loaded` is called with them."""
+        """Return the bodies in order, or None if a disk read is needed; `on_loaded` then receives them."""
         keys = list(map(_key, tokens))
         bodies = list(map(self._recent.get, keys))
         absent = [key for key, body in zip(keys, bodies, strict=True) if body is None]
@@ -63,5 +63,5 @@ class BodyCache:
             on_loaded(bodies)
 
     async def close(self) -> None:
-        """Wait for the reads that are under way."""
+        """Wait for pending reads."""
         await asyncio.gather(*self._fetches)

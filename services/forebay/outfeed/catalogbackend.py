@@ -1,4 +1,4 @@
-"""An Outfeed's peers as the lifecycle manager sees them."""
+"""Adapts an Outfeed's peers to the lifecycle manager, which detaches, adopts and purges their data."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -18,7 +18,7 @@ KIND = "Peerfeed"
 
 
 class PeerConfiguration:
-    """The Peerfeeds that a document gives an Outfeed, valid or not."""
+    """The Peerfeeds of an Outfeed in one configuration document, both valid and invalid."""
 
     def __init__(self, document: ConfigDocument, outfeed: Outfeed, selection: Selection) -> None:
         found = list(child_specs(document, outfeed.identity, KIND))
@@ -44,7 +44,7 @@ class PeerConfiguration:
 
 
 class PeerBackend(Backend):
-    """Both attributes are set before a configuration is applied."""
+    """Lifecycle backend for peers. `peers` and `configuration` must be set before a configuration is applied."""
 
     kind = KIND
     peers: PeerManager
@@ -73,4 +73,4 @@ class PeerBackend(Backend):
         await self.peers.erase(data_id)
 
     async def replicate(self, catalog: bytes) -> None:
-        """An Outfeed has no replicas."""
+        """Do nothing: an Outfeed has no replicas."""

@@ -1,4 +1,4 @@
-"""What one outfeed reads out of a configuration document: itself, its Spill, and its peers."""
+"""Selects an outfeed's resources from a configuration document: the Outfeed, its Spill and its Peerfeeds."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -19,14 +19,14 @@ from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What a configuration does not say."""
+    """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: ManagedUrl | None
-    """Where the server of a managed Spill listens; None where no servers are run."""
+    """Returns the URL of a managed Spill's server; None if this process cannot run one."""
     target_host: Callable[[Outfeed], str]
-    """Where another Outfeed can be reached."""
+    """Returns the host at which another Outfeed can be reached."""
     nntp_address: str = "127.0.0.1"
-    """Where NNTP is served when an Outfeed names no address."""
+    """NNTP listen address to use if the Outfeed specifies none."""
     aliases: Mapping[str, str] = field(default_factory=dict)
     """Addresses of the services in this process, by the names of their Kubernetes Services."""
 
@@ -53,16 +53,16 @@ class Selection(BaseSelection[Outfeed]):
 
 
 class Selector:
-    """Selects what belongs to the outfeed of one identity."""
+    """Selects the resources of one outfeed, and remembers its last valid Outfeed."""
 
     def __init__(self, identity: NamespacedName, environment: Surroundings, last: Outfeed | None = None) -> None:
         self._identity = identity
         self._environment = environment
         self._last = last
-        """The last sound one, which stays in force while a later one has a fault."""
+        """The last valid Outfeed. Its defaults apply to peers while a newer one is invalid."""
 
     def select(self, document: ConfigDocument) -> Selection:
-        """Read a document; every fault is in the result of the resource that has it."""
+        """Select resources from a document. Each validation error is recorded in the result of its resource."""
         readings = read_objects(document.manifests)
         self._ignore_other_outfeeds(readings)
         selection = Selection(document)
@@ -71,7 +71,7 @@ class Selector:
         return selection
 
     def _ignore_other_outfeeds(self, readings: Iterable[Reading]) -> None:
-        """What another Outfeed lacks around it, as a Spill that we need not know, is told by its own service."""
+        """Clear other Outfeeds' violations, such as a missing Spill: their own services report them."""
         for reading in readings:
             if isinstance(reading.resource, Outfeed) and _identity(reading.resource) != self._identity:
                 reading.violations.clear()

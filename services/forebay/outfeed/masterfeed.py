@@ -1,4 +1,4 @@
-"""The masterfeed: everything that comes in, judged, kept once, logged, and fanned out to the peers that want it."""
+"""The masterfeed: validates incoming articles, stores each once, logs it, and fans it out to subscribed peers."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -24,34 +24,34 @@ if TYPE_CHECKING:
 log = structlog.stdlib.get_logger(__name__)
 
 YIELD_ARTICLES = 200
-"""Articles parsed before others get their turn on the event loop."""
+"""Articles to parse before yielding to the event loop."""
 YIELD_BYTES = 1 << 20
 MAX_INTAKE_BYTES = 64 << 20
-"""Octets of articles that are in work at once."""
+"""Maximum total size of the articles being processed at once."""
 
 
 @dataclass(slots=True)
 class Batch:
-    """Articles on their way to the disk together."""
+    """Articles that are written to disk together."""
 
     done: asyncio.Future[bool]
-    """True once they are kept; False when they could not be."""
+    """Resolves to True once the articles are durable, or False if the write failed."""
     articles: list[Article] = field(default_factory=list)
     peers: list[int] = field(default_factory=list)
-    """For each article the bitmap of the peers that want it."""
+    """Bitmap of subscribed peers, for each article."""
 
 
 class FanOutPosition:
-    """How far the feed log was fanned out. Records behind it may be on disk already."""
+    """The feed log position up to which articles have been fanned out. Later records may already be on disk."""
 
     def __init__(self, head: int) -> None:
         self.head = head
-        """The first seq that was not."""
+        """The first sequence number not yet fanned out."""
 
 
 @dataclass(slots=True)
 class IntakeCounts:
-    """What came in since the start, by verdict."""
+    """Articles received since startup, by verdict."""
 
     accepted: int = 0
     duplicate: int = 0
@@ -61,18 +61,18 @@ class IntakeCounts:
 
 
 class Masterfeed:
-    """Takes articles in. A verdict is returned once it is durable."""
+    """Accepts articles. A verdict is returned only once it is durable."""
 
     def __init__(self, storeroom: Storeroom, clock: Clock) -> None:
         self.limits = ArticleLimits()
         self.reject_old = True
         self.routing = Routing([])
         self.peerfeeds: Mapping[int, Peerfeed] = {}
-        """By peer number."""
+        """Peerfeeds by peer number."""
         self.failure: StoreFailedError | None = None
-        """What the disk failed at; nothing is taken in from then on."""
+        """The disk failure that stopped intake, if any."""
         self.closed = ""
-        """Why nothing is taken in; empty while the intake is open."""
+        """Reason for refusing all articles; empty while intake is open."""
         self.counts = IntakeCounts()
         self.front = FanOutPosition(storeroom.feedlog.head)
         self._storeroom = storeroom
@@ -80,10 +80,10 @@ class Masterfeed:
         self._pending: dict[bytes, Batch] = {}
         self._budget = ByteBudget(MAX_INTAKE_BYTES)
 
-    # What the NNTP listener asks for (`intake.Intake`)
+    # The `Intake` protocol, used by the NNTP listener
 
     def wanted(self, message_ids: Sequence[bytes]) -> list[CheckResult]:
-        """For each message-id whether its article is worth sending."""
+        """Return, for each message ID, whether the sender should send the article."""
         return [self._wanted(message_key(message_id)) for message_id in message_ids]
 
     def _wanted(self, key: bytes) -> CheckResult:
@@ -94,21 +94,21 @@ class Masterfeed:
         return CheckResult.HAVE if self._storeroom.history.seen(key) else CheckResult.SEND
 
     async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
-        """Articles in wire form; see `offer`."""
+        """Offer articles that are in wire form. See `offer`."""
         return await self.offer(articles, wire=True)
 
-    # The way in
+    # Accepting articles
 
     async def offer(self, contents: Sequence[bytes], *, wire: bool) -> list[IntakeResult]:
-        """Judge articles and keep those that a peer wants; returns once every verdict is durable.
+        """Validate articles, store those that a peer wants, and return once every verdict is durable.
 
-        Raises `IntakeFullError` when there is no room: all can be offered again then, and what was kept all the same
-        is a duplicate.
+        Raises `IntakeFullError` if there is no capacity. The whole batch can then be offered again; any article that
+        was stored anyway is reported as a duplicate.
         """
         if self.closed:
             raise IntakeFullError(self.closed)
         async with self._budget.hold(min(sum(map(len, contents)), MAX_INTAKE_BYTES)):
-            # What is on its way to the disk must be fanned out, even if whoever offered it hangs up.
+            # Articles that are being written must be fanned out even if the sender disconnects.
             work = asyncio.ensure_future(self._offer_all(contents, wire))
             return self._count(await asyncio.shield(work))
 
@@ -148,12 +148,12 @@ class Masterfeed:
             await asyncio.wait(pending)
 
     async def stored_body(self, message_id: bytes) -> bytes | None:
-        """An article that some peer needs still, in wire form; None when it is not kept."""
+        """Return an article in wire form, or None if it is not stored because no peer needs it."""
         (body,) = await self._storeroom.store.fetch([message_key(message_id)])
         return body
 
     def judge(self, content: bytes, *, wire: bool = False) -> tuple[Article | None, IntakeResult]:
-        """What `offer` would answer to an article now; the article too where it is good."""
+        """Return the parsed article (None if rejected) and the verdict that `offer` would give, without storing it."""
         try:
             article = parse(content, limits=self.limits, wire=wire)
         except ArticleError as error:
@@ -165,7 +165,7 @@ class Masterfeed:
         return found, judged._replace(message_id=article.message_id)
 
     def _judge(self, content: bytes, wire: bool, batch: Batch) -> IntakeResult | Batch:
-        """A verdict; or the batch that decides it: this one, or that of the article's twin."""
+        """Return a verdict, or the batch whose write decides it: this one, or one that has the same article."""
         try:
             article = parse(content, limits=self.limits, wire=wire)
         except ArticleError as error:
@@ -183,7 +183,7 @@ class Masterfeed:
         return batch
 
     def _history_verdict(self, article: Article) -> IntakeResult | None:
-        """The verdict on an article that was seen, or of which nobody can tell."""
+        """Return a verdict if the article is a duplicate, or its date is outside the history window."""
         history = self._storeroom.history
         if history.seen(article.key):
             return _DUPLICATE
@@ -192,7 +192,7 @@ class Masterfeed:
         return None
 
     async def _await_verdict(self, decider: Batch, batch: Batch) -> IntakeResult:
-        """The verdict of an article that `decider` decides: where that is not its own batch, its twin came first."""
+        """Wait for the deciding batch. If that is another batch, it had the same article first."""
         if decider is batch:
             return _ACCEPTED
         if await asyncio.shield(decider.done):
@@ -200,14 +200,13 @@ class Masterfeed:
         raise IntakeFullError("a concurrent offer of the same article could not be stored: offer it again")
 
     def _finish_batch(self, batch: Batch) -> None:
-        """The batch was kept, or will not be."""
         for article in batch.articles:
             del self._pending[article.key]
         if not batch.done.done():
             batch.done.set_result(False)
 
     async def _write(self, batch: Batch) -> None:
-        """Bodies first, then the log: what the log names is there."""
+        """Write the bodies and then the log, so that the log never refers to a missing body."""
         storeroom, now = self._storeroom, self._now()
         storeroom.feedlog.capacity.check()
         storeroom.history.reserve(len(batch.articles), now)
@@ -229,7 +228,7 @@ class Masterfeed:
         try:
             self._storeroom.history.add_batch(keys, now)
         except HistoryFullError as error:
-            # They are logged, so they go out; at worst they are taken in once more.
+            # They are in the feed log and will be sent; at worst a duplicate is accepted later.
             log.error("accepted articles could not be added to the history", articles=len(keys), reason=str(error))
 
     def _fan_out(self, batch: Batch, first: int, now: int) -> None:
@@ -277,5 +276,5 @@ _NO_PEER = IntakeResult(Verdict.NO_PEER)
 
 
 def _bits(bitmap: int) -> list[int]:
-    """Numbers of the bits that are set."""
+    """Return the positions of the set bits."""
     return [number for number in range(bitmap.bit_length()) if bitmap >> number & 1]

@@ -1,4 +1,4 @@
-"""Options for a peer whose Peerfeed is refused: it keeps receiving into its backlog, and nothing is sent."""
+"""Builds options for a peer whose Peerfeed is invalid: articles accumulate in its backlog, and nothing is sent."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -17,7 +17,7 @@ from forebay.outfeed.peering.peeroptions import PeerOptions, options, rules
 
 NO_HOST = "unknown.invalid"
 SELECTION_FIELDS = frozenset(map(to_camel, PeerRules.__annotations__))
-"""The spec fields that decide which articles a peer gets."""
+"""The spec fields that decide which articles a peer receives."""
 
 
 def misconfigured_options(outfeed: Outfeed, entry: Entry, spec: Mapping[str, Any], problem: str) -> PeerOptions | None:

@@ -1,4 +1,4 @@
-"""All peers of an outfeed: added, changed and detached as the configuration says, and polled every second."""
+"""Manages an outfeed's peers: adds, updates and detaches them as configured, and polls them every second."""
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -22,11 +22,11 @@ from forebay.spill import Change, Spill, SpillError, StateEvent
 log = structlog.stdlib.get_logger(__name__)
 
 DETACH_GRACE = 1.0
-"""Seconds that a peer which is detached has to answer the articles in flight."""
+"""Seconds that a detached peer has to answer the articles in flight."""
 
 
 class PeerManager:
-    """The peers by name."""
+    """The running peers, by name."""
 
     def __init__(
         self, storeroom: Storeroom, masterfeed: Masterfeed, spill: Spill, tasks: Supervisor, clock: Clock
@@ -56,7 +56,7 @@ class PeerManager:
         return len(self._peers)
 
     def __getitem__(self, name: str) -> Peer:
-        """Raises `NotFoundError`."""
+        """Return a peer. Raises `NotFoundError`."""
         try:
             return self._peers[name]
         except KeyError:
@@ -66,7 +66,7 @@ class PeerManager:
 
     @property
     def checkpoints(self) -> Mapping[int, int]:
-        """How far the feed log is done with, by peer number."""
+        """Feed log checkpoints, by peer number."""
         return {peer.number: peer.feed.checkpoint for peer in self._peers.values()}
 
     async def apply(self, wanted: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
@@ -83,7 +83,7 @@ class PeerManager:
         self._run([option for option in options if option.data_id not in busy], numbers)
         if leaving:
             await asyncio.gather(self._masterfeed.written(), *(peer.detach(DETACH_GRACE) for peer in leaving))
-            # A renamed peer could not start while its former self held the spool.
+            # A renamed peer could not start while its old instance held the spool.
             self._run(options, numbers)
         self._applied = self._purge_needed = True
         return violations
@@ -106,7 +106,7 @@ class PeerManager:
 
     async def _register(self, options: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
         """Give each peer a number in the feed log, and return the failures by name."""
-        # One write for all: a write for each would take half a minute for 500. The loop reports what failed.
+        # Register all in one write; one write per peer is too slow for hundreds. The loop reports failures.
         with suppress(OutfeedError, DiskFullError):
             await self._storeroom.feedlog.add_peers([option.data_id for option in options])
         violations = {}
@@ -140,7 +140,7 @@ class PeerManager:
         self._masterfeed.peerfeeds = {peer.number: peer.feed for peer in self._peers.values()}
 
     async def poll(self) -> None:
-        """Once a second."""
+        """Poll all peers, and allow body deletion once every backlog is audited. Call once per second."""
         for peer in self._peers.values():
             peer.poll()
         if self._applied and all(peer.supervisor.audited for peer in self._peers.values()):
@@ -148,7 +148,7 @@ class PeerManager:
         else:
             self._storeroom.store.hold(UNAUDITED)
         if self._purge_needed and self._spill.available and (self._purge is None or self._purge.done()):
-            # It may have to wait for a lease.
+            # A separate task, because it may have to wait for a lease.
             self._purge = self._tasks.spawn("purge orphaned spools", self._purge_orphaned_spools)
 
     async def _purge_orphaned_spools(self) -> None:
@@ -162,7 +162,7 @@ class PeerManager:
                     spool = self._spill.spool(owner)
                     await spool.load()
                     if owner in self._storeroom.feedlog.peers:
-                        # It was added again meanwhile; its own custodian loads it anew.
+                        # The peer was added again meanwhile; its supervisor reloads the spool.
                         continue
                     await spool.purge()
                     log.info("deleted the Redis streams of a removed peer", uid=owner)
@@ -181,5 +181,5 @@ class PeerManager:
                 peer.on_redis_available()
 
     async def stop(self, grace: float) -> None:
-        """Stop all peers; what is in flight has `grace` seconds to be answered."""
+        """Stop all peers, allowing `grace` seconds for articles in flight to be answered."""
         await asyncio.gather(*(peer.stop(grace) for peer in self._peers.values()))

@@ -1,4 +1,4 @@
-"""The outfeed service: what the runtime hosts, put together from a configuration."""
+"""The outfeed service: builds its components from a configuration and runs them."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -47,11 +47,11 @@ POLL_SECONDS = 1.0
 MAINTENANCE_POLLS = 10
 SAMPLE_POLLS = 60
 SHUTDOWN_GRACE = 5.0
-"""Seconds that articles in flight have to be answered when the service is shutting down."""
+"""Seconds to wait at shutdown for replies to articles in flight."""
 
 
 class OutfeedService(BaseService[Outfeed, Selection]):
-    """One Outfeed of a configuration, with its data in a folder of its own."""
+    """Runs one Outfeed resource."""
 
     name = "outfeed"
     kind = "Outfeed"
@@ -60,7 +60,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
     def __init__(
         self, identity: NamespacedName, folder: Path, surroundings: Surroundings, clock: Clock | None = None
     ) -> None:
-        """`identity` is the namespace and name of the Outfeed."""
+        """`identity` is the Outfeed's namespace and name, and `folder` is its data directory."""
         super().__init__(identity, folder, clock)
         self._environment = surroundings
         self._selector = Selector(identity, surroundings)
@@ -74,7 +74,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
 
     @property
     def nntp_port(self) -> int | None:
-        """Where NNTP is served; None when it is not."""
+        """The NNTP listener's port, or None if there is no listener."""
         return self._listener.port if self._listener else None
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
@@ -83,7 +83,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         return [SERVICE, LifecycleServicer(self._lifecycle).register(server), self._backups.register(server)]
 
     async def start(self, tasks: Supervisor) -> None:
-        """Lock the folder. Raises `SettingsError` when another process uses it."""
+        """Lock the data directory. Raises `SettingsError` if another process is using it."""
         await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
@@ -137,7 +137,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         return components
 
     async def _listen(self, components: OutfeedComponents, spec: OutfeedSpec) -> str:
-        """Serve NNTP as the spec says; returns what is wrong."""
+        """Start, update or stop the NNTP listener to match the spec. Return an error message, or ""."""
         wanted = spec.listeners.nntp
         before = self._applied.spec.listeners.nntp if self._applied else None
         if self._listener and wanted != before:
@@ -160,7 +160,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         return ""
 
     async def _run_periodic_tasks(self, components: OutfeedComponents) -> None:
-        """What is done every second, and less often. A failed disk ends the service."""
+        """Poll the peers and flush storage every second. A disk failure stops the service."""
         polls = 0
         while True:
             await self._clock.sleep(POLL_SECONDS)
@@ -180,14 +180,14 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         return self._components.storeroom.backup_source(self._applied) if self._components and self._applied else None
 
     def quiesce(self) -> None:
-        """Take nothing in any more."""
+        """Stop accepting articles."""
         self._servicer.end()
         self._backups.end()
         if self._components:
             self._components.masterfeed.closed = "the service is shutting down"
 
     async def drain(self) -> None:
-        """Finish what is in flight, hand the rest to Redis, and close everything."""
+        """Finish articles in flight, move queued ones to Redis, and close everything."""
         if components := self._components:
             components.masterfeed.closed = "the service is shutting down"
             if self._listener:
@@ -201,7 +201,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         await super().drain()
 
     def collect(self) -> Iterable[Metric]:
-        """All figures of this moment."""
+        """Return the current metrics."""
         if self._components is None:
             return ()
         return chain(
@@ -209,12 +209,12 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         )
 
     def pages(self) -> Mapping[str, Handler]:
-        """The status page."""
+        """Return the handler of the status page."""
         page = StatusPage(self._identity[1], lambda: self._components.peers if self._components else (), self._clock)
         return {PATH: page.answer}
 
     def degradations(self) -> Sequence[Degradation]:
-        """What the service does without."""
+        """Return the conditions that currently impair the service."""
         if self._components is None:
             return [NOT_CONFIGURED]
         spill = self._applied.spec.spill_ref.name if self._applied else ""
@@ -227,7 +227,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
 
 
 def spill_degradations(components: OutfeedComponents, name: str) -> list[Degradation]:
-    """What a configured outfeed does without now for its Spill, whose name is given."""
+    """Return the degradations caused by Redis. `name` is the name of the Spill."""
     found = []
     failing = {peer.options.name: peer.backlog.error for peer in components.peers if peer.backlog.error}
     if failing:
@@ -252,7 +252,7 @@ def peer_degradations(components: OutfeedComponents) -> list[Degradation]:
 
 
 def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
-    """What a configured outfeed does without now for its disk."""
+    """Return the degradations caused by the disk or the feed log limit."""
     found = []
     if components.storeroom.feedlog.capacity.is_full:
         remedy = "restore Redis or the lagging peers, or raise spec.storage.logLimit"

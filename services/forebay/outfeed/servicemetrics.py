@@ -1,4 +1,4 @@
-"""The metrics of an outfeed as a whole; those of its peers are in `peering.peermetrics`."""
+"""Service-wide Prometheus metrics of an outfeed. Per-peer metrics are in `peering.peermetrics`."""
 
 from collections.abc import Iterable
 from itertools import chain
@@ -14,7 +14,7 @@ from forebay.spill import Spill
 
 
 def service_metrics(components: OutfeedComponents, listener: Listener | None, now: float) -> Iterable[Metric]:
-    """Everything, all of one moment; `now` is the time of the wall clock in seconds."""
+    """Return a snapshot of all metrics. `now` is the wall clock time in seconds."""
     return chain(
         peer_metrics(components.peers, now),
         _intake(components.masterfeed.counts),

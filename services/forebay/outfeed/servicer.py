@@ -1,4 +1,4 @@
-"""OutfeedService over gRPC: requests in, the masterfeed's and the peers' answers out."""
+"""The gRPC servicer for OutfeedService."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
@@ -33,7 +33,7 @@ T = TypeVar("T")
 Context = grpc.aio.ServicerContext[Any, Any]
 
 MAX_CONCURRENT_BATCHES = 8
-"""Batches of one Offer stream that are being written while the next is read."""
+"""Batches of one Offer stream that may be processed while the next is read."""
 RETRY_SECONDS = 5.0
 MIN_INTERVAL, MAX_INTERVAL = 0.1, 3600.0
 DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 100, 1000
@@ -47,7 +47,7 @@ _OUTCOMES = {
 
 
 class OutfeedServicer(OutfeedServiceServicer):
-    """Thin: checks requests, and turns what it is told into messages."""
+    """Validates requests and delegates to the masterfeed and the peers. The proto documents each call."""
 
     def __init__(self, clock: Clock) -> None:
         self.masterfeed: Masterfeed | None = None
@@ -57,13 +57,13 @@ class OutfeedServicer(OutfeedServiceServicer):
         self._stopping = asyncio.Event()
 
     def end(self) -> None:
-        """Let long streams end."""
+        """End the open WatchPeers streams."""
         self._stopping.set()
 
     async def Offer(
         self, requests: AsyncIterator[pb.OfferRequest], context: Context
     ) -> AsyncIterator[pb.OfferResponse]:
-        """Take articles in; see the proto."""
+        """Accept articles and stream their verdicts."""
         offers = _OfferPipeline(_configured(self.masterfeed))
         reading = asyncio.ensure_future(offers.read(requests))
         reading.add_done_callback(offers.end)
@@ -77,7 +77,7 @@ class OutfeedServicer(OutfeedServiceServicer):
             offers.cancel()
 
     async def Explain(self, request: pb.ExplainRequest, context: Context) -> pb.ExplainResponse:
-        """Tell who would get an article."""
+        """Report which peers would receive an article."""
         masterfeed, peers = _configured(self.masterfeed), _configured(self.peers)
         if not request.message_id:
             return explanation(masterfeed, peers, request.article.content)
@@ -88,11 +88,11 @@ class OutfeedServicer(OutfeedServiceServicer):
         return explanation(masterfeed, peers, bytes(body), wire=True)
 
     async def ListPeers(self, request: pb.ListPeersRequest, context: Context) -> pb.ListPeersResponse:
-        """Show peers."""
+        """Return the status of peers."""
         return pb.ListPeersResponse(peers=self._statuses(request.peers))
 
     async def WatchPeers(self, request: pb.WatchPeersRequest, context: Context) -> AsyncIterator[pb.WatchPeersResponse]:
-        """Show peers again and again."""
+        """Stream the status of peers periodically."""
         interval = request.interval.ToTimedelta().total_seconds() if request.HasField("interval") else 1.0
         if not MIN_INTERVAL <= interval <= MAX_INTERVAL:
             problem = f"must be between {MIN_INTERVAL:g} s and {MAX_INTERVAL:g} s, got {interval:g} s"
@@ -112,7 +112,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         return pb.PauseResponse(peer=self._status(peer))
 
     async def Resume(self, request: pb.ResumeRequest, context: Context) -> pb.ResumeResponse:
-        """End a pause."""
+        """Resume sending to a peer."""
         peer = _configured(self.peers)[request.peer]
         if peer.options.spec.pause:
             raise FailedPreconditionError(
@@ -122,14 +122,14 @@ class OutfeedServicer(OutfeedServiceServicer):
         return pb.ResumeResponse(peer=self._status(peer))
 
     async def Flush(self, request: pb.FlushRequest, context: Context) -> pb.FlushResponse:
-        """Move what is in memory to the backlog."""
+        """Move a peer's memory queue to its backlog."""
         peer = _configured(self.peers)[request.peer]
         if peer.backlog.error:
             raise UnavailableError(f"peer {request.peer}: {peer.backlog.error}", retry_after=RETRY_SECONDS)
         return pb.FlushResponse(entries=await peer.flush())
 
     async def ListDeadLetters(self, request: pb.ListDeadLettersRequest, context: Context) -> pb.ListDeadLettersResponse:
-        """Show what was given up."""
+        """Return a page of a peer's dead letters."""
         peer = _configured(self.peers)[request.peer]
         size = min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE)
         if size < 0:
@@ -145,12 +145,12 @@ class OutfeedServicer(OutfeedServiceServicer):
     async def ReplayDeadLetters(
         self, request: pb.ReplayDeadLettersRequest, context: Context
     ) -> pb.ReplayDeadLettersResponse:
-        """Queue again what was given up."""
+        """Requeue dead letters."""
         peer = _configured(self.peers)[request.peer]
         return pb.ReplayDeadLettersResponse(entries=await deadletters.replay(peer, _dead_letter_filter(request)))
 
     async def ListRefusals(self, request: pb.ListRefusalsRequest, context: Context) -> pb.ListRefusalsResponse:
-        """Show what peers say when they do not take articles."""
+        """Return the replies with which peers declined articles."""
         return pb.ListRefusalsResponse(peers=map(peer_refusals, self._select_peers(request.peers)))
 
     def _statuses(self, names: Sequence[str]) -> list[pb.PeerStatus]:
@@ -173,7 +173,7 @@ class OutfeedServicer(OutfeedServiceServicer):
 
 
 class _OfferPipeline:
-    """The batches of one Offer stream: several are in work at once, and answered in their order."""
+    """Processes the batches of one Offer stream concurrently and returns their verdicts in order."""
 
     def __init__(self, masterfeed: Masterfeed) -> None:
         self._masterfeed = masterfeed
@@ -181,7 +181,7 @@ class _OfferPipeline:
         self._work: asyncio.Queue[tuple[int, asyncio.Task[list[IntakeResult]]] | None] = asyncio.Queue()
 
     async def read(self, requests: AsyncIterator[pb.OfferRequest]) -> None:
-        """Begin to judge each batch as it comes in."""
+        """Start processing each batch as it arrives."""
         loop = asyncio.get_running_loop()
         async for request in requests:
             await self._slots.acquire()
@@ -190,11 +190,11 @@ class _OfferPipeline:
             self._work.put_nowait((request.first, task))
 
     def end(self, _: "asyncio.Future[None]") -> None:
-        """No more batches come."""
+        """Mark the end of the request stream."""
         self._work.put_nowait(None)
 
     async def judged(self) -> AsyncIterator[tuple[int, list[IntakeResult]]]:
-        """The number of the first article and the verdicts of each batch. Raises `ResourceExhaustedError`."""
+        """Yield each batch's first article number and its verdicts. Raises `ResourceExhaustedError`."""
         while (item := await self._work.get()) is not None:
             first, task = item
             try:
@@ -205,14 +205,14 @@ class _OfferPipeline:
                 self._slots.release()
 
     def cancel(self) -> None:
-        """Nobody waits for what is left."""
+        """Cancel the remaining batches."""
         while not self._work.empty():
             if item := self._work.get_nowait():
                 item[1].cancel()
 
 
 def _runs(first: int, judged: Sequence[IntakeResult]) -> Iterator[pb.Verdict]:
-    """Verdicts as runs of equal outcomes; each rejected article for itself."""
+    """Group verdicts into runs of equal outcome. Each rejected article gets its own run."""
     for verdict, run in groupby(judged, key=lambda item: item.verdict):
         items = list(run)
         if verdict is not Verdict.REJECTED:
@@ -233,7 +233,7 @@ def _runs(first: int, judged: Sequence[IntakeResult]) -> Iterator[pb.Verdict]:
 def explanation(
     masterfeed: Masterfeed, peers: PeerManager, content: bytes, *, wire: bool = False
 ) -> pb.ExplainResponse:
-    """What would become of an article, and for each peer why."""
+    """Return the verdict that an article would get, and the routing decision for each peer."""
     article, judged = masterfeed.judge(content, wire=wire)
     response = pb.ExplainResponse(
         outcome=_OUTCOMES[judged.verdict], reason=judged.reason, message_id=judged.message_id.decode("ascii", "replace")

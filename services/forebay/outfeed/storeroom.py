@@ -1,4 +1,4 @@
-"""The storeroom: everything that an outfeed keeps on its disk, opened, flushed and closed in the right order."""
+"""An outfeed's on-disk state (bodies, feed log, history, outcome log), opened, flushed and closed in order."""
 
 import asyncio
 from collections.abc import Mapping
@@ -23,14 +23,14 @@ log = structlog.stdlib.get_logger(__name__)
 
 HISTORY = "history"
 UNAUDITED = "backlogs not audited"
-"""Why bodies are kept: some peer's entries on Redis may be gone, and must be put back first."""
+"""Hold that blocks body deletion until entries that Redis may have lost are restored."""
 RELEASE_BATCH = 500
-"""References let go of before others get their turn on the event loop."""
+"""References to release before yielding to the event loop."""
 
 
 @dataclass(frozen=True)
 class Storeroom:
-    """What is on disk. Make it with `open`."""
+    """The stores in an outfeed's data directory. Create it with `open`."""
 
     directory: Path
     store: MessageStore
@@ -41,7 +41,7 @@ class Storeroom:
 
     @classmethod
     async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "Storeroom":
-        """Recover what is in a folder; takes seconds where there are millions of articles."""
+        """Open a data directory and recover its state. Takes seconds for millions of articles."""
         return await asyncio.to_thread(cls._open, directory, log_limit, remember, clock)
 
     @classmethod
@@ -62,12 +62,12 @@ class Storeroom:
 
     @property
     def disk_free(self) -> int:
-        """Octets that the disk has room for."""
+        """Free disk space in bytes."""
         return RealDisk(self.directory).free_bytes()
 
     @property
     def disk_full(self) -> bool:
-        """Only what frees space may still be written."""
+        """Whether free space is below the reserve, so that only writes that free space are allowed."""
         return self.disk_free < StoreSettings().reserve
 
     def backup_source(self, outfeed: Outfeed) -> BackupSource:
@@ -80,9 +80,9 @@ class Storeroom:
         return BackupSource(outfeed, (HISTORY, OUTCOMES), StoreSettings().reserve, self.history.files())
 
     async def flush(self, checkpoints: Mapping[int, int]) -> None:
-        """Make releases and the peers' checkpoints durable, then let go of the bodies that nobody needs any more.
+        """Make releases and checkpoints durable, then release the bodies that are no longer needed.
 
-        A full disk puts it off. Raises `StoreFailedError`.
+        If the disk is full, the work is left to the next flush. Raises `StoreFailedError`.
         """
         for peer, seq in checkpoints.items():
             self.feedlog.advance(peer, seq)
@@ -96,9 +96,9 @@ class Storeroom:
             await asyncio.sleep(0)
 
     async def maintain(self, front: int, now: int) -> None:
-        """Write the history, forget what is too old, and delete what of the feed log is needed no more.
+        """Expire and sync the history, then compact the feed log.
 
-        all articles before `front` are in the history by now. Raises `StoreFailedError`.
+        All articles before `front` must already be in the history. Raises `StoreFailedError`.
         """
         self.history.expire(now)
         await asyncio.to_thread(self.history.flush)
@@ -106,7 +106,7 @@ class Storeroom:
         await self.feedlog.tidy()
 
     async def close(self) -> None:
-        """Write everything and close it in order."""
+        """Flush and close all stores."""
         self.store.remove(await self.feedlog.close())
         await self.bodies.close()
         await asyncio.to_thread(self.outcomes.close)

@@ -1,4 +1,4 @@
-"""Tokens: what stands for an article in queues, spill streams and on connections. A token never holds a body."""
+"""Tokens: small references to articles, used in queues, Redis streams and connections in place of the body."""
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -15,39 +15,36 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Token(NamedTuple):
-    """One article as one peer's queue knows it."""
+    """A reference to an article in one peer's queue."""
 
     message_id: bytes
-    """With its angle brackets."""
+    """Includes the angle brackets."""
     key: bytes
-    """16 octets made of the message-id: the name of the body in the message store, and of the article in history."""
+    """16-byte hash of the message ID; identifies the article in the message store and the history."""
     seq: int
     """Position in the feed log."""
     arrival: int
     """Milliseconds since the epoch."""
     size: int
-    """Octets in wire form: dots doubled, with the terminating dot."""
+    """Size in bytes in wire form (dot-stuffed, with the terminating dot)."""
     tries: int
-    """How often a peer has put it off or failed on it."""
+    """Number of times that the peer has deferred the article or failed on it."""
 
     def encode(self) -> bytes:
-        """The token as an entry of a spill stream; the key is left out, for the message-id yields it."""
+        """Serialize the token as a Redis stream entry. The key is omitted because it derives from the message ID."""
         return _HEADER.pack(self.seq, self.arrival, self.size, min(self.tries, MAX_TRIES)) + self.message_id
 
     def retried(self) -> "Token":
-        """The same article after one more try."""
+        """Return a copy with `tries` incremented."""
         return self._replace(tries=self.tries + 1)
 
 
 _token: Callable[[Iterable[object]], Token] = partial(tuple.__new__, Token)
-"""A token of its fields; the constructor of a named tuple is Python code, which takes three times as long."""
+"""Fast constructor: a named tuple's own is Python code and takes three times as long."""
 
 
 def decode(entry: bytes) -> Token:
-    """Read an entry of a spill stream.
-
-    Raises `ValueError` when it is shorter than a token.
-    """
+    """Parse a Redis stream entry. Raises `ValueError` if it is too short."""
     if len(entry) <= _HEADER.size:
         raise ValueError(
             f"spill entry of {len(entry)} bytes is too short for a token: expected more than {_HEADER.size}"
@@ -58,10 +55,7 @@ def decode(entry: bytes) -> Token:
 
 
 def decode_all(entries: Sequence[bytes]) -> list[Token]:
-    """As `decode` for many, at a third of the cost.
-
-    Raises `ValueError` when any of them is shorter than a token.
-    """
+    """Parse many entries at a third of the cost of `decode`. Raises `ValueError` if any is too short."""
     if not entries:
         return []
     if min(map(len, entries)) <= _HEADER.size:
@@ -72,7 +66,7 @@ def decode_all(entries: Sequence[bytes]) -> list[Token]:
 
 
 def read_token(data: bytes) -> Token | None:
-    """The token in an entry; None, and a line in the log, when it is none."""
+    """Parse an entry, or log an error and return None if it is invalid."""
     try:
         return decode(data)
     except ValueError as error:

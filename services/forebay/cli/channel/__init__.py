@@ -1,1 +1,1 @@
-"""`forebay channel`: the program that innd writes to in innfeed's place."""
+"""`forebay channel`: a replacement for innfeed that forwards articles from innd to an outfeed."""

@@ -1,4 +1,4 @@
-"""The channel: lines in, articles out to an outfeed, and innd's instructions in between."""
+"""Implements `forebay channel`: offers the articles named on standard input, and runs innd's commands."""
 
 import asyncio
 import math
@@ -22,16 +22,16 @@ from forebay.runtime import ServiceError
 from forebay.runtime.signals import Signals
 
 READ_BATCH = 100
-"""Articles that are read from the spool in one go."""
+"""Number of articles to read from the spool at once."""
 IGNORED_INSTRUCTIONS = frozenset({"newgroup", "rmgroup", "reload"})
-"""Instructions about groups and newsfeeds, of which a channel keeps nothing."""
+"""Commands about groups and newsfeeds, for which a channel has no state."""
 RETRY_FOREVER = OfferSettings(patience=math.inf)
-"""While the outfeed is away nothing is read any more, and innd keeps what it cannot hand over."""
+"""While the outfeed is unavailable, input is not read, and innd spools the articles itself."""
 log = structlog.stdlib.get_logger(__name__)
 
 
 class ChannelTarget(NamedTuple):
-    """Where the outfeed is, and how long it may be away at the end."""
+    """The outfeed to connect to, and how long to wait for it after the input ends."""
 
     address: str
     tls: Path | None
@@ -39,45 +39,45 @@ class ChannelTarget(NamedTuple):
 
 
 class LineSource(Protocol):
-    """Where lines come from."""
+    """A source of input lines."""
 
     ended: asyncio.Event
-    """Set once nothing more comes in; what came can still be taken."""
+    """Set when the input ends. Buffered lines can still be taken."""
 
     async def take(self) -> list[str]:
-        """The next lines, at least one; empty at the end."""
+        """Wait for and return the next lines; empty at the end of the input."""
 
     def stop(self) -> None:
-        """Take nothing more in."""
+        """Stop reading input."""
 
 
 class ChannelFeeder:
-    """Offers what lines name, in their order, to one outfeed. `run` it once."""
+    """Offers the articles named by input lines to an outfeed, in order. Call `run` once."""
 
     def __init__(
         self, client: OutfeedClient, spool: NewsSpool, lines: LineSource, journal: Journal | None = None
     ) -> None:
         self.missing = 0
-        """Articles that the spool had no more."""
+        """Number of articles that were no longer in the spool."""
         self.skipped = 0
-        """Lines that name no article, or one that no message holds."""
+        """Number of lines that were invalid or named an oversized article."""
         self._client = client
         self._spool = spool
         self._lines = lines
         self._journal = journal
         self._unread: deque[str] = deque()
         self._reading: deque[str] = deque()
-        """Lines of articles that are being read from the spool."""
+        """Lines whose articles are being read from the spool."""
         self._sent: deque[str] = deque()
-        """Lines of articles without a verdict."""
+        """Lines whose articles await a verdict."""
         self._settled = asyncio.Event()
         self._progress = asyncio.Event()
         self._offering = client.offer(self._articles(), RETRY_FOREVER)
 
     async def run(self, grace: float) -> None:
-        """Until the input ends and all is confirmed, or after its end no verdict comes for `grace` seconds.
+        """Run until the input ends and all articles are confirmed, or no verdict follows for `grace` seconds.
 
-        Raises `UndoneError` when lines are left, which the journal keeps if there is one, and `ServiceError`.
+        Raises `UndoneError` if unconfirmed lines remain (the journal, if any, keeps them), or `ServiceError`.
         """
         if self._journal:
             self._unread.extend(self._journal.unconfirmed())
@@ -98,7 +98,7 @@ class ChannelFeeder:
             raise UndoneError(f"{len(unconfirmed)} articles were not confirmed", self._remedy())
 
     async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
-        """Whether a verdict, or the end, comes within `grace` seconds."""
+        """Return whether a verdict arrives, or the stream ends, within `grace` seconds."""
         self._progress.clear()
         progress = asyncio.ensure_future(self._progress.wait())
         done, _ = await asyncio.wait((following, progress), timeout=grace, return_when=asyncio.FIRST_COMPLETED)
@@ -122,7 +122,7 @@ class ChannelFeeder:
             return "They are in the journal and will be offered first at the next start."
         return "They will not be offered again. Use --journal to keep unconfirmed articles."
 
-    # Lines in
+    # Input
 
     async def _articles(self) -> AsyncIterator[bytes]:
         while await self._has_lines():
@@ -154,7 +154,7 @@ class ChannelFeeder:
         return True
 
     def _next(self) -> Instruction | list[ArticleRef]:
-        """An instruction, or the articles before the next."""
+        """Return the next command, or a batch of the article references before it."""
         run: list[ArticleRef] = []
         while self._unread and len(run) < READ_BATCH:
             line = self._unread.popleft()
@@ -174,7 +174,7 @@ class ChannelFeeder:
                 return found
         return run
 
-    # Verdicts back
+    # Verdicts
 
     async def _follow(self, offering: Offering) -> None:
         async for verdict in offering:
@@ -216,7 +216,7 @@ class ChannelFeeder:
 
 
 async def run_channel(target: ChannelTarget, spool: NewsSpool, journal: Path | None) -> None:
-    """Offer what lines on standard input name, until it ends or SIGTERM comes. Raises `UndoneError`."""
+    """Offer the articles named on standard input until it ends or SIGTERM arrives. Raises `UndoneError`."""
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(OutfeedClient.connect(target.address, target.tls))
         signals = await stack.enter_async_context(Signals())
@@ -234,7 +234,7 @@ async def _stop_upon(signals: Signals, lines: StandardInput) -> None:
 
 
 async def offer_article(target: ChannelTarget) -> None:
-    """Offer the one article that standard input is. Raises `UndoneError` when it was rejected."""
+    """Offer standard input as a single article. Raises `UndoneError` if it is rejected."""
     article = normalize_article(await asyncio.to_thread(sys.stdin.buffer.read))
     async with OutfeedClient.connect(target.address, target.tls) as client:
         async for verdict in client.offer([article], OfferSettings(patience=target.grace)):

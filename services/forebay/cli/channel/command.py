@@ -1,4 +1,4 @@
-"""`forebay channel`."""
+"""Command definition for `forebay channel`."""
 
 from pathlib import Path
 from typing import Annotated

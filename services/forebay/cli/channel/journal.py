@@ -1,4 +1,4 @@
-"""The journal of a channel: lines that innd has handed over and the outfeed has not confirmed, in a file."""
+"""The channel's journal: a file of input lines that the outfeed has not yet confirmed."""
 
 import asyncio
 import fcntl
@@ -9,13 +9,13 @@ from types import TracebackType
 from typing import Self
 
 COMPACT_BYTES = 8 << 20
-"""Octets above which a file is written anew, with the lines alone that are not confirmed."""
+"""Size above which the journal is rewritten with only the unconfirmed lines."""
 
 
 class Journal:
-    """The journal of one channel; a second channel waits until the first has ended.
+    """A locked journal file. A second channel waits until the first exits.
 
-    What is added survives the end of the process, not that of the machine: the pipe from innd would not either.
+    Entries survive a process crash but not a machine crash, which would also lose the pipe from innd.
     """
 
     def __init__(self, path: Path) -> None:
@@ -24,7 +24,7 @@ class Journal:
         self._file = -1
 
     async def __aenter__(self) -> Self:
-        """Raises `OSError`."""
+        """Lock and open the journal. Raises `OSError`."""
         lock = self._path.with_name(f"{self._path.name}.lock")
         self._lock = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
         await asyncio.to_thread(fcntl.flock, self._lock, fcntl.LOCK_EX)
@@ -39,23 +39,23 @@ class Journal:
 
     @property
     def needs_compaction(self) -> bool:
-        """Whether it should be written anew."""
+        """Whether the journal should be rewritten."""
         return os.fstat(self._file).st_size > COMPACT_BYTES
 
     def unconfirmed(self) -> list[str]:
-        """Lines that were not confirmed when the last channel ended, and maybe some that were."""
+        """Return the lines left by the previous run. Some may already have been confirmed."""
         text = self._path.read_bytes().decode("utf-8", "surrogateescape")
-        # A line without its end was cut off by the end of the machine.
+        # An unterminated last line was truncated by a machine crash.
         return text.split("\n")[:-1]
 
     def add(self, lines: Iterable[str]) -> None:
-        """Keep lines. Raises `OSError`."""
+        """Append lines. Raises `OSError`."""
         rest = memoryview(_encoded(lines))
-        while rest:  # a disk that is nearly full takes a part
+        while rest:  # a nearly full disk may write only a part
             rest = rest[os.write(self._file, rest) :]
 
     def rewrite(self, lines: Iterable[str]) -> None:
-        """Hold these lines alone. Raises `OSError`; what it held is then held still."""
+        """Replace the journal's content atomically. Raises `OSError`, leaving it unchanged."""
         new = self._path.with_name(f"{self._path.name}.new")
         new.write_bytes(_encoded(lines))
         new.replace(self._path)

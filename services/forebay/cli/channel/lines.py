@@ -1,4 +1,4 @@
-"""Lines that innd writes to a channel: each names an article, or is an instruction to the channel itself."""
+"""Parses the lines that innd writes to a channel: article references and commands."""
 
 import re
 from dataclasses import dataclass
@@ -9,36 +9,36 @@ _TOKEN = re.compile(r"@[0-9A-Fa-f]{36}@")
 
 @dataclass(frozen=True, slots=True)
 class ArticleRef:
-    """An article of INN's spool."""
+    """A reference to an article in INN's spool."""
 
     location: str
-    """Its storage token, or the path of its file."""
+    """Storage token or file path."""
     line: str
-    """The whole line."""
+    """The original input line."""
 
     @property
     def is_token(self) -> bool:
-        """Whether the place is a token, not a path."""
+        """Whether `location` is a storage token."""
         return self.location.startswith("@")
 
 
 @dataclass(frozen=True, slots=True)
 class Instruction:
-    """What the channel is to do once all articles before have been taken."""
+    """A command to run once all earlier articles are confirmed."""
 
     verb: str
     arguments: tuple[str, ...] = ()
 
 
 def is_instruction(line: str) -> bool:
-    """Whether a line is one."""
+    """Return whether a line is a command."""
     return line.lstrip().startswith(INSTRUCTION)
 
 
 def read_line(line: str) -> ArticleRef | Instruction:
-    """What a line says. The token may be any of its words, whatever the order of `W` in newsfeeds; a path is the first.
+    """Parse a line. Raises `ValueError` if it is neither a command nor an article reference.
 
-    Raises `ValueError` where it names no article.
+    A storage token may be in any field, regardless of the order of the `W` flag; a path must be first.
     """
     words = line.split()
     if not words:

@@ -1,4 +1,4 @@
-"""The spool of an INN: its articles by storage token, which its program sm knows, or by the path of a file."""
+"""Reads articles from INN's spool, by storage token (through INN's `sm` program) or by file path."""
 
 import asyncio
 import re
@@ -13,7 +13,7 @@ from forebay.cli.errors import ConfigurationError
 
 SM = Path("/usr/lib/news/bin/sm")
 _NO_SPOOL = ("cannot initialize storage manager", "open of ")
-"""What sm says where it has no spool, or no inn.conf that tells of one; with -q it says nothing of mere articles."""
+"""Errors that `sm` prints if it finds no spool or inn.conf. With -q, it is silent about missing articles."""
 END = b"\r\n.\r\n"
 _BARE_LINE_END = re.compile(rb"(?<!\r)\n")
 
@@ -21,17 +21,17 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class NewsSpool:
-    """Reads articles. Nothing is kept open."""
+    """A reader for INN's spool. It keeps no files open."""
 
     def __init__(self, sm: Path = SM, directory: Path = Path()) -> None:
-        """`directory` is where relative paths begin."""
+        """`directory` is the base for relative paths."""
         self._sm = sm
         self._directory = directory
 
     async def read(self, articles: Sequence[ArticleRef]) -> list[bytes | None]:
-        """The articles as RFC 5536 has them, with CRLF line ends; None for each that is not there any more.
+        """Return the articles with CRLF line endings, and None for each that no longer exists.
 
-        Raises `ConfigurationError` where sm cannot be run or finds no spool.
+        Raises `ConfigurationError` if `sm` cannot be run or finds no spool.
         """
         tokens = [article.location for article in articles if article.is_token]
         by_token = iter(await self._by_tokens(tokens) if tokens else [])
@@ -42,12 +42,12 @@ class NewsSpool:
         found = await self._retrieve(tokens)
         if len(found) == len(tokens):
             return [normalize_article(wire) for wire in found]
-        # Some are gone, and the others do not tell which.
+        # Some are missing, and the output does not show which.
         one_by_one = [await self._retrieve([token]) for token in tokens]
         return [normalize_article(found[0]) if found else None for found in one_by_one]
 
     async def _retrieve(self, tokens: Sequence[str]) -> list[bytes]:
-        """Those that are there, in wire form."""
+        """Return those of the articles that exist, in wire form."""
         try:
             process = await asyncio.create_subprocess_exec(
                 self._sm, "-R", "-q", *tokens, stdin=DEVNULL, stdout=PIPE, stderr=PIPE
@@ -59,7 +59,7 @@ class NewsSpool:
         out, stderr = await process.communicate()
         problem = stderr.decode("utf-8", "replace").strip()
         if any(text in problem for text in _NO_SPOOL):
-            # Its exit status is that of articles that are not there any more.
+            # The exit status is the same as for missing articles, so check the message.
             raise ConfigurationError(problem, "Run the channel as INN's user, with its INNCONF.")
         if problem:
             log.warning("sm reported a problem", problem=problem)
@@ -77,7 +77,7 @@ class NewsSpool:
 
 
 def normalize_article(data: bytes) -> bytes:
-    """An article as RFC 5536 has it, of its wire form (RFC 3977 section 3.1.1) or with the line ends of Unix."""
+    """Convert an article from wire form (RFC 3977 section 3.1.1) or Unix line endings to plain CRLF form."""
     if b"\r\n" not in data[: data.find(b"\n") + 1]:
         return _BARE_LINE_END.sub(b"\r\n", data)
     if not data.endswith(END):

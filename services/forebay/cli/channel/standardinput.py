@@ -1,4 +1,4 @@
-"""Lines from standard input, whatever that is: a pipe, a file or a terminal."""
+"""Reads lines asynchronously from standard input, which may be a pipe, a file or a terminal."""
 
 import asyncio
 import os
@@ -7,13 +7,12 @@ from collections import deque
 from contextlib import suppress
 
 READ_BYTES = 1 << 16
-"""Octets that are read at once."""
 READ_AHEAD = 4
-"""Reads that may wait to be taken; whoever writes has to wait then."""
+"""Maximum number of buffered reads. Beyond it, the writer blocks."""
 
 
 class StandardInput:
-    """Batches of lines, as many as are at hand. `start` reads in a thread, since only that can wait for any input."""
+    """Yields input lines in batches. Reads in a thread, because asyncio cannot wait on regular files."""
 
     def __init__(self, descriptor: int = 0) -> None:
         self._descriptor = descriptor
@@ -23,20 +22,20 @@ class StandardInput:
         self._read: deque[bytes] = deque()
         self._rest = b""
         self.ended = asyncio.Event()
-        """Nothing more is read; what was can still be taken."""
+        """Set when reading stops. Buffered lines can still be taken."""
         self._thread = threading.Thread(target=self._follow, name="standard input", daemon=True)
 
     def start(self) -> None:
-        """Begin to read."""
+        """Start reading."""
         self._thread.start()
 
     def stop(self) -> None:
-        """Take no more than what was read by now."""
+        """End the input after the data read so far."""
         self.ended.set()
         self._readable.set()
 
     async def take(self) -> list[str]:
-        """The next lines, at least one; empty at the end."""
+        """Wait for and return the next lines; empty at the end of the input."""
         while True:
             while not self._read and not self.ended.is_set():
                 self._readable.clear()
@@ -54,7 +53,7 @@ class StandardInput:
         return [_text(rest)] if rest.strip() else []
 
     def _follow(self) -> None:
-        # Once the loop is closed, nobody wants more.
+        # RuntimeError means that the event loop has closed.
         with suppress(RuntimeError):
             while self._slots.acquire() and (data := self._next()):
                 self._loop.call_soon_threadsafe(self._add, data)

@@ -1,1 +1,1 @@
-"""`forebay outfeed` and `forebay top`."""
+"""The `forebay outfeed` and `forebay top` commands."""

@@ -1,4 +1,4 @@
-"""The accounts of a feed: what became of each article at the outfeed and at each peer, and whether it adds up."""
+"""The delivery summary of `forebay up --offer`: article outcomes at the outfeed and at each peer."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -10,24 +10,24 @@ from forebay.cli.output import print_table
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 WAITING = ("deferred", "queued", "in_flight")
-"""What is still to come."""
+"""Counters of articles that are not settled yet."""
 ALWAYS_SHOWN = ("accepted", "refused", "rejected", "deferred", "queued")
-"""Also when all are 0."""
+"""Columns that are shown even if they are zero for every peer."""
 REACHED = ("accepted", "refused")
-"""What the peer has: it took it, or had it already."""
+"""Counters of articles that the peer has: it accepted them or already had them."""
 
 
 @dataclass(frozen=True)
 class DeliverySummary:
-    """The state of a feed at one moment."""
+    """A snapshot of a feed's progress."""
 
     files: int
-    """Articles that were to be offered."""
+    """Number of articles to offer."""
     report: Report
     peers: Sequence[pb.PeerStatus]
 
     def problems(self) -> list[str]:
-        """What is missing or does not add up; nothing when every article reached every peer that wants it."""
+        """Describe undelivered articles and inconsistent counters. Empty if delivery is complete."""
         return [*self._article_problems(), *(problem for peer in self.peers for problem in peer_problems(peer))]
 
     def _article_problems(self) -> Iterator[str]:
@@ -38,7 +38,7 @@ class DeliverySummary:
             yield f"{each.file} was rejected: {each.reason}"
 
     def plain(self) -> dict[str, Any]:
-        """As JSON has it."""
+        """Return the summary as JSON-compatible data."""
         return {
             "articles": self.report.plain(),
             "peers": [
@@ -48,7 +48,7 @@ class DeliverySummary:
         }
 
     def print(self) -> None:
-        """Print both tables, and the outcome."""
+        """Print the article and peer tables, and the result."""
         print()
         counts = verdict_counts(self.report.tally)
         title = "Articles: offered = accepted + duplicate + no peer + rejected"
@@ -66,17 +66,17 @@ class DeliverySummary:
 
 
 def peer_columns(peer: pb.PeerStatus) -> dict[str, int]:
-    """What the articles offered to a peer are divided into."""
+    """Return the counters that sum to a peer's offered articles."""
     return {name: getattr(peer.counters, name) for name in COLUMNS}
 
 
 def is_settled(peers: Iterable[pb.PeerStatus]) -> bool:
-    """Whether nothing waits for any peer."""
+    """Return whether no peer has pending articles."""
     return not any(getattr(peer.counters, name) for peer in peers for name in WAITING)
 
 
 def peer_problems(peer: pb.PeerStatus) -> Iterator[str]:
-    """What a peer lacks, and whether its figures add up."""
+    """Describe a peer's undelivered articles and inconsistent counters."""
     columns, offered = peer_columns(peer), peer.counters.offered
     if sum(columns.values()) != offered:
         yield f"{peer.name}: the columns add up to {sum(columns.values())}, not to the {offered} offered"

@@ -1,4 +1,4 @@
-"""Articles in files: each file is one, with CRLF line ends, neither dot-stuffed nor ended by a dot."""
+"""Finds and reads article files: one article each, with CRLF line endings and no dot-stuffing or terminator."""
 
 import asyncio
 import sys
@@ -11,14 +11,14 @@ from forebay.runtime.clock import Clock
 
 STANDARD_INPUT = Path("-")
 READ_BATCH = 64
-"""Files that are read in one go."""
+"""Number of files to read at once."""
 SUFFIX = ".article"
 
 
 def article_files(paths: Iterable[Path]) -> list[Path]:
-    """The files meant: a folder stands for its article files, in the order of their names.
+    """Expand each directory to its article files, sorted by name.
 
-    Raises `InputError` when a path is not there or a folder has none.
+    Raises `InputError` if a path does not exist or a directory has no article files.
     """
     return [file for path in paths for file in _files(path)]
 
@@ -35,12 +35,12 @@ def _files(path: Path) -> list[Path]:
 
 
 def read_article(file: Path) -> bytes:
-    """The octets of an article. Raises `OSError`."""
+    """Read an article from a file, or from standard input for `-`. Raises `OSError`."""
     return sys.stdin.buffer.read() if file == STANDARD_INPUT else file.read_bytes()
 
 
 async def read_articles(files: Sequence[Path]) -> AsyncIterator[bytes]:
-    """The articles of files, in their order, read beside the event loop. Raises `OSError`."""
+    """Yield the articles in order, reading them in a worker thread. Raises `OSError`."""
     remaining = iter(files)
     while some := list(islice(remaining, READ_BATCH)):
         for article in await asyncio.to_thread(_read_batch, some):
@@ -48,7 +48,7 @@ async def read_articles(files: Sequence[Path]) -> AsyncIterator[bytes]:
 
 
 async def paced(articles: AsyncIterator[bytes], pace: float, clock: Clock) -> AsyncIterator[bytes]:
-    """The same articles, at most so many a second. What was late is not caught up with."""
+    """Yield at most `pace` articles per second, without bursting to catch up after a delay."""
     due = clock.monotonic()
     async for article in articles:
         await clock.sleep(due - clock.monotonic())

@@ -1,4 +1,4 @@
-"""`forebay outfeed`: using a running outfeed."""
+"""Command definitions for `forebay outfeed`."""
 
 from collections.abc import Coroutine
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Offering the files of a folder to an outfeed of this process, and following them to the peers."""
+"""Offers article files to an outfeed started by `forebay up`, and tracks their delivery to the peers."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -14,30 +14,30 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import SystemClock
 
 POLL_SECONDS = 0.2
-"""Between two looks at the peers."""
+"""Interval between peer status updates."""
 
 
 @dataclass
 class Feeding:
-    """One folder's way to the peers."""
+    """One run that offers files and watches the peers."""
 
     files: Sequence[Path]
     address: str
     tls: Path | None
     report: Report
     pace: float | None = None
-    """Most articles a second; None: no limit."""
+    """Maximum articles per second; None means no limit."""
     peers: Sequence[pb.PeerStatus] = ()
     offered: asyncio.Event = field(default_factory=asyncio.Event)
     """Set once every article has its verdict."""
 
     @property
     def accounts(self) -> DeliverySummary:
-        """What is known so far."""
+        """The progress so far."""
         return DeliverySummary(len(self.files), self.report, self.peers)
 
     async def run(self, display: Display, until_delivered: bool) -> None:
-        """Offer all files, and show how they fare: for ever, or until all arrived."""
+        """Offer all files and display progress, until cancelled or, with `until_delivered`, until all are settled."""
         async with OutfeedClient.connect(self.address, self.tls) as client:
             offering = asyncio.ensure_future(self.report.follow(client.offer(self._articles())))
             try:
@@ -57,7 +57,7 @@ class Feeding:
             self.peers = response.peers
             if offered := offering.done():
                 await offering
-                # The figures of the stream may be older than the last verdict.
+                # The streamed counters may be older than the last verdict.
                 self.peers = await client.peers()
             display.show(self.accounts, offered)
             if offered:

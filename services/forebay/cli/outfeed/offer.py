@@ -1,4 +1,4 @@
-"""Offering files to a running outfeed."""
+"""Implements `forebay outfeed offer`."""
 
 import sys
 from collections.abc import Sequence
@@ -21,7 +21,7 @@ class Rejected(NamedTuple):
 
 
 class Report:
-    """What becomes of the articles of files."""
+    """The verdicts on a list of article files."""
 
     def __init__(self, files: Sequence[Path]) -> None:
         self.files = files
@@ -29,7 +29,10 @@ class Report:
         self.rejected: list[Rejected] = []
 
     async def follow(self, offering: Offering) -> None:
-        """Take all verdicts down. Raises `ServiceError`, `ClientError`, `OSError`, or `UndoneError` for a huge file."""
+        """Record all verdicts.
+
+        Raises `ServiceError`, `ClientError`, `OSError`, or `UndoneError` if a file is too large.
+        """
         self.tally = offering.tally
         try:
             async for verdict in offering:
@@ -42,12 +45,12 @@ class Report:
             ) from error
 
     def plain(self) -> dict[str, Any]:
-        """As JSON has it."""
+        """Return the report as JSON-compatible data."""
         return {**verdict_counts(self.tally), "rejections": [each._asdict() for each in self.rejected]}
 
 
 def verdict_counts(tally: Tally) -> dict[str, int]:
-    """Articles by verdict."""
+    """Return article counts by verdict."""
     return {
         "offered": tally.offered,
         "accepted": tally.accepted,
@@ -60,7 +63,7 @@ def verdict_counts(tally: Tally) -> dict[str, int]:
 async def offer_articles(
     paths: Sequence[Path], address: str, tls: Path | None, patience: float, output: Output
 ) -> None:
-    """Offer files, and print what became of them. Raises `UndoneError` when one was rejected."""
+    """Offer files and print the results. Raises `UndoneError` if any article is rejected."""
     files = article_files(paths)
     report = Report(files)
     async with OutfeedClient.connect(address, tls) as client:

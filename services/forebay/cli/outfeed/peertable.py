@@ -1,4 +1,4 @@
-"""Peers as a table: one row a peer."""
+"""Formats peer status as a table or as single lines."""
 
 from collections.abc import Callable, Iterator, Sequence
 
@@ -11,23 +11,22 @@ from forebay.cli.plainmessage import short_name
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 COLUMNS = ("accepted", "refused", "rejected", "deferred", "expired", "dropped", "dead_lettered", "queued", "in_flight")
-"""What the articles offered to a peer are divided into."""
+"""The counters that sum to a peer's offered articles."""
 _SHOWN = ("offered", "accepted", "refused", "rejected", "deferred")
 _STATE = pb.PeerStatus.DESCRIPTOR.fields_by_name["state"]
 _UNLIMITED_WIDTH = 10_000
-"""Columns of a terminal that nothing is too wide for."""
 
 
 def state_name(peer: pb.PeerStatus) -> str:
-    """A peer's state in words."""
+    """Return a peer's state in lower-case words."""
     return short_name(_STATE, peer.state).replace("_", " ")
 
 
 class PeerTable:
-    """The figures of peers. Where the terminal is too narrow for them they are shortened, and queued is left out.
+    """A table with one row per peer. On a narrow terminal, numbers are abbreviated and `queued` is omitted.
 
-    Queued is all that waits to be sent; backlog is the part of the queued and the deferred that is on Redis; rate is in
-    articles a second.
+    `queued` counts all articles waiting to be sent, `backlog` the queued and deferred ones that are in Redis, and
+    `rate` articles per second.
     """
 
     def __init__(self, peers: Sequence[pb.PeerStatus], title: str = "") -> None:
@@ -56,14 +55,14 @@ class PeerTable:
 
 
 def shortened(number: int) -> str:
-    """A number in six characters: whole thousands and millions of the larger ones, rounded down."""
+    """Abbreviate a number to about six characters, rounding down to thousands or millions."""
     if number < 100_000:
         return f"{number:,}"
     return f"{number // 1000:,}K" if number < 10_000_000 else f"{number // 1_000_000:,}M"
 
 
 def peer_line(peer: pb.PeerStatus) -> str:
-    """The same as a line of text."""
+    """Format a peer's status as one line."""
     counters = peer.counters
     fields = " ".join(f"{name} {getattr(counters, name)}" for name in (*_SHOWN, "queued"))
     backlog, rate = peer.backlog.entries, peer.articles_per_second

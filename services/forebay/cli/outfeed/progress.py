@@ -1,4 +1,4 @@
-"""Progress of a feed: a live table, a line for each step, or nothing."""
+"""Displays the progress of a feed as a live table, as log lines, or not at all."""
 
 import sys
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ STARTUP_UPDATES = 10
 
 
 class Display(Protocol):
-    """Where progress is shown."""
+    """A progress display."""
 
     def show(self, summary: DeliverySummary, offered: bool) -> None:
         """Show the current state. `offered`: every article has its verdict, and the peers' counters include it."""
@@ -86,7 +86,7 @@ class NoDisplay:
 
 @contextmanager
 def display(output: Output) -> Iterator[Display]:
-    """What suits the output."""
+    """Create the display that suits the output format and terminal."""
     if output is Output.JSON:
         yield NoDisplay()
     elif sys.stdout.isatty():
@@ -97,7 +97,7 @@ def display(output: Output) -> Iterator[Display]:
 
 
 def headline(summary: DeliverySummary) -> str:
-    """The articles in a line."""
+    """Summarize the verdicts in one line."""
     tally = summary.report.tally
     return (
         f"articles {tally.judged} of {summary.files}: accepted {tally.accepted}, duplicate {tally.duplicate}, "

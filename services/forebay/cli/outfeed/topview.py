@@ -1,4 +1,4 @@
-"""Watching the peers of one or several running outfeeds."""
+"""Implements `forebay top`: live peer statistics from one or more outfeeds."""
 
 import asyncio
 import sys
@@ -26,15 +26,15 @@ HEADERS = ("peer", "state", ">accepted/s", ">refused/s", ">rejected/s", ">accept
 
 @dataclass(frozen=True)
 class Watch:
-    """What is watched, and how it is shown."""
+    """Options of `forebay top`."""
 
     names: Sequence[str]
-    """Of Peerfeeds; empty for all."""
+    """Peerfeed names; empty means all."""
     interval: float
-    """Seconds between two looks."""
+    """Seconds between samples."""
     output: Output
     once: bool = False
-    """Print what two looks tell, and end."""
+    """Sample twice, print the rates and exit."""
 
 
 @dataclass(frozen=True)
@@ -45,19 +45,19 @@ class TopRow:
     """Address of the service."""
     peer: pb.PeerStatus
     accepted: float
-    """Articles a second since the look before; 0 at the first look, as the next two."""
+    """Articles per second since the previous sample, like `refused` and `rejected`; 0 at first."""
     refused: float
     rejected: float
 
     @property
     def backlog(self) -> int:
-        """Articles that wait: queued, put off, and in flight."""
+        """Number of queued, deferred and in-flight articles."""
         counters = self.peer.counters
         return counters.queued + counters.deferred + counters.in_flight
 
     @property
     def accept_percentage(self) -> float | None:
-        """Of the articles answered since the look before, the share that was accepted; of all, when none was."""
+        """Acceptance percentage since the previous sample, or since startup if there were no replies."""
         counters = self.peer.counters
         recent = self.accepted + self.refused + self.rejected
         answered = recent or counters.accepted + counters.refused + counters.rejected
@@ -65,16 +65,16 @@ class TopRow:
 
 
 class PeerSamples:
-    """The last look at each outfeed."""
+    """The latest sample from each outfeed."""
 
     def __init__(self) -> None:
         self.errors: dict[str, str] = {}
-        """What is wrong with an outfeed that does not answer, by address."""
+        """Error messages of unreachable outfeeds, by address."""
         self._times: dict[str, float] = {}
         self._rows: dict[str, list[TopRow]] = {}
 
     def add(self, outfeed: str, response: pb.WatchPeersResponse) -> None:
-        """Another look at an outfeed."""
+        """Record a sample and compute rates from the previous one."""
         time = response.time.ToDatetime(UTC).timestamp()
         before = {row.peer.name: row.peer for row in self._rows.get(outfeed, ())}
         seconds = time - self._times.get(outfeed, time)
@@ -83,7 +83,7 @@ class PeerSamples:
         self.errors.pop(outfeed, None)
 
     def rows(self) -> list[TopRow]:
-        """All peers, those for which most waits first."""
+        """Return all peers, largest backlog first."""
         rows = [row for outfeed in self._rows.values() for row in outfeed]
         return sorted(rows, key=lambda row: (-row.backlog, row.peer.name, row.outfeed))
 
@@ -92,7 +92,7 @@ def _row(outfeed: str, peer: pb.PeerStatus, before: pb.PeerStatus | None, second
     def rate(name: str) -> float:
         if before is None or seconds <= 0:
             return 0.0
-        # A service that was started again counts from 0.
+        # Counters reset when the service restarts.
         rise: int = getattr(peer.counters, name) - getattr(before.counters, name)
         return max(0, rise) / seconds
 
@@ -100,7 +100,7 @@ def _row(outfeed: str, peer: pb.PeerStatus, before: pb.PeerStatus | None, second
 
 
 class TopTable:
-    """Rows with a title; the outfeed is told where there are several."""
+    """The `top` table. It has an outfeed column if there are several outfeeds."""
 
     def __init__(self, rows: Sequence[TopRow], title: str = "", notes: Iterable[str] = ()) -> None:
         self._rows = rows
@@ -120,7 +120,7 @@ class TopTable:
 
 
 def cells(row: TopRow) -> list[str]:
-    """The texts of a row, in the order of `HEADERS`."""
+    """Format a row in the order of `HEADERS`."""
     share = row.accept_percentage
     return [
         row.peer.name,
@@ -143,7 +143,7 @@ def _age(peer: pb.PeerStatus) -> str:
 
 
 async def watch_peers(watch: Watch, addresses: Sequence[str], tls: Path | None) -> None:
-    """Show peers until interrupted; a service that goes away is waited for. With `once` it is not."""
+    """Show peers until interrupted, reconnecting to a service that becomes unavailable unless `once` is set."""
     view = _View(watch, several=len(addresses) > 1)
     following = [asyncio.create_task(_follow(watch, address, tls, view)) for address in addresses]
     try:
@@ -172,7 +172,7 @@ async def _follow(watch: Watch, address: str, tls: Path | None, view: "_View") -
 
 
 async def _sample(watch: Watch, client: OutfeedClient, address: str, view: "_View") -> None:
-    """Look again and again, or as often as `once` needs it."""
+    """Display samples until the stream ends, or two samples with `once`."""
     count = 0
     async for response in client.watch(*watch.names, interval=watch.interval):
         count += 1
@@ -182,7 +182,7 @@ async def _sample(watch: Watch, client: OutfeedClient, address: str, view: "_Vie
 
 
 class _View:
-    """Where looks are shown: the whole screen of a terminal, or line by line."""
+    """Shows samples full-screen on a terminal, and otherwise line by line."""
 
     def __init__(self, watch: Watch, *, several: bool) -> None:
         self.samples = PeerSamples()
@@ -192,7 +192,7 @@ class _View:
         self.screen = Live(console=stdout(), auto_refresh=False, screen=True) if live else None
 
     def show(self, address: str, response: pb.WatchPeersResponse, *, last: bool) -> None:
-        """Another look at one outfeed; `last` is the one that `once` prints."""
+        """Show a sample. `last` marks the one that `once` prints."""
         self.samples.add(address, response)
         time = response.time.ToJsonString()
         if self.screen:
@@ -205,7 +205,7 @@ class _View:
                 print(time, *([address] if self._several else []), peer_line(peer), flush=True)
 
     def show_error(self, address: str, error: UnavailableError) -> None:
-        """An outfeed does not answer."""
+        """Report that an outfeed is unavailable."""
         self.samples.errors[address] = f"waiting for the service at {address}: {error.message}"
         if self.screen:
             self._refresh("")

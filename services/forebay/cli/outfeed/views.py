@@ -1,4 +1,4 @@
-"""Showing and steering the peers of a running outfeed."""
+"""Implements the `forebay outfeed` commands that inspect and control peers."""
 
 import asyncio
 from collections.abc import Sequence
@@ -18,21 +18,21 @@ _OUTCOME = pb.ExplainResponse.DESCRIPTOR.fields_by_name["outcome"]
 
 
 class Chosen(NamedTuple):
-    """Which dead letters are meant; the default is all."""
+    """A dead-letter filter. The default matches all."""
 
     message_ids: Sequence[str] = ()
     reason: str = ""
-    """Text in the reason, whatever the case of its letters."""
+    """Case-insensitive substring of the reason."""
 
 
 async def show_peers(names: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
-    """Print peers as they are now."""
+    """Print the status of peers."""
     async with OutfeedClient.connect(address, tls) as client:
         _print_peers(await client.peers(*names), output)
 
 
 async def explain_article(file: str, address: str, tls: Path | None, output: Output) -> None:
-    """Print who would get an article: that of a file, or the one of a message-id that the outfeed keeps."""
+    """Print which peers would receive an article, given as a file or as the message ID of a stored article."""
     kept = file.startswith("<") and file.endswith(">")
     article = b"" if kept else await asyncio.to_thread(read_article, Path(file))
     async with OutfeedClient.connect(address, tls) as client:
@@ -47,7 +47,7 @@ async def explain_article(file: str, address: str, tls: Path | None, output: Out
 
 
 async def show_refusals(names: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
-    """Print what peers say when they do not take articles."""
+    """Print the replies with which peers declined articles."""
     async with OutfeedClient.connect(address, tls) as client:
         peers = await client.refusals(*names)
     if output is Output.JSON:
@@ -62,19 +62,19 @@ async def show_refusals(names: Sequence[str], address: str, tls: Path | None, ou
 
 
 async def pause_peer(peer: str, address: str, tls: Path | None, output: Output) -> None:
-    """Pause a peer, and print it."""
+    """Pause a peer and print its status."""
     async with OutfeedClient.connect(address, tls) as client:
         _print_peers([await client.pause(peer)], output)
 
 
 async def resume_peer(peer: str, address: str, tls: Path | None, output: Output) -> None:
-    """Resume a peer, and print it."""
+    """Resume a peer and print its status."""
     async with OutfeedClient.connect(address, tls) as client:
         _print_peers([await client.resume(peer)], output)
 
 
 async def flush_peer(peer: str, address: str, tls: Path | None, output: Output) -> None:
-    """Flush a peer, and print how much that was."""
+    """Flush a peer's memory queue and print the number of articles moved."""
     async with OutfeedClient.connect(address, tls) as client:
         entries = await client.flush(peer)
     _print_entries(entries, f"moved to the backlog of {peer}", output)
@@ -83,7 +83,7 @@ async def flush_peer(peer: str, address: str, tls: Path | None, output: Output) 
 async def show_dead_letters(
     peer: str, chosen: Chosen, limit: int, address: str, tls: Path | None, output: Output
 ) -> None:
-    """Print the first articles that were given up for a peer, of those that are chosen."""
+    """Print up to `limit` matching dead letters of a peer."""
     letters: list[pb.DeadLetter] = []
     async with OutfeedClient.connect(address, tls) as client:
         async for letter in client.dead_letters(peer, *chosen.message_ids, reason=chosen.reason):
@@ -101,7 +101,7 @@ async def show_dead_letters(
 
 
 async def replay_dead_letters(peer: str, chosen: Chosen, address: str, tls: Path | None, output: Output) -> None:
-    """Queue given-up articles again, and print how many."""
+    """Requeue matching dead letters and print their number."""
     async with OutfeedClient.connect(address, tls) as client:
         entries = await client.replay(peer, *chosen.message_ids, reason=chosen.reason)
     _print_entries(entries, f"requeued for {peer}", output)

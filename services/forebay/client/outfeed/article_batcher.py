@@ -1,4 +1,4 @@
-"""Articles on their way from where they come from into batches: as many a batch as are at hand."""
+"""Groups articles from a source into batches, without waiting for a batch to fill."""
 
 import asyncio
 from collections.abc import AsyncIterable, AsyncIterator, Iterable, Sequence
@@ -9,11 +9,11 @@ from forebay.client.settings import OfferSettings
 Articles = Iterable[bytes] | AsyncIterable[bytes]
 
 READ_AHEAD = 2
-"""Batches that are read ahead."""
+"""Number of batches to read ahead."""
 
 
 class ArticleBatcher:
-    """Reads a source of articles ahead, bounded, while batches are taken from the other end."""
+    """A bounded buffer: `fill` reads the source while `take` removes batches."""
 
     def __init__(self, articles: Articles, settings: OfferSettings) -> None:
         self._articles = articles
@@ -27,7 +27,7 @@ class ArticleBatcher:
     async def fill(self) -> None:
         """Read the source to its end.
 
-        Raises what the source raises, and `ArticleTooLargeError`; what was read before can still be taken.
+        Raises `ArticleTooLargeError` or any error from the source. Articles already read can still be taken.
         """
         try:
             number = 0
@@ -53,7 +53,7 @@ class ArticleBatcher:
         )
 
     async def take(self) -> Sequence[bytes]:
-        """The next batch; empty at the end of the source. Nothing is lost when this is cancelled."""
+        """Return the next batch, which is empty at the end of the source. Safe to cancel."""
         while not self._ready and not self._ended:
             self._not_empty.clear()
             await self._not_empty.wait()
@@ -69,7 +69,7 @@ class ArticleBatcher:
 
 
 async def _iterate(articles: Articles) -> AsyncIterator[bytes]:
-    """The articles of either kind of source."""
+    """Iterate over a synchronous or asynchronous source."""
     if isinstance(articles, AsyncIterable):
         async for article in articles:
             yield article

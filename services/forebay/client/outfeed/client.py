@@ -1,4 +1,4 @@
-"""A client of OutfeedService."""
+"""The gRPC client for OutfeedService."""
 
 from collections.abc import AsyncIterator
 from datetime import timedelta
@@ -14,14 +14,14 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 
 TIMEOUT = 30.0
-"""Seconds that a call may take; streams have no end."""
+"""Deadline in seconds for unary calls. Streams have none."""
 PAGE = 1000
 
 
 class OutfeedClient(ServiceClient):
-    """Offers articles to an outfeed, and shows and steers its peers. All methods raise `ServiceError`.
+    """Offers articles to an outfeed, and inspects and controls its peers.
 
-    Made within a running event loop:
+    Create it inside a running event loop:
 
         async with OutfeedClient.connect("127.0.0.1:7119") as client:
             async for verdict in client.offer(articles):
@@ -29,34 +29,93 @@ class OutfeedClient(ServiceClient):
     """
 
     def offer(self, articles: Articles, settings: OfferSettings | None = None) -> Offering:
-        """Offer articles from an iterable or an asynchronous one; iterate over the result for the verdicts."""
+        """Offer articles. Nothing is sent until the result is iterated.
+
+        Args:
+            articles: Iterable or async iterable of RFC 5536 articles, with CRLF line endings and no dot-stuffing.
+            settings: Batch sizes and retry behavior. Defaults to `OfferSettings()`.
+
+        Returns:
+            An async iterable of verdicts, in article order. Errors are raised during iteration.
+        """
         return Offering(self._stub, articles, settings)
 
     async def explain(self, article: bytes) -> pb.ExplainResponse:
-        """Which peers would get an article, and why the others not; its headers and the empty line are enough."""
+        """Report which peers would receive an article, and why the others would not. Nothing is stored or sent.
+
+        Args:
+            article: The article, or only its headers followed by an empty line.
+
+        Returns:
+            The verdict that the article would get, and the decision for each peer.
+
+        Raises:
+            ServiceError: The call failed.
+        """
         with service_errors():
             request = pb.ExplainRequest(article=pb.Article(content=article))
             return await self._stub().Explain(request, timeout=TIMEOUT)
 
     async def explain_kept(self, message_id: str) -> pb.ExplainResponse:
-        """The same for an article that the outfeed keeps. Raises `ServiceError` with NOT_FOUND when it does not."""
+        """Like `explain`, for an article that the outfeed has stored.
+
+        Args:
+            message_id: The message ID, with angle brackets.
+
+        Returns:
+            The verdict that the article would get, and the decision for each peer.
+
+        Raises:
+            ServiceError: The article is not stored (NOT_FOUND), or the call failed.
+        """
         with service_errors():
             return await self._stub().Explain(pb.ExplainRequest(message_id=message_id), timeout=TIMEOUT)
 
     async def refusals(self, *names: str) -> list[pb.PeerRefusals]:
-        """What peers say when they do not take articles; without names all."""
+        """List the replies with which peers declined articles since the service started.
+
+        Args:
+            *names: Peerfeed names. If omitted, all peers.
+
+        Returns:
+            The reply counts of each peer, most frequent first.
+
+        Raises:
+            ServiceError: A peer does not exist (NOT_FOUND), or the call failed.
+        """
         with service_errors():
             response = await self._stub().ListRefusals(pb.ListRefusalsRequest(peers=names), timeout=TIMEOUT)
         return list(response.peers)
 
     async def peers(self, *names: str) -> list[pb.PeerStatus]:
-        """Peers as they are now; without names all."""
+        """Get the current status of peers.
+
+        Args:
+            *names: Peerfeed names. If omitted, all peers.
+
+        Returns:
+            The status of each peer.
+
+        Raises:
+            ServiceError: A peer does not exist (NOT_FOUND), or the call failed.
+        """
         with service_errors():
             response = await self._stub().ListPeers(pb.ListPeersRequest(peers=names), timeout=TIMEOUT)
         return list(response.peers)
 
     async def watch(self, *names: str, interval: float = 1.0) -> AsyncIterator[pb.WatchPeersResponse]:
-        """Peers at once, and then every `interval` seconds; without names all."""
+        """Stream the status of peers.
+
+        Args:
+            *names: Peerfeed names. If omitted, all peers.
+            interval: Seconds between updates, from 0.1 to 3600.
+
+        Yields:
+            A snapshot immediately, and then one per interval.
+
+        Raises:
+            ServiceError: A peer does not exist (NOT_FOUND), the interval is invalid, or the service stopped.
+        """
         request = pb.WatchPeersRequest(peers=names, interval=_duration(interval))
         call = self._stub().WatchPeers(request)
         try:
@@ -67,24 +126,64 @@ class OutfeedClient(ServiceClient):
             call.cancel()
 
     async def pause(self, peer: str) -> pb.PeerStatus:
-        """Stop sending to a peer."""
+        """Stop sending to a peer until `resume` or a service restart. Its articles are kept.
+
+        Args:
+            peer: Peerfeed name.
+
+        Returns:
+            The peer's new status.
+
+        Raises:
+            ServiceError: The peer does not exist (NOT_FOUND), or the call failed.
+        """
         with service_errors():
             return (await self._stub().Pause(pb.PauseRequest(peer=peer), timeout=TIMEOUT)).peer
 
     async def resume(self, peer: str) -> pb.PeerStatus:
-        """Go on sending to a paused peer."""
+        """Resume sending to a paused peer.
+
+        Args:
+            peer: Peerfeed name.
+
+        Returns:
+            The peer's new status.
+
+        Raises:
+            ServiceError: The peer does not exist (NOT_FOUND), is paused by `spec.pause` (FAILED_PRECONDITION), or the
+                call failed.
+        """
         with service_errors():
             return (await self._stub().Resume(pb.ResumeRequest(peer=peer), timeout=TIMEOUT)).peer
 
     async def flush(self, peer: str) -> int:
-        """Move what is queued for a peer in memory to its backlog; how many articles that were."""
+        """Move a peer's memory queue to its backlog, and wait until that is durable.
+
+        Args:
+            peer: Peerfeed name.
+
+        Returns:
+            The number of articles moved.
+
+        Raises:
+            ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
+        """
         with service_errors():
             return (await self._stub().Flush(pb.FlushRequest(peer=peer), timeout=TIMEOUT)).entries
 
     async def dead_letters(self, peer: str, *message_ids: str, reason: str = "") -> AsyncIterator[pb.DeadLetter]:
-        """The articles that were given up for a peer, the oldest first; fetched by pages.
+        """List a peer's dead-lettered articles, fetching them page by page.
 
-        All of them, or those of some message-ids, or with a text in their reason.
+        Args:
+            peer: Peerfeed name.
+            *message_ids: Message IDs to match, with angle brackets. If omitted, all.
+            reason: Case-insensitive text that the reason must contain.
+
+        Yields:
+            The matching dead letters, oldest first.
+
+        Raises:
+            ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
         """
         request = pb.ListDeadLettersRequest(peer=peer, page_size=PAGE, message_ids=message_ids, reason=reason)
         while True:
@@ -97,9 +196,18 @@ class OutfeedClient(ServiceClient):
             request.page_token = response.next_page_token
 
     async def replay(self, peer: str, *message_ids: str, reason: str = "") -> int:
-        """Queue given-up articles again; how many they were.
+        """Requeue a peer's dead-lettered articles, with their tries reset.
 
-        All of them, or those of some message-ids, or with a text in their reason.
+        Args:
+            peer: Peerfeed name.
+            *message_ids: Message IDs to match, with angle brackets. If omitted, all.
+            reason: Case-insensitive text that the reason must contain.
+
+        Returns:
+            The number of articles requeued.
+
+        Raises:
+            ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
         """
         request = pb.ReplayDeadLettersRequest(peer=peer, message_ids=message_ids, reason=reason)
         with service_errors():

@@ -1,4 +1,4 @@
-"""Offering articles: batches out, verdicts in, over as many connections as it takes."""
+"""The client side of the Offer stream: sends batches, yields verdicts, and reconnects after failures."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -17,13 +17,18 @@ from forebay.runtime import Clock, SystemClock
 
 
 class Offering:
-    """The verdicts on articles, in their order: iterate over it once, by `async for`.
+    """The verdicts on offered articles, in order. Iterate over it once with `async for`.
 
-    The source is read no faster than the service takes articles. What has no verdict when a connection ends is sent
-    again over the next; the service knows an article by its message-id, so none is taken twice. Raises
-    `ServiceError` when the service refuses, or was away or full for too long, and what the source raises once all its
-    articles before have their verdicts. Ending the loop early ends the offering: what has no verdict by then may or may
-    not have been taken.
+    The source is read only as fast as the service accepts articles. After a disconnect, articles without a verdict are
+    sent again; the service deduplicates them by message ID. If you leave the loop early, articles without a verdict may
+    or may not have been accepted.
+
+    Errors from the source are raised once all earlier articles have their verdicts.
+
+    Raises:
+        ServiceError: The service refused the stream, or stayed unavailable or full for too long.
+        ArticleTooLargeError: An article exceeds the size limit in the settings.
+        ProtocolError: The service sent an invalid verdict.
     """
 
     def __init__(
@@ -33,9 +38,9 @@ class Offering:
         settings: OfferSettings | None = None,
         clock: Clock | None = None,
     ) -> None:
-        """`stub` is asked for anew for every connection. Articles are as RFC 5536 has them, with CRLF line ends."""
+        """Use `OutfeedClient.offer` instead. `stub` is called for each connection attempt."""
         self.tally = Tally()
-        """What is known so far."""
+        """Article counts so far."""
         self._stub = stub
         self._settings = settings or OfferSettings()
         self._batcher = ArticleBatcher(articles, self._settings)
@@ -45,7 +50,7 @@ class Offering:
         self._retrying = Retrying("offering", self._settings.backoff, self._settings.patience, clock or SystemClock())
 
     async def __aiter__(self) -> AsyncIterator[pb.Verdict]:
-        """Runs of verdicts; their numbers count the articles of the source from 0."""
+        """Yield runs of verdicts. Articles are numbered from 0 in source order."""
         reading = asyncio.ensure_future(self._batcher.fill())
         try:
             while True:
@@ -61,7 +66,7 @@ class Offering:
             await asyncio.gather(reading, return_exceptions=True)
 
     async def _stream(self) -> AsyncIterator[pb.Verdict]:
-        """One connection, to its end."""
+        """Run one Offer call to its end."""
         call = self._stub().Offer(self._requests())
         try:
             async for response in call:
@@ -76,7 +81,7 @@ class Offering:
     async def _requests(self) -> AsyncIterator[pb.OfferRequest]:
         for batch in self._window.unsettled():
             yield _request(batch)
-        # Between taking articles and keeping them nothing is awaited: a lost connection cancels this anywhere else.
+        # No await between taking a batch and adding it to the window: a disconnect can cancel at any await.
         while articles := await self._batcher.take():
             batch = self._window.add(articles)
             self.tally.offered = self._window.next

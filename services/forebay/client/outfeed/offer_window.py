@@ -1,4 +1,4 @@
-"""Articles that were sent and have no verdict yet, kept so that they can be sent again."""
+"""Buffers articles that await a verdict, so that they can be resent after a disconnect."""
 
 from collections import deque
 from collections.abc import Iterator, Sequence
@@ -12,19 +12,19 @@ class Batch(NamedTuple):
     """Articles that are sent together."""
 
     first: int
-    """Number of the first; the others count on from it."""
+    """Number of the first article; the others follow consecutively."""
     articles: Sequence[bytes]
     size_bytes: int
 
 
 class OfferWindow:
-    """Batches in their order. Articles are numbered from 0."""
+    """The unsettled batches, in order. Articles are numbered from 0."""
 
     def __init__(self) -> None:
         self.size_bytes = 0
-        """Octets of the batches that still lack a verdict."""
+        """Total size of the batches that are not fully settled."""
         self.next = 0
-        """Number that the next article gets."""
+        """Number of the next article."""
         self._settled = 0
         self._batches: deque[Batch] = deque()
 
@@ -32,7 +32,7 @@ class OfferWindow:
         return self.next - self._settled
 
     def add(self, articles: Sequence[bytes]) -> Batch:
-        """Number the articles of a batch, and keep them."""
+        """Number a batch of articles and buffer it."""
         batch = Batch(self.next, articles, sum(map(len, articles)))
         self._batches.append(batch)
         self.next += len(articles)
@@ -40,10 +40,7 @@ class OfferWindow:
         return batch
 
     def settle(self, verdict: pb.Verdict) -> None:
-        """Let go of what has a verdict now.
-
-        Raises `ProtocolError` when it is not about the articles whose turn it is.
-        """
+        """Drop the articles that a verdict covers. Raises `ProtocolError` if it is unknown or out of order."""
         if verdict.outcome not in _OUTCOMES:
             raise ProtocolError(f"the service returned unknown outcome {verdict.outcome}")
         if verdict.first != self._settled or not 0 < verdict.count <= len(self):
@@ -56,7 +53,7 @@ class OfferWindow:
             self.size_bytes -= self._batches.popleft().size_bytes
 
     def unsettled(self) -> Iterator[Batch]:
-        """What has to be sent again, as it is now: the first batch without its articles that have a verdict."""
+        """Yield the batches to resend, without the articles that already have a verdict."""
         for batch in list(self._batches):
             done = max(0, self._settled - batch.first)
             yield batch if not done else Batch(self._settled, batch.articles[done:], batch.size_bytes)

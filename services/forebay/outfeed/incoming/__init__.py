@@ -1,1 +1,1 @@
-"""The way in: articles parsed and judged, routed, remembered, and served over NNTP."""
+"""Incoming articles: parsing, routing, duplicate detection and the NNTP listener."""

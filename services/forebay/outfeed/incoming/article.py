@@ -1,15 +1,14 @@
-"""Articles: what is offered is checked against RFC 5536 and brought into the form that is stored and sent.
+"""Parses and validates articles (RFC 5536), and converts them to the wire form in which they are stored and sent.
 
-Nothing is ever rewritten: the octets that came are the octets that go on, but for the doubling of leading dots.
-Where the RFCs are stricter than what the world's servers pass on, the world is followed:
+Articles are never modified, except for dot-stuffing. Where common practice is more lenient than the RFCs, this parser
+follows practice:
 
-- only CRLF ends a line. A bare LF or a NUL anywhere is refused, for one server's text is another server's header then;
-- a bare CR is text and passes, and so does a continuation line of white space only;
-- lines may have any length; only the whole header and the whole article are limited;
-- a header needs a name of printable ASCII, a colon and a space;
-- a mandatory header, and one that outfeed acts upon, needs a body and may appear once only; others may be empty and
-  appear any number of times;
-- text above ASCII passes in every header body, whatever its character set.
+- Only CRLF ends a line. A bare LF or a NUL is rejected, because servers could disagree on where the headers end.
+- A bare CR is allowed, as is a continuation line that contains only whitespace.
+- Line length is unlimited; only the header block and the whole article have size limits.
+- A header needs a printable ASCII name, a colon and a space.
+- Mandatory headers, and those that the outfeed uses, must be non-empty and appear once. Others are unrestricted.
+- Non-ASCII text is allowed in any header value, in any character set.
 """
 
 import re
@@ -31,8 +30,7 @@ _HAS_BARE_LF = "article has a bare LF: lines must end in CRLF"
 _MAX_QUOTED_BYTES = 60
 _MAX_CACHED_BYTES = 1000
 
-# Each looks for a literal first, which makes it as fast as a search for that alone: of the body only the line ends are
-# looked at, of the header only the beginnings of lines.
+# Each pattern starts with a literal, which makes it as fast as a plain search: only line boundaries are examined.
 _BARE_LF = re.compile(rb"\n(?<!\r\n)")
 _BARE_LF_OR_DOT = re.compile(rb"\n(?:\.|(?<!\r\n))")
 _BARE_LF_OR_END = re.compile(rb"\n(?:\.\r\n|(?<!\r\n))")
@@ -48,45 +46,45 @@ _MESSAGE_ID = re.compile(rb"<[!-;=?A-~]+@[!-;=?A-~]+>")
 
 @dataclass(frozen=True, slots=True)
 class ArticleLimits:
-    """What an article may measure."""
+    """Limits above which an article is rejected."""
 
     max_article_bytes: int = 1_000_000
-    """Octets of the whole article in wire form. Larger ones are refused."""
+    """Maximum size in wire form."""
     max_header_bytes: int = 65_536
-    """Octets of all header lines together. Larger ones are refused."""
+    """Maximum size of the header block."""
     groups: int = 100
-    """Newsgroups it may be posted to. More are refused."""
+    """Maximum number of newsgroups."""
 
 
 class Article(NamedTuple):
-    """An article that was found good."""
+    """A validated article."""
 
     message_id: bytes
-    """With its angle brackets."""
+    """Includes the angle brackets."""
     key: bytes
-    """16 octets made of the message-id."""
+    """16-byte hash of the message ID."""
     groups: tuple[bytes, ...]
-    """From Newsgroups, at least one, none twice."""
+    """Distinct groups from the Newsgroups header; at least one."""
     distributions: tuple[bytes, ...]
-    """From Distribution, often empty."""
+    """Values of the Distribution header, if any."""
     path: bytes
-    """The body of Path."""
+    """Value of the Path header."""
     date_ms: int | None
-    """Of Injection-Date, else of Date, in milliseconds since the epoch; None when that is no date."""
+    """Injection-Date, or else Date, in milliseconds since the epoch; None if it cannot be parsed."""
     wire: bytes
-    """As it is stored and sent: leading dots doubled, ending in CRLF, dot, CRLF."""
+    """The article as stored and sent: dot-stuffed, and ending in CRLF, dot, CRLF."""
 
     @property
     def size(self) -> int:
-        """Octets in wire form."""
+        """Size in bytes in wire form."""
         return len(self.wire)
 
 
 def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
-    """Check one article and read from it what outfeed needs.
+    """Validate an article and extract the fields needed for routing. Raises `ArticleError`.
 
-    `content` is in wire form (RFC 3977 section 3.1.1, with the final dot) when `wire` is true, else plain: lines that
-    end in CRLF, dots as written. Raises `ArticleError`.
+    If `wire` is true, `content` is in wire form (RFC 3977 section 3.1.1, with the final dot). Otherwise it is plain
+    text with CRLF line endings and no dot-stuffing.
     """
     stored = _checked_wire(content) if wire else _dot_stuff(content)
     block = _header_block(stored, limits)
@@ -114,7 +112,7 @@ def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
 
 
 def message_id_problem(message_id: bytes) -> str:
-    """Why this is no message-id, or nothing if it is one: RFC 5536 section 3.1.3, any printable ASCII around the @."""
+    """Return why a message ID is invalid (RFC 5536, 3.1.3), or "". Allows printable ASCII around the @."""
     if len(message_id) > MAX_MESSAGE_ID_BYTES:
         return f"Message-ID of {len(message_id)} bytes is over the limit of {MAX_MESSAGE_ID_BYTES}"
     if _MESSAGE_ID.fullmatch(message_id) is None:
@@ -126,7 +124,7 @@ def _checked_wire(content: bytes) -> bytes:
     found = _BARE_LF_OR_END.search(content)
     if found and found.group() == b"\n":
         raise ArticleError(_HAS_BARE_LF)
-    # A terminator before the end would let the rest pass for commands at a peer.
+    # With an early terminator, a peer would interpret the rest of the article as commands.
     if not found or found.end() < len(content) or not content.endswith(TERMINATOR) or content.startswith(b".\r\n"):
         raise ArticleError("article is empty or does not end with its first terminating dot")
     return content
@@ -145,7 +143,7 @@ def _dot_stuff(content: bytes) -> bytes:
 
 
 def _header_block(stored: bytes, limits: ArticleLimits) -> bytes:
-    """The header lines as they were written, a CRLF before each."""
+    """Return the header lines without dot-stuffing, each preceded by CRLF."""
     if len(stored) > limits.max_article_bytes:
         raise ArticleError(f"article of {len(stored)} bytes is over the limit of {limits.max_article_bytes}")
     if b"\0" in stored:
@@ -194,7 +192,7 @@ def _groups(value: bytes, limit: int) -> tuple[bytes, ...]:
 
 
 def _names(value: bytes) -> tuple[bytes, ...]:
-    """A comma list. The same value yields the same object, so that what is looked up by it is found fast."""
+    """Split a comma-separated list. Equal values return the same object, which speeds up later lookups."""
     return _cached_names(value) if len(value) <= _MAX_CACHED_BYTES else _split_names(value)
 
 
@@ -214,6 +212,6 @@ def _title(name: bytes) -> str:
 
 
 def _quoted(text: bytes) -> str:
-    """What was offered, fit for a reply line and a log: short printable ASCII."""
+    """Return a short, printable ASCII excerpt that is safe for replies and logs."""
     shown = text[:_MAX_QUOTED_BYTES].decode("ascii", "replace")
     return "".join(character if " " <= character <= "~" else "?" for character in shown)

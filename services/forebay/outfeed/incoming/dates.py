@@ -1,4 +1,4 @@
-"""Dates of articles: RFC 5322 section 3.3 with the obsolete forms of section 4.3."""
+"""Parses article dates: RFC 5322 section 3.3, including the obsolete forms of section 4.3."""
 
 import re
 from datetime import date
@@ -7,7 +7,7 @@ from functools import lru_cache
 DAY_MS = 86_400_000
 _EPOCH = date(1970, 1, 1).toordinal()
 _MONTHS = {name: number for number, name in enumerate(b"jan feb mar apr may jun jul aug sep oct nov dec".split(), 1)}
-# Minutes east of Greenwich. RFC 5322 section 4.3: other alphabetic zones tell nothing, and count as UTC.
+# Minutes east of Greenwich. RFC 5322 section 4.3: other alphabetic zones are treated as UTC.
 _ZONES = {
     b"EST": -300,
     b"EDT": -240,
@@ -26,7 +26,7 @@ _DATE = re.compile(
 
 
 def parse_date(value: bytes) -> int | None:
-    """Milliseconds since the epoch of a Date or Injection-Date header's body; None when it is no date."""
+    """Parse a Date or Injection-Date value into milliseconds since the epoch. Return None if it is invalid."""
     match = _DATE.fullmatch(value)
     if match is None:
         return None
@@ -44,7 +44,7 @@ def parse_date(value: bytes) -> int | None:
 
 @lru_cache(4096)
 def _midnight(day: bytes, month: bytes, year: bytes) -> int | None:
-    """Seconds since the epoch at which a day begins in UTC; None when there is no such day."""
+    """Return the Unix time of midnight UTC on a date, or None if the date does not exist."""
     number = int(year)
     if len(year) < 4:
         number += 2000 if len(year) == 2 and number < 50 else 1900

@@ -1,4 +1,4 @@
-"""One connection of a feeder: reads in bulk, has articles taken, and answers in the order of the commands."""
+"""The NNTP listener, which accepts articles from news servers and other feeders."""
 
 import asyncio
 import ssl
@@ -16,46 +16,44 @@ from forebay.outfeed.incoming.nntpserver import MessageIdClaims, NntpServer, Rep
 from forebay.runtime.dualstack import dualstack_socket
 
 MAX_PENDING_BYTES = 4 << 20
-"""Octets of articles of one connection that may wait for their verdicts before it is read from again."""
+"""Bytes of articles awaiting verdicts at which a connection stops reading."""
 MAX_PENDING_BATCHES = 64
-"""Reads of one connection that may wait for their verdicts before it is read from again."""
+"""Batches awaiting verdicts at which a connection stops reading."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class ListenerSettings:
-    """How feeders are served."""
+    """Settings of the NNTP listener."""
 
     address: str = "127.0.0.1"
-    """To listen on."""
     port: int = 1119
-    """To listen on; 0 takes a free one."""
+    """0 selects a free port."""
     max_article_bytes: int = 1_000_000
-    """Largest article in wire form. Larger ones are refused without being kept in memory."""
+    """Maximum size in wire form. Larger articles are rejected without being buffered."""
     connections: int = 100
-    """At once; more are greeted with 400."""
+    """Maximum number of open connections. Further ones are greeted with 400."""
     idle_seconds: float = 600.0
-    """Without a command, after which a connection is ended with 400."""
+    """Time without a command after which a connection is closed with 400."""
 
 
 @dataclass(slots=True)
 class ListenerCounts:
-    """What was seen since the start."""
+    """Listener statistics since startup."""
 
     connections: int = 0
     refused_connections: int = 0
     truncated: int = 0
-    """Articles that a connection ended within."""
+    """Articles cut short by a disconnect."""
     bytes_read: int = 0
-    """Read from feeders."""
     answers: Counter[bytes] = field(default_factory=Counter)
-    """By their three-digit code."""
+    """Replies sent, by code."""
 
 
 @dataclass
 class ListenerContext:
-    """What the connections of one listener have in common."""
+    """State shared by the connections of one listener."""
 
     intake: Intake
     settings: ListenerSettings
@@ -63,15 +61,17 @@ class ListenerContext:
     claims: MessageIdClaims = field(default_factory=MessageIdClaims)
     feeders: "set[FeederConnection]" = field(default_factory=set)
     takes: set[asyncio.Task[list[IntakeResult]]] = field(default_factory=set)
-    """Articles in work; those of a connection that has ended are finished too."""
+    """Batches being stored. They run to completion even if their connection closes."""
 
 
 class FeederConnection(asyncio.Protocol):
-    """A connection. It ends itself when the sender leaves, is idle, or cannot be served any more."""
+    """One incoming connection. Reads commands in bulk and replies in command order.
+
+    It closes when the sender quits, is idle, or can no longer be served.
+    """
 
     def __init__(self, context: ListenerContext) -> None:
         self.closed = asyncio.Event()
-        """The connection has ended."""
         self.reader = CommandReader(context.settings.max_article_bytes)
         self._context = context
         self._server = NntpServer(self.reader, context.intake, context.claims)
@@ -131,14 +131,14 @@ class FeederConnection(asyncio.Protocol):
         self.closed.set()
 
     def end(self, reason: str) -> None:
-        """Take no more commands, answer those taken, then say 400 and why."""
+        """Stop reading commands, answer those already read, then reply 400 with `reason` and close."""
         if not self._closing:
             self._closing = True
             self._batches.append(ReplyBatch.ending(reason))
             self._flush()
 
     def abort(self) -> None:
-        """End the connection now."""
+        """Close the connection immediately."""
         self._transport.abort()
 
     def _take(self, batch: ReplyBatch) -> None:
@@ -163,7 +163,7 @@ class FeederConnection(asyncio.Protocol):
         self._flush()
 
     def _flush(self) -> None:
-        """Send the answers up to the first that is open."""
+        """Send replies, up to the first batch that still awaits its verdicts."""
         answers: list[bytes] = []
         closing = False
         while self._batches and self._batches[0].ready and not closing:
@@ -180,7 +180,6 @@ class FeederConnection(asyncio.Protocol):
         self._apply_backpressure()
 
     def _apply_backpressure(self) -> None:
-        """Read only while there is room for what comes."""
         if self._transport.is_closing():
             return
         can_read = (
@@ -205,27 +204,27 @@ class FeederConnection(asyncio.Protocol):
 
 
 class Listener:
-    """Serves feeders until it is drained."""
+    """An NNTP server that accepts feeders until it is drained."""
 
     def __init__(self, intake: Intake, settings: ListenerSettings, tls: ssl.SSLContext | None = None) -> None:
         self.port = settings.port
-        """The port listened on, once started."""
+        """The bound port, once started."""
         self._context = ListenerContext(intake, settings)
         self._tls = tls
         self._server: asyncio.Server | None = None
 
     @property
     def connected(self) -> int:
-        """Feeders that are connected."""
+        """Number of connected feeders."""
         return len(self._context.feeders)
 
     @property
     def counts(self) -> ListenerCounts:
-        """What was seen since the start."""
+        """Statistics since startup."""
         return self._context.counts
 
     async def start(self) -> None:
-        """Listen. Raises `OSError` when the address is taken."""
+        """Start listening. Raises `OSError` if the address is unavailable."""
         context, loop = self._context, asyncio.get_running_loop()
         address = context.settings.address
         if sock := dualstack_socket(address, self.port):
@@ -237,15 +236,15 @@ class Listener:
         self.port = self._server.sockets[0].getsockname()[1]
 
     def apply(self, settings: ListenerSettings) -> None:
-        """Serve by other settings, connections that are open too; address and port stay as they were."""
+        """Apply new settings, including to open connections. The address and port do not change."""
         self._context.settings = settings
         for feeder in self._context.feeders:
             feeder.reader.max_article_bytes = settings.max_article_bytes
 
     async def drain(self, reason: str) -> None:
-        """Take no connection and no command any more, answer what was taken, then end each connection with 400.
+        """Stop accepting connections and commands, answer pending commands, and close each connection with 400.
 
-        Returns when all have ended and every article is settled. Cancelled, it cuts off those that do not read.
+        Returns once all connections are closed and all articles are settled. If cancelled, aborts the remaining ones.
         """
         if self._server is None:
             return

@@ -1,4 +1,4 @@
-"""History: which message-ids were seen within the days that are remembered."""
+"""The history: a persistent set of recently seen message IDs, used to detect duplicates."""
 
 import os
 from collections import defaultdict
@@ -25,50 +25,54 @@ _MAX_CELLS = 1 << 24
 
 
 class DayFilter:
-    """For each place the spans in which a key of that place was added, as a bitmap."""
+    """An in-memory filter that narrows a lookup to the days that may contain a key, which is usually none.
+
+    A key's low bits select a one-byte cell. Each bit of the cell stands for a span of days, and is cleared once all
+    days of that span have expired.
+    """
 
     def __init__(self, days: int, keys_per_day: int) -> None:
-        """`days` is the most days that are remembered at once."""
-        # Days that are remembered at once begin within a span, so they touch one span more than they fill.
+        """`days` is the maximum number of days retained at once."""
+        # The retained period can start inside a span, so it touches one more span than it fills.
         self._days_per_span = -(-days // (_SPANS - 1))
         self.cells = bytearray(_MIN_CELLS)
         self.mask = _MIN_CELLS - 1
         self.fit(keys_per_day)
 
     def span(self, day: int) -> int:
-        """The bit of the span that a day belongs to."""
+        """Return the bit for the span that contains a day."""
         return 1 << (day // self._days_per_span) % _SPANS
 
     def fit(self, keys_per_day: int) -> None:
-        """Grow for so many keys a day.
+        """Grow the filter for this many keys per day.
 
-        Doubling repeats what is there: a key may then be suspected in two places, but is never missed.
+        Doubling copies the cells, which can add false positives but never false negatives.
         """
         while len(self.cells) < min(keys_per_day * _CELLS_PER_KEY, _MAX_CELLS):
             self.cells = self.cells * 2
         self.mask = len(self.cells) - 1
 
     def clear(self, spans: int) -> None:
-        """Forget all keys of these spans, given as a bitmap."""
+        """Clear the spans given as a bitmap."""
         self.cells = self.cells.translate(bytes(byte & ~spans for byte in range(256)))
 
 
 class History:
-    """Keys of message-ids in a folder, by the day of their arrival in UTC. Times are in milliseconds since the epoch.
+    """Message ID hashes, stored by UTC arrival day. Times are in milliseconds since the epoch.
 
-    A day is one file, or several, each up to double the size of those before: growing never moves an entry, so it takes
-    no longer than making a file. All but `flush` belongs to one thread.
+    Each day has one or more tables of increasing size. Growing adds a table and moves no entries, so it is as fast as
+    creating a file. All methods except `flush` must be called from one thread.
     """
 
     def __init__(self, directory: Path, remember: timedelta) -> None:
         """Use `open`."""
         self.dirty = not (directory / _CLEAN).exists()
-        """The last process did not close it: what it added after its last `flush` may be missing, so `rebuild`."""
+        """Whether the last process exited without closing it. Recent keys may then be missing: call `rebuild`."""
         self.damaged: list[str] = []
-        """Files that were set aside, renamed, since they could not be read."""
+        """Names of corrupt files that were renamed and skipped."""
         self._directory = directory
         self._remembered_ms = remember // _MILLISECOND
-        # Besides the days remembered: the one that goes on, a part of one, and one for articles dated ahead.
+        # Three extra days: the current one, a partial one, and one for articles dated in the future.
         self._filter = DayFilter(self._remembered_ms // DAY_MS + 3, 0)
         self._days: defaultdict[int, list[IdTable]] = defaultdict(list)
         self._candidates: list[tuple[IdTable, ...]] = []
@@ -76,7 +80,7 @@ class History:
 
     @classmethod
     def open(cls, directory: Path, remember: timedelta) -> "History":
-        """Open the history in a folder, which is made if it is not there. Blocks while all of it is read once."""
+        """Open or create the history in a directory. Blocks while every table is read."""
         directory.mkdir(parents=True, exist_ok=True)
         history = cls(directory, remember)
         (directory / _CLEAN).unlink(missing_ok=True)
@@ -94,7 +98,7 @@ class History:
         return [table.path for tables in self._days.values() for table in tables]
 
     def seen(self, key: bytes) -> bool:
-        """Whether a key is remembered."""
+        """Return whether a key is in the history."""
         first, second = halves(key)
         day_filter = self._filter
         for table in self._candidates[day_filter.cells[first & day_filter.mask]]:  # noqa: SIM110 - any() takes twice the time
@@ -103,7 +107,7 @@ class History:
         return False
 
     def reserve(self, count: int, arrival: int) -> None:
-        """Make room for so many keys of a time, so that adding them cannot fail. Raises `HistoryFullError`."""
+        """Reserve space for `count` keys, so that adding them cannot fail. Raises `HistoryFullError`."""
         tables = self._days[arrival // DAY_MS]
         if tables and tables[-1].capacity() >= count:
             return
@@ -116,7 +120,7 @@ class History:
                 ) from error
 
     def add_batch(self, keys: Sequence[bytes], arrival: int) -> None:
-        """Remember keys, none of them `seen`, that came at one time. Raises `HistoryFullError`, and then adds none."""
+        """Add unseen keys with one arrival time. Raises `HistoryFullError`, in which case none is added."""
         self.reserve(len(keys), arrival)
         table = self._days[arrival // DAY_MS][-1]
         cells, mask, span = self._filter.cells, self._filter.mask, self._filter.span(table.day)
@@ -127,14 +131,14 @@ class History:
         self._unsynced.add(table)
 
     def rebuild(self, arrivals: Iterable[tuple[bytes, int]]) -> None:
-        """Remember those of the pairs of key and arrival that are missing. Raises `HistoryFullError`."""
+        """Add the missing keys from (key, arrival) pairs. Raises `HistoryFullError`."""
         for key, arrival in arrivals:
             if not self.seen(key):
                 self.add_batch([key], arrival)
         self.dirty = False
 
     def date_problem(self, date_ms: int | None, now: int) -> str:
-        """Why an article of this date cannot be told from one seen before; nothing if it can."""
+        """Return why duplicates cannot be detected for an article with this date, or "" if they can."""
         if date_ms is None:
             return "header Date is not a valid date"
         if date_ms < now - self._remembered_ms:
@@ -144,7 +148,7 @@ class History:
         return ""
 
     def expire(self, now: int) -> int:
-        """Forget the days that need no longer be remembered; returns how many keys they held."""
+        """Delete the days beyond the retention period, and return the number of keys removed."""
         # A day counts from its end, and its articles may be dated one day ahead.
         oldest = (now - self._remembered_ms) // DAY_MS - 1
         expired = [table for day, tables in self._days.items() if day < oldest for table in tables]
@@ -160,15 +164,15 @@ class History:
         return sum(table.count for table in expired)
 
     def flush(self) -> None:
-        """Wait until all that was added before the call is on disk. For a thread of its own. Raises `OSError`."""
-        # Taken off before it is synced: what is added meanwhile puts it back.
+        """Sync all keys added so far to disk. Call it from a worker thread. Raises `OSError`."""
+        # Remove before syncing, so that a concurrent add marks the table as unsynced again.
         for table in list(self._unsynced):
             self._unsynced.discard(table)
             table.sync()
         _sync_directory(self._directory)
 
     def close(self) -> None:
-        """Flush, mark as clean, and let go of the files. Raises `OSError`."""
+        """Flush, write the clean marker and close the files. Raises `OSError`."""
         self.flush()
         if not self.dirty:
             (self._directory / _CLEAN).touch()
@@ -195,7 +199,7 @@ class History:
             cells[first & mask] |= span
 
     def _grow(self, tables: list[IdTable], count: int, day: int) -> None:
-        """Begin another table for a day. Raises `OSError`."""
+        """Add a table for a day. Raises `OSError`."""
         held = sum(table.count for table in tables or self._days.get(day - 1, []))
         slots = _MIN_SLOTS
         while slots < min(2 * held, _MAX_SLOTS) or slots < 2 * count:
@@ -208,7 +212,7 @@ class History:
         self._index_candidates()
 
     def _index_candidates(self) -> None:
-        """For each answer of the filter, the tables to look into, the newest first."""
+        """Precompute the tables to search, newest first, for each possible filter cell."""
         tables = [table for day in sorted(self._days, reverse=True) for table in reversed(self._days[day])]
         spans = [(table, self._filter.span(table.day)) for table in tables]
         self._candidates = [tuple(table for table, span in spans if span & spans_met) for spans_met in range(256)]

@@ -1,7 +1,7 @@
-"""One file of remembered message-ids: an open-addressing hash table of 16-octet keys, mapped into memory.
+"""One history file: a memory-mapped, open-addressing hash table of 16-byte keys.
 
-Entries are only ever added, and none is moved, so that whatever part of the file a power cut leaves on disk is right:
-an entry is there, or it is not. A table does not grow; a full one is followed by a larger one.
+Entries are only added and never moved, so any part of the file that survives a power failure is consistent. A table
+does not grow; when it is full, the history adds a larger one.
 """
 
 import mmap
@@ -29,20 +29,20 @@ _SCANNED_SLOTS = 8192
 
 
 class TableDamagedError(OutfeedError):
-    """A file is no table of remembered message-ids, or the header is corrupt."""
+    """A file is not a history table, or its header is corrupt."""
 
 
 def halves(key: bytes) -> tuple[int, int]:
-    """A key as two numbers; the first is never 0, which marks a free slot."""
+    """Split a key into two integers. The first is never 0, which marks a free slot."""
     first, second = _HALVES.unpack(key)
     return first or 1, second
 
 
 class IdTable:
-    """A table of one day, or a part of it."""
+    """A table that holds some or all of one day's keys."""
 
     def __init__(self, path: Path, descriptor: int, day: int, slots: int) -> None:
-        """Takes over the descriptor. Use `create` or `open`."""
+        """Take ownership of the descriptor. Use `create` or `open` instead."""
         self.path = path
         self.day = day
         self.slots = slots
@@ -56,7 +56,7 @@ class IdTable:
 
     @classmethod
     def create(cls, path: Path, day: int, slots: int) -> "IdTable":
-        """Make an empty table of `slots` slots, a power of two. Raises `OSError`, and then leaves no file."""
+        """Create an empty table. `slots` must be a power of two. Raises `OSError`, leaving no file behind."""
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
         try:
             # A hole in a mapped file would kill the process when the disk is full.
@@ -71,7 +71,7 @@ class IdTable:
 
     @classmethod
     def open(cls, path: Path) -> "IdTable":
-        """Read an existing table. Raises `TableDamagedError`; `count` is right once `firsts` was read through."""
+        """Open an existing table. `count` is valid only after `firsts` is consumed. Raises `TableDamagedError`."""
         descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
         try:
             return cls(path, descriptor, *_read_header(descriptor))
@@ -80,7 +80,7 @@ class IdTable:
             raise
 
     def has(self, first: int, second: int) -> bool:
-        """Whether a key, as its `halves`, was added."""
+        """Return whether the table contains a key, given as its `halves`."""
         words = self._words
         at = (first & self._first_mask) << 1
         while word := words[at]:
@@ -90,7 +90,7 @@ class IdTable:
         return False
 
     def add(self, first: int, second: int) -> None:
-        """Add a key, as its `halves`, that is not there. There must be room."""
+        """Add a new key, given as its `halves`. The table must have capacity."""
         words = self._words
         at = (first & self._first_mask) << 1
         while words[at]:
@@ -101,11 +101,11 @@ class IdTable:
         self.count += 1
 
     def capacity(self, overfill: bool = False) -> int:
-        """How many keys may be added while look-ups stay fast, or, brimful, while they still end."""
+        """Return how many more keys fit while lookups stay fast or, with `overfill`, while they still terminate."""
         return int(self.slots * (_MAX_LOAD if overfill else _TARGET_LOAD)) - self.count
 
     def firsts(self) -> Iterator[int]:
-        """The first halves of all keys. They are counted on the way."""
+        """Yield the first half of every key, and recompute `count`."""
         self.count = 0
         for start in range(0, 2 * self.slots, 2 * _SCANNED_SLOTS):
             found = [word for word in self._words[start : start + 2 * _SCANNED_SLOTS : 2].tolist() if word]
@@ -113,7 +113,7 @@ class IdTable:
             yield from found
 
     def sync(self) -> None:
-        """Wait until all that was added is on disk; other threads run meanwhile. Raises `OSError`."""
+        """Sync the table to disk, letting other threads run. Raises `OSError`."""
         with self._closing:
             if self._descriptor >= 0:
                 sync_data(self._descriptor)
@@ -128,7 +128,7 @@ class IdTable:
 
 
 def _read_header(descriptor: int) -> tuple[int, int]:
-    """Day and slots. Raises `TableDamagedError`."""
+    """Return the day and slot count. Raises `TableDamagedError`."""
     raw = os.pread(descriptor, _HEADER.size + _CHECKSUM.size, 0)
     if len(raw) < _HEADER.size + _CHECKSUM.size:
         raise TableDamagedError("the file is shorter than its header")

@@ -1,4 +1,4 @@
-"""What ways in, such as the NNTP listener, ask of the one who takes articles."""
+"""The interface between the NNTP listener and the masterfeed, and the verdicts on incoming articles."""
 
 from collections.abc import Sequence
 from enum import Enum
@@ -6,50 +6,50 @@ from typing import NamedTuple, Protocol
 
 
 class CheckResult(Enum):
-    """Whether the article of a message-id is worth sending."""
+    """The answer to a sender that asks whether to send an article."""
 
     SEND = "send"
     HAVE = "have"
-    """It was seen before."""
+    """The article was seen before."""
     LATER = "later"
-    """It is just arriving from elsewhere: ask again."""
+    """The article is arriving from another sender; ask again later."""
     PAUSED = "paused"
-    """Nothing is taken in for now."""
+    """No articles are being accepted right now."""
 
 
 class Verdict(Enum):
-    """What became of an article."""
+    """The decision on an incoming article."""
 
     ACCEPTED = "accepted"
-    """Kept for the peers that want it."""
+    """Stored for the peers that want it."""
     DUPLICATE = "duplicate"
     """Seen before."""
     NO_PEER = "no peer"
-    """Good, but no peer wants it."""
+    """Valid, but no peer wants it."""
     REJECTED = "rejected"
-    """No article that may be passed on."""
+    """Invalid."""
 
 
 class IntakeResult(NamedTuple):
-    """A verdict on one article."""
+    """The verdict on one article, with details."""
 
     verdict: Verdict
     reason: str = ""
-    """Of a rejection: printable ASCII on one line."""
+    """Reason for a rejection, in one line of printable ASCII."""
     message_id: bytes = b""
-    """As far as it is known."""
+    """Empty if unknown."""
 
 
 class Intake(Protocol):
-    """Who takes articles."""
+    """A consumer of incoming articles."""
 
     def wanted(self, message_ids: Sequence[bytes]) -> list[CheckResult]:
-        """For each message-id whether its article is worth sending."""
+        """Return, for each message ID, whether the sender should send the article."""
         ...
 
     async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
-        """Judge articles in wire form and keep those that a peer wants; returns once every verdict is durable.
+        """Validate articles in wire form, store those that a peer wants, and return once every verdict is durable.
 
-        Raises `IntakeFullError` when there is no room: then all of them may be offered again.
+        Raises `IntakeFullError` if there is no capacity; all the articles may then be offered again.
         """
         ...

@@ -1,33 +1,32 @@
-"""What an NNTP sender writes, cut into commands and articles, however the octets were split on their way."""
+"""An incremental parser that splits an incoming NNTP byte stream into commands and articles."""
 
 from typing import NamedTuple
 
 from forebay.outfeed.incoming.article import TERMINATOR
 
 MAX_LINE_BYTES = 512
-"""RFC 3977 section 3.1, with the CRLF."""
+"""Includes the CRLF (RFC 3977 section 3.1)."""
 
 _OVERLAP = len(TERMINATOR) - 1
 
 
 class Command(NamedTuple):
-    """One command, with its article if one came along."""
+    """One command, with its article if it has one."""
 
     verb: bytes
-    """In capitals; empty for an empty line."""
+    """In upper case; empty for an empty line."""
     argument: bytes
-    """The rest of the line, without white space around it; empty if the line is too long."""
+    """The rest of the line, stripped; empty if the line is too long."""
     body: bytes | None = None
-    """The article of a TAKETHIS, or of an IHAVE that was told to send it, in wire form with its terminator."""
+    """The article of a TAKETHIS or an accepted IHAVE, in wire form with its terminator."""
     error: str = ""
-    """Why the line or the article cannot be used; then the body is empty."""
+    """Reason that the line or article is unusable. If set, the body is empty."""
 
 
 class CommandReader:
-    """Reads a stream of commands. Articles follow every TAKETHIS, and the last IHAVE if `expect_article` says so.
+    """Parses commands. An article follows every TAKETHIS, and an IHAVE after `expect_article` is called.
 
-    What is not yet complete is kept: a line up to its limit, an article up to `max_article_bytes`. Of a longer article
-    only its end is looked for.
+    Incomplete input is buffered up to the line or article limit. An oversized article is discarded as it arrives.
     """
 
     def __init__(self, max_article_bytes: int) -> None:
@@ -40,11 +39,14 @@ class CommandReader:
 
     @property
     def within_article(self) -> bool:
-        """An article has begun, or is awaited, and has not ended."""
+        """Whether an article is expected or partly received."""
         return self._sending is not None
 
     def feed(self, data: bytes) -> list[Command]:
-        """What is complete now. It stops behind an IHAVE: feed `b""` for the rest, once it is known what follows it."""
+        """Return the commands completed by `data`.
+
+        Parsing stops after an IHAVE, because its reply decides what follows. Call again with `b""` to continue.
+        """
         if self._rest:
             data = self._rest + data
             self._rest = b""
@@ -58,7 +60,7 @@ class CommandReader:
         return commands
 
     def expect_article(self, command: Command) -> None:
-        """What comes next is the article of this command."""
+        """Treat the next input as the article of `command`."""
         self._sending = command
         self._chunks = []
         self._size = 0
@@ -78,7 +80,7 @@ class CommandReader:
         if command.verb != b"TAKETHIS":
             commands.append(command)
             return end + 2
-        # Most articles are short and here already. The terminator of an empty one begins with the CRLF before it.
+        # Fast path for a complete article. An empty article's terminator starts with the command's CRLF.
         start, stop = end + 2, data.find(TERMINATOR, end) + len(TERMINATOR)
         if stop < start or stop - start > self.max_article_bytes or command.error:
             self.expect_article(command)
@@ -121,7 +123,7 @@ def _split(line: bytes) -> tuple[bytes, bytes]:
 
 
 def _shortened(line: bytes) -> bytes:
-    """Enough of a line to tell its verb and that it is too long, with the CR that may belong to its end."""
+    """Truncate an overlong line, keeping its verb and its last byte, which may be the CR of its ending."""
     if len(line) <= MAX_LINE_BYTES:
         return line
     return line[:MAX_LINE_BYTES].replace(b"\r", b" ") + line[-1:]

@@ -1,4 +1,4 @@
-"""The receiving side of an NNTP feed (RFC 3977, RFC 4644): what is answered to each command, without any I/O."""
+"""The server side of an NNTP feed (RFC 3977, RFC 4644): computes the reply to each command, without I/O."""
 
 import re
 import time
@@ -25,7 +25,7 @@ _ANSWERS_TO_CHECK = {
     CheckResult.LATER: b"431 ",
     CheckResult.PAUSED: b"431 ",
 }
-# An article that nobody wants was taken all the same: its sender has nothing to mend, and no reason to worry.
+# An article that no peer wants is reported as accepted, because the sender has nothing to fix.
 _TAKEN = (Verdict.ACCEPTED, Verdict.NO_PEER)
 _ID_HEADER = re.compile(rb"(?i)(?:\A|\r\n)message-id:(?:[ \t]|\r\n[ \t])*(<[^\r]*>)")
 _ID_HEADER_BYTES = len(b"Message-ID: ")
@@ -36,10 +36,10 @@ _CLAIM_TIMEOUT = 5.0
 
 
 class MessageIdClaims:
-    """A bounded set of promised message-ids, each of one owner; a promise lapses after a time.
+    """Message IDs that one connection has been asked to send, so that others do not send them too.
 
-    When it is full the oldest promise goes, which at worst lets an article be sent twice. Times are in seconds of one
-    monotonic clock.
+    Claims expire after a timeout. If the set is full, the oldest is evicted, which at worst causes a duplicate
+    transfer. Times are in monotonic seconds.
     """
 
     def __init__(self, limit: int = _MAX_CLAIMS, timeout: float = _CLAIM_TIMEOUT) -> None:
@@ -51,7 +51,7 @@ class MessageIdClaims:
         return len(self._claims)
 
     def claim(self, message_id: bytes, owner: Hashable, now: float) -> bool:
-        """Promise a message-id to an owner; False while it is promised to another."""
+        """Claim a message ID for `owner`. Return False if another owner has a valid claim."""
         claim = self._claims.pop(message_id, None)
         if claim is not None and claim[0] is not owner and claim[1] > now:
             self._claims[message_id] = claim
@@ -62,47 +62,47 @@ class MessageIdClaims:
         return True
 
     def release(self, message_ids: Iterable[bytes]) -> None:
-        """These have arrived."""
+        """Release the claims for articles that have arrived."""
         for message_id in message_ids:
             self._claims.pop(message_id, None)
 
     def forget(self, owner: Hashable) -> None:
-        """The owner is gone, and its promises with it."""
+        """Release all claims of an owner."""
         self._claims = {key: claim for key, claim in self._claims.items() if claim[0] is not owner}
 
 
 @dataclass(slots=True)
 class ReplyBatch:
-    """The answers to commands that were read together, in their order.
+    """The replies to commands that were read together, in order.
 
-    Those to articles are open until the verdicts are there: `articles` are to be taken, then `fill` or `refuse` called.
+    Replies to articles are placeholders: pass `articles` to the intake, then call `fill` or `refuse`.
     """
 
     answers: list[bytes] = field(default_factory=list)
     articles: list[bytes] = field(default_factory=list)
     closing: bool = False
-    """The connection ends after these answers."""
+    """Whether the connection closes after these replies."""
     _reserved: list[tuple[int, bytes]] = field(default_factory=list)
-    """Place of each open answer, and the message-id of a TAKETHIS or nothing for an IHAVE."""
+    """Index of each placeholder, with the message ID for TAKETHIS or an empty value for IHAVE."""
 
     @classmethod
     def ending(cls, reason: str) -> "ReplyBatch":
-        """The last of a connection."""
+        """Create a final batch that replies 400 and closes the connection."""
         return cls([_line(b"400", reason)], closing=True)
 
     @property
     def ready(self) -> bool:
-        """No answer is open."""
+        """Whether all replies are filled in."""
         return not self._reserved
 
     def reserve(self, message_id: bytes, article: bytes) -> None:
-        """Answer later; an IHAVE has no message-id."""
+        """Add a placeholder for an article's reply. `message_id` is empty for IHAVE."""
         self._reserved.append((len(self.answers), message_id))
         self.answers.append(b"")
         self.articles.append(article)
 
     def fill(self, judged: Sequence[IntakeResult]) -> None:
-        """Answer with verdicts, one for each of the articles."""
+        """Fill in the placeholders, given one verdict per article."""
         for (index, message_id), (verdict, reason, _) in zip(self._reserved, judged, strict=True):
             if verdict in _TAKEN:
                 self.answers[index] = b"239 " + message_id + b"\r\n" if message_id else b"235 article accepted\r\n"
@@ -111,7 +111,7 @@ class ReplyBatch:
         self._reserved.clear()
 
     def refuse(self, reason: str) -> None:
-        """Nothing could be taken. No answer to TAKETHIS can say so, but 400 and the end (RFC 4644 section 2.5)."""
+        """Report that no article could be stored. For TAKETHIS that requires 400 and a close (RFC 4644, 2.5)."""
         for index, message_id in self._reserved:
             if message_id:
                 self.answers[index:] = [_line(b"400", reason)]
@@ -122,7 +122,7 @@ class ReplyBatch:
 
 
 class NntpServer:
-    """One sender's commands, and what is answered."""
+    """The protocol state of one incoming connection."""
 
     def __init__(self, reader: CommandReader, intake: Intake, claims: MessageIdClaims) -> None:
         self.reader = reader
@@ -140,7 +140,7 @@ class NntpServer:
         }
 
     def receive(self, data: bytes) -> list[ReplyBatch]:
-        """Read on. After a closing turn nothing is read any more."""
+        """Process input and return the reply batches. Input after a closing batch is ignored."""
         batches: list[ReplyBatch] = []
         while commands := self.reader.feed(data):
             batches.append(self._batch(commands))
@@ -150,7 +150,7 @@ class NntpServer:
         return batches
 
     def disconnected(self) -> None:
-        """The connection has ended."""
+        """Release this connection's claims."""
         self._claims.forget(self)
 
     def _batch(self, commands: list[Command]) -> ReplyBatch:
@@ -237,7 +237,7 @@ class NntpServer:
             case b"STREAM":
                 batch.answers.append(b"203 streaming permitted\r\n")
             case b"READER":
-                # RFC 3977 section 5.3.2: 502 says that there will never be a reader, and ends the connection.
+                # RFC 3977 section 5.3.2: 502 means that reading is permanently unavailable; close afterwards.
                 batch.answers.append(b"502 reader mode is not supported\r\n")
                 batch.closing = True
             case _:
@@ -252,10 +252,10 @@ class NntpServer:
 
 
 def _upload_problem(message_id: bytes, body: bytes) -> str:
-    """Why an article cannot be the one of the command; what else may be wrong with it shows when it is taken."""
+    """Return why an article does not match its command's message ID, or "". The intake checks the rest."""
     if problem := message_id_problem(message_id):
         return problem
-    # In nearly all articles the header is where the message-id is met first.
+    # Fast path: the first occurrence of the message ID is nearly always its header.
     first = body.find(message_id)
     if body[max(first - _ID_HEADER_BYTES, 0) : max(first, 0)].lower() == b"message-id: ":
         return ""
@@ -272,5 +272,5 @@ def _line(start: bytes, text: str) -> bytes:
 
 
 def _echo(argument: bytes) -> bytes:
-    """What was given for a message-id, fit for a reply."""
+    """Sanitize a message ID argument for use in a reply."""
     return re.sub(rb"[^!-~]", b"?", argument[:MAX_MESSAGE_ID_BYTES]) or b"?"

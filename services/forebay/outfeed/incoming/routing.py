@@ -1,4 +1,4 @@
-"""Routing: which peers want an article, told for all peers at once in a time that does not grow with their number."""
+"""Routing: computes which peers want an article, in time independent of the number of peers."""
 
 from bisect import bisect_right
 from collections import defaultdict
@@ -18,22 +18,22 @@ _CACHED_TRAITS = 8192
 
 _TraitKey = tuple[int, int, frozenset[str], bytes]
 _Hash = tuple[int, int, bool]
-"""Modulus, offset, and whether octets are summed up."""
+"""Modulus, offset, and whether the hash is a byte sum."""
 
 
 class RoutingDecision(NamedTuple):
-    """Whether one peer wants an article."""
+    """The routing decision for one peer."""
 
     peer: int
     refusal: Refusal | None
-    """None when it is wanted."""
+    """None if the peer wants the article."""
 
 
 class Ranges:
-    """For a number, the peers in whose range it lies, as a bitmap; found by bisection."""
+    """Maps a number to the bitmap of the peers whose range contains it, by binary search."""
 
     def __init__(self, ranges: Iterable[tuple[int, int | None, int]]) -> None:
-        """`ranges` holds (lowest, highest, bitmap), both ends belonging to it; a highest of None has no end."""
+        """`ranges` holds inclusive (low, high, bitmap) tuples. A `high` of None is unbounded."""
         edges: defaultdict[int, int] = defaultdict(int)
         items = list(ranges)
         for low, high, _ in items:
@@ -51,13 +51,13 @@ class Ranges:
 
 
 class Routing:
-    """The rules of all peers, compiled. Immutable: a change makes another one, in less than a millisecond for 50 peers.
+    """The compiled rules of all peers. Immutable and cheap to rebuild on a configuration change.
 
-    What depends on the newsgroups and distributions alone is computed once for each combination and kept.
+    Results that depend only on newsgroups and distributions are cached per combination.
     """
 
     def __init__(self, rules: Iterable[PeerRules]) -> None:
-        """Raises `ValueError` when two peers have one number."""
+        """Raises `ValueError` if two peers have the same number."""
         items = sorted(rules, key=lambda rule: rule.number)
         peers = {rule.number: rule for rule in items}
         if len(peers) != len(items):
@@ -78,7 +78,7 @@ class Routing:
         self._trait_cache: dict[_TraitKey, int] = {}
 
     def route(self, article: Article) -> int:
-        """The peers that want an article, as a bitmap."""
+        """Return the bitmap of the peers that want an article."""
         subscription = (article.groups, article.distributions)
         peers = self._subscriptions.get(subscription)
         if peers is None:
@@ -93,11 +93,11 @@ class Routing:
         return peers
 
     def explain(self, article: Article) -> list[RoutingDecision]:
-        """For each peer, in the order of their numbers, whether it wants an article and else why not."""
+        """Return each peer's decision, with the reason for any refusal, ordered by peer number."""
         return [RoutingDecision(number, rule.refusal(article)) for number, rule in self.rules.items()]
 
     def _subscribe(self, groups: tuple[bytes, ...], distributions: tuple[bytes, ...]) -> int:
-        # To say why the groups stop an article takes long: so what they stop is left out first.
+        # Building a refusal message is slow, so filter by group pattern first.
         rules = [rule for rule in self.rules.values() if rule.wildmat.match_all(groups) is Match.YES]
         peers = _union(rule.bit for rule in rules if rule.subscription_refusal(groups, distributions) is None)
         if len(groups) + len(distributions) <= _CACHED_GROUPS:
@@ -115,7 +115,7 @@ class Routing:
         return peers
 
     def _by_traits(self, traits: ArticleTraits) -> int:
-        """The peers that are content with the traits of an article, known for each combination that came lately."""
+        """Return the peers whose trait rules accept the article. Cached per combination of traits."""
         key = (traits.followups, traits.spread, traits.kinds, traits.originator)
         peers = self._trait_cache.get(key)
         if peers is None:
@@ -135,7 +135,7 @@ class Routing:
 
 
 def _hash_tables(rules: list[PeerRules]) -> list[tuple[_Hash, Ranges]]:
-    """One table for each way to hash that is in use."""
+    """Build one range table for each hash method in use."""
     tables: defaultdict[_Hash, list[tuple[int, int | None, int]]] = defaultdict(list)
     for rule in rules:
         for share in rule.hashfeed:

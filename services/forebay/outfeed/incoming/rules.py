@@ -1,4 +1,4 @@
-"""What one peer wants, and for one article which rule stops it."""
+"""One peer's routing rules, and the explanation of which rule excludes an article."""
 
 from dataclasses import dataclass
 from functools import cached_property
@@ -13,56 +13,53 @@ _MAX_REPORTED_GROUPS = 5
 
 
 class Refusal(NamedTuple):
-    """Why a peer does not get an article."""
+    """The reason that a peer does not receive an article."""
 
     rule: str
     """The name of the setting, such as `maxSize`."""
     detail: str
-    """What in the article met it, in words."""
+    """Human-readable description of the mismatch."""
 
 
 @dataclass(frozen=True)
 class PeerRules:
-    """What one peer wants."""
+    """The routing rules of one peer. For each maximum, None means no limit."""
 
     number: int
     """The peer's bit in a bitmap, from 0; numbers may have gaps."""
     groups: str = "*"
-    """Comma list of newsgroup patterns with `!` and `@`."""
+    """Comma-separated newsgroup patterns, optionally prefixed with `!` or `@`."""
     required_groups: str = ""
-    """Comma list of newsgroup patterns; an article has to be posted to one of these too. Empty asks for none."""
+    """Comma-separated patterns, of which an article must also match one. Empty means no requirement."""
     distributions: tuple[str, ...] = ()
-    """Words, `!` before those that are not wanted; empty takes all. Articles without Distribution always pass."""
+    """Wanted distributions, or unwanted ones prefixed with `!`. Empty accepts all."""
     needs_distribution: bool = False
-    """Articles without a Distribution header are not sent."""
+    """Whether to exclude articles without a Distribution header, which otherwise always pass."""
     path_identity: frozenset[str] = frozenset()
-    """Names of the peer itself in Path; articles that have one of them were there. Case does not matter."""
+    """The peer's own names. Articles with one of them in Path are excluded. Case-insensitive."""
     exclude_path: frozenset[str] = frozenset()
-    """Sites; articles that have one of them in their Path are not sent. Case does not matter."""
+    """Articles with one of these sites in Path are excluded. Case-insensitive."""
     min_size: int = 0
-    """Octets in wire form; smaller articles are not sent."""
+    """In bytes in wire form, like `max_size`."""
     max_size: int | None = None
-    """Octets in wire form; larger articles are not sent. None sets no limit."""
     min_crossposts: int = 0
-    """Articles posted to fewer groups are not sent."""
+    """Minimum number of newsgroups."""
     max_crossposts: int | None = None
-    """Articles posted to more groups are not sent. None sets no limit."""
     max_followups: int | None = None
-    """Articles whose followups would go to more groups are not sent. None sets no limit."""
+    """Maximum number of groups that a followup would go to."""
     max_spread: int | None = None
-    """Articles are not sent whose groups, plus the square of those of followups, are more. None sets no limit."""
+    """Maximum of the number of groups plus the square of the number of followup groups."""
     min_hops: int = 0
-    """Articles that have fewer sites in their Path are not sent."""
+    """Minimum number of sites in Path."""
     max_hops: int | None = None
-    """Articles that have more sites in their Path are not sent. None sets no limit."""
     article_types: tuple[str, ...] = ()
-    """Kinds of articles, `!` before those that are not wanted; empty takes all."""
+    """Wanted article types, or unwanted ones prefixed with `!`. Empty accepts all."""
     originators: str = ""
-    """Comma list of patterns of who may have injected an article; empty: anyone."""
+    """Comma-separated patterns for the injecting site. Empty accepts all."""
     unnamed_originator: bool = False
-    """With `originators`: articles that name none pass."""
+    """Whether articles without an originator pass the `originators` rule."""
     hashfeed: tuple[HashShare, ...] = ()
-    """Only articles of one of these shares are sent. Empty sends all."""
+    """Hash shares, of which an article must belong to one. Empty accepts all."""
 
     def __post_init__(self) -> None:
         for patterns in filter(None, (self.groups, self.required_groups, self.originators)):
@@ -75,7 +72,7 @@ class PeerRules:
 
     @cached_property
     def excluded(self) -> frozenset[bytes]:
-        """The excluded sites and those of the peer itself, as `sites` yields them."""
+        """The excluded sites and the peer's own names, normalized like `sites`."""
         return frozenset(site.lower().encode() for site in self.exclude_path | self.path_identity)
 
     @cached_property
@@ -85,12 +82,12 @@ class PeerRules:
 
     @property
     def uses_traits(self) -> bool:
-        """Whether some rule needs more of an article than every article was read for."""
+        """Whether any rule needs `ArticleTraits`, which cost extra parsing."""
         limits = (self.max_followups, self.max_spread)
         return bool(self.article_types or self.originators) or any(limit is not None for limit in limits)
 
     def refusal(self, article: Article) -> Refusal | None:
-        """The first rule that stops an article, in the order of the fields; None when the peer wants it."""
+        """Return the first rule that excludes an article, or None if the peer wants it."""
         return (
             self.subscription_refusal(article.groups, article.distributions)
             or self._path_refusal(article)
@@ -101,7 +98,7 @@ class PeerRules:
         )
 
     def subscription_refusal(self, groups: tuple[bytes, ...], distributions: tuple[bytes, ...]) -> Refusal | None:
-        """The first rule about newsgroups and distributions that stops an article."""
+        """Return the first newsgroup or distribution rule that excludes an article."""
         return (
             self.groups_refusal(groups)
             or self._required_groups_refusal(groups)
@@ -110,7 +107,7 @@ class PeerRules:
         )
 
     def groups_refusal(self, groups: tuple[bytes, ...]) -> Refusal | None:
-        """Whether the newsgroups stop an article."""
+        """Return a refusal if the newsgroup patterns exclude an article."""
         match self.wildmat.match_all(groups):
             case Match.POISON:
                 poisoned = next(group for group in groups if self.wildmat.match(group) is Match.POISON)
@@ -122,7 +119,7 @@ class PeerRules:
         return None
 
     def _excluded(self, groups: tuple[bytes, ...]) -> str:
-        """The first groups that a pattern excludes, each with it."""
+        """Describe the first few groups that a negative pattern excludes."""
         deciders = [(group, self.wildmat.decider(group)) for group in groups[:_MAX_REPORTED_GROUPS]]
         return "".join(f"; {_text(group)} is excluded by {pattern}" for group, pattern in deciders if pattern)
 
@@ -134,8 +131,9 @@ class PeerRules:
         return Refusal("requiredGroups", f"none of {_text(b','.join(groups))} is in {self.required_groups}")
 
     def distribution_refusal(self, distributions: tuple[bytes, ...]) -> Refusal | None:
-        """Whether the distributions stop an article. One that passes is enough, as newsfeeds(5) has it; case does not
-        matter (RFC 5536 section 3.2.4).
+        """Return a refusal if the distributions exclude an article.
+
+        One match is enough, as in newsfeeds(5). Matching is case-insensitive (RFC 5536 section 3.2.4).
         """
         if self.needs_distribution and not distributions:
             return Refusal("needsDistribution", "it has no Distribution header")
@@ -186,7 +184,7 @@ class PeerRules:
         return Refusal("maxHops", f"it passed through {hops} sites, at most {self.max_hops} allowed")
 
     def traits_refusal(self, traits: ArticleTraits) -> Refusal | None:
-        """The first rule about traits that stops an article."""
+        """Return the first followup, type or originator rule that excludes an article."""
         return self._followups_refusal(traits) or self._kind_refusal(traits) or self._originator_refusal(traits)
 
     def _followups_refusal(self, traits: ArticleTraits) -> Refusal | None:
@@ -222,10 +220,10 @@ class PeerRules:
 
 
 def sites(path: bytes) -> list[bytes]:
-    """The entries of a Path, in small letters, since their case does not matter (RFC 5536 section 3.1.5).
+    """Split a Path into lower-case entries, since case is not significant (RFC 5536 section 3.1.5).
 
-    INN's way is followed, so that its limits and exclusions mean the same here: the tail entry counts as a site, as do
-    diagnostics such as `.POSTED`; what stands between two `!` in a row does not.
+    Follows INN, so that its limits and exclusions carry over: the tail entry and diagnostics such as `.POSTED` count as
+    sites, and empty entries do not.
     """
     return [site for part in path.lower().split(b"!") if (site := part.strip())]
 

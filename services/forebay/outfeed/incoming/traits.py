@@ -1,4 +1,4 @@
-"""Traits: what only some peers ask of an article, read from it when the first of them does."""
+"""Article properties that only some routing rules need (type, followups, originator), computed on demand."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -15,10 +15,10 @@ _HEADER = re.compile(rb"(?i)\r\n(" + b"|".join(_NAMES) + rb"): (" + _BODY + rb")
 _FIRST = re.compile(rb"[^\s;]+")
 ALL = "all"
 MAX_SCANNED_BYTES = 64 * 1024
-"""Octets of an article in which its kind shows, if at all."""
+"""Length of the article prefix that is scanned to detect its type."""
 _YENC = re.compile(rb"\r\n=ybegin [^\r\n]*line=[^\r\n]*name=")
 _UUENCODE = re.compile(rb"\r\nbegin [0-7]{3,4} [^\r\n]+\r\n(?:M[ -`]{60}\r\n|[ -L][ -`]+\r\n[` ]?\r\nend\r\n)")
-# Written so that it begins with fixed octets, which are searched for at once.
+# Starts with a literal, so that the regex engine can use a fast search.
 _BASE64 = re.compile(rb"\r\n[A-Za-z0-9+/]{60,76}+(?:\r\n[A-Za-z0-9+/]{60,76}+){3}")
 _BINHEX = re.compile(rb"\r\n\(This file must be converted with BinHex 4\.0\)\r\n\s*:")
 _PGP = re.compile(rb"\r\n-----BEGIN PGP MESSAGE-----\r\n")
@@ -30,14 +30,14 @@ _CONTENTS = {"pgp": _PGP, "postscript": _POSTSCRIPT}
 
 
 class ArticleTraits:
-    """The traits of one article."""
+    """Lazily computed properties of one article."""
 
     def __init__(self, article: Article) -> None:
         self._article = article
 
     @cached_property
     def headers(self) -> dict[bytes, bytes]:
-        """The headers that traits are told by, their names in small letters. Of one given twice, the last."""
+        """The relevant headers by lower-case name. If a header is repeated, the last one wins."""
         wire = self._article.wire
         end = wire.find(b"\r\n\r\n")
         block = b"\r\n" + wire[: max(end, 0)]
@@ -45,12 +45,12 @@ class ArticleTraits:
 
     @cached_property
     def kinds(self) -> frozenset[str]:
-        """What it is: control message, text, binary and so on."""
+        """The article's types, such as control, text or binary."""
         return detect_kinds(self.headers, self._article.wire)
 
     @cached_property
     def followups(self) -> int:
-        """How many groups a followup would be posted to; none where it goes to the poster."""
+        """Number of groups that a followup would go to, not counting `poster`."""
         value = self.headers.get(b"followup-to", b"")
         groups = {group.strip() for group in value.split(b",")} - {b""}
         if not groups:
@@ -59,19 +59,19 @@ class ArticleTraits:
 
     @property
     def spread(self) -> int:
-        """The groups it is posted to, and the square of those that a followup would be."""
+        """Number of groups plus the square of `followups`."""
         return len(self._article.groups) + self.followups**2
 
     @cached_property
     def originator(self) -> bytes:
-        """Who injected it: the first word of Injection-Info, else of X-Trace; empty where neither tells."""
+        """The first word of Injection-Info, or else of X-Trace; empty if there is neither."""
         value = self.headers.get(b"injection-info") or self.headers.get(b"x-trace", b"")
         found = _FIRST.search(value)
         return found[0] if found else b""
 
 
 def detect_kinds(headers: Mapping[bytes, bytes], content: bytes) -> frozenset[str]:
-    """The kinds of an article. `headers` are by name in small letters."""
+    """Return an article's types. `headers` is keyed by lower-case name."""
     beginning = content[:MAX_SCANNED_BYTES]
     encodings = _encodings(headers, beginning)
     contents = {name for name, pattern in _CONTENTS.items() if pattern.search(beginning)}
@@ -95,7 +95,7 @@ def _by_type(headers: Mapping[bytes, bytes], beginning: bytes) -> set[str]:
 
 
 def _encodings(headers: Mapping[bytes, bytes], beginning: bytes) -> set[str]:
-    """How files are written in the body. A text in base64 is no file."""
+    """Return the binary encodings found in the body. Base64-encoded text does not count."""
     found = {name for name, pattern in _ENCODINGS.items() if pattern.search(beginning)}
     is_text = headers.get(b"content-type", b"text/").lower().startswith(b"text/")
     if is_text and headers.get(b"content-transfer-encoding", b"").lower() == b"base64":
@@ -104,7 +104,7 @@ def _encodings(headers: Mapping[bytes, bytes], beginning: bytes) -> set[str]:
 
 
 def wanted(listed: Sequence[str], kinds: frozenset[str]) -> bool:
-    """Whether a list of kinds, `!` before what is not wanted, lets an article pass; the last that applies decides."""
+    """Return whether a type list accepts an article. `!` negates an item, and the last match decides."""
     for item in reversed(listed):
         if item.removeprefix("!") in kinds:
             return not item.startswith("!")

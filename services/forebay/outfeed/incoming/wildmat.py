@@ -1,8 +1,8 @@
-"""Newsgroup patterns: the wildmat of RFC 3977 section 4, with the sets, escapes and poison (`@`) news servers add.
+"""Newsgroup patterns: wildmat (RFC 3977 section 4), extended with sets, escapes and poison patterns.
 
-Patterns are separated by commas; the last one that matches a group decides. `*` is any text, `?` one character, `[a-z]`
-one of a set, `[^a-z]` one outside it, a backslash takes the next character as it is. A pattern behind `!` says no. One
-behind `@` says no too, and poisons: an article posted to such a group is not wanted, whatever its other groups.
+Patterns are comma-separated, and the last match decides. `*` matches any text, `?` one character, `[a-z]` one character
+in a set and `[^a-z]` one outside it; a backslash escapes the next character. A `!` prefix excludes the group. An `@`
+prefix poisons it: any article posted to that group is excluded, regardless of its other groups.
 """
 
 import re
@@ -22,7 +22,7 @@ _MEMBER = re.compile(r"(.)(?:-(.))?", re.DOTALL)
 
 
 class Match(Enum):
-    """What a list of patterns says of a group or an article."""
+    """The result of matching a group or an article against a pattern list."""
 
     NO = "no pattern asks for it"
     YES = "wanted"
@@ -33,10 +33,10 @@ _SIGNS = {"!": Match.NO, "@": Match.POISON}
 
 
 class Wildmat:
-    """A compiled list of patterns. Use `compile_wildmat`, which keeps what it compiled.
+    """A compiled pattern list. Use `compile_wildmat`, which caches.
 
-    All patterns are one regular expression, the last pattern first, so that the first alternative that matches decides.
-    Every `*` but the last of a pattern is atomic: matching takes time in proportion to the pattern times the name.
+    The patterns form one regular expression in reverse order, so the first matching alternative decides. Every `*`
+    except a pattern's last is atomic, which bounds matching time by pattern length times name length.
     """
 
     def __init__(self, patterns: str) -> None:
@@ -49,12 +49,12 @@ class Wildmat:
         self._regex = re.compile("|".join(alternatives), re.DOTALL)
 
     def match(self, group: bytes) -> Match:
-        """What the patterns say of one group; characters are those of UTF-8."""
+        """Match one group name, decoded as UTF-8."""
         found = self._regex.fullmatch(group.decode("utf-8", "surrogateescape"))
         return self._verdicts[(found and found.lastindex) or 0]
 
     def decider(self, group: bytes) -> str:
-        """The pattern that decides about a group, as it was given; empty when none matches. Slow: to tell people."""
+        """Return the pattern that decides a group, or "" if none matches. Slow; intended for explanations."""
         name = group.decode("utf-8", "surrogateescape")
         signs = {verdict: sign for sign, verdict in _SIGNS.items()}
         for verdict, text in reversed(_signed_items(self.patterns)):
@@ -63,7 +63,7 @@ class Wildmat:
         return ""
 
     def match_all(self, groups: Sequence[bytes]) -> Match:
-        """What they say of an article posted to these groups."""
+        """Match an article that is posted to these groups."""
         verdicts = {self.match(group) for group in groups}
         if Match.POISON in verdicts:
             return Match.POISON
@@ -72,12 +72,12 @@ class Wildmat:
 
 @lru_cache(1024)
 def compile_wildmat(patterns: str) -> Wildmat:
-    """Read a comma list of patterns. Raises `PatternError`."""
+    """Compile a comma-separated pattern list. Raises `PatternError`."""
     return Wildmat(patterns)
 
 
 def _signed_items(patterns: str) -> list[tuple[Match, str]]:
-    """Each pattern of a comma list, with what a match of it means."""
+    """Split a pattern list into (result on match, pattern) pairs."""
     if _LIST.fullmatch(patterns) is None:
         raise PatternError(f"groups {patterns!r} has an unclosed [ or a trailing backslash: escape it with a backslash")
     items = [item for found in _ITEMS.findall(patterns) if (item := found.strip())]
@@ -88,7 +88,7 @@ def _signed_items(patterns: str) -> list[tuple[Match, str]]:
 
 
 def _expression(pattern: str) -> str:
-    """One pattern as a regular expression."""
+    """Translate one pattern to a regular expression."""
     first, *parts = _between_stars(pattern)
     if not parts:
         return first
@@ -106,7 +106,7 @@ def _between_stars(pattern: str) -> list[str]:
 
 
 def _set(brackets: str) -> str:
-    """A set such as [a-z] or [^a-z]; its members stand for themselves but for the dash between two."""
+    """Translate a set such as [a-z] or [^a-z]. Members are literal, except for the dash of a range."""
     negated = brackets.startswith("[^")
     members = []
     for low, high in _MEMBER.findall(brackets[2 if negated else 1 : -1]):

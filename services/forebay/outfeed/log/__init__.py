@@ -1,1 +1,1 @@
-"""The durable log of accepted articles, who still needs each of them, and the log of outcomes."""
+"""The durable feed log of accepted articles and the peers that still need them, and the outcome log."""

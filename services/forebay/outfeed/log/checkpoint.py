@@ -1,48 +1,47 @@
-"""The checkpoint of a stream of tokens that are handed out in order and done in any order."""
+"""Tracks the low-water mark of positions that are dispatched in order but completed in any order."""
 
 from collections import OrderedDict
 from collections.abc import Iterable
 
 
 class Checkpoint:
-    """Below it all is done.
+    """A set of pending positions. Every position up to `low_water` is complete.
 
-    Positions (of the feed log, or of a resend stream) are integers, handed out in rising order. Everything up to
-    `low_water` is done; what was never handed out, or is done already, is ignored.
+    Positions must be added in increasing order. Completing an unknown or completed position has no effect.
     """
 
     def __init__(self, position: int) -> None:
-        """Everything up to `position` was done before."""
+        """Start with all positions up to `position` complete."""
         self._last = position
         self._waiting: OrderedDict[int, None] = OrderedDict()
 
     def __len__(self) -> int:
-        """Positions handed out and not done."""
+        """Return the number of pending positions."""
         return len(self._waiting)
 
     def __contains__(self, position: int) -> bool:
-        """Whether a position was handed out and is not done."""
+        """Return whether a position is pending."""
         return position in self._waiting
 
     def filter_pending(self, positions: Iterable[int]) -> set[int]:
-        """Those that were handed out and are not done."""
+        """Return those of the positions that are pending."""
         return self._waiting.keys() & positions
 
     @property
     def low_water(self) -> int:
-        """The highest position up to which all is done."""
+        """The highest position up to which everything is complete."""
         if not self._waiting:
             return self._last
         return next(iter(self._waiting)) - 1
 
     def add(self, positions: Iterable[int]) -> None:
-        """Hand out positions, each higher than all before."""
+        """Add pending positions, each higher than all earlier ones."""
         self._waiting.update(dict.fromkeys(positions))
         if self._waiting:
             self._last = max(self._last, next(reversed(self._waiting)))
 
     def done(self, positions: Iterable[int]) -> None:
-        """These need no further thought."""
+        """Mark positions as complete."""
         pop = self._waiting.pop
         for position in positions:
             pop(position, None)

@@ -1,4 +1,4 @@
-"""Reading, writing and cutting files of the feed log as a whole."""
+"""File helpers for the feed log: read, write durably and truncate."""
 
 import errno
 from collections.abc import Sequence
@@ -7,11 +7,10 @@ from contextlib import suppress
 from forebay.msgstore.disk import Buffer, Disk
 
 DISK_FULL_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT})
-"""Error numbers of a disk without room."""
 
 
 def read_file(disk: Disk, name: str, start: int = 0, end: int | None = None) -> bytes:
-    """A piece of a file, all of it by default."""
+    """Read a byte range of a file; by default, all of it."""
     file = disk.open(name)
     try:
         return file.pread((file.size() if end is None else end) - start, start)
@@ -20,7 +19,7 @@ def read_file(disk: Disk, name: str, start: int = 0, end: int | None = None) -> 
 
 
 def write_fresh(disk: Disk, name: str, chunks: Sequence[Buffer]) -> None:
-    """Write a durable file that is to be renamed; what an earlier try left is replaced, a failed one leaves none."""
+    """Write and sync a temporary file, replacing any leftover. If writing fails, the file is removed."""
     if disk.exists(name):
         disk.unlink(name)
     file = disk.create(name)
@@ -36,7 +35,7 @@ def write_fresh(disk: Disk, name: str, chunks: Sequence[Buffer]) -> None:
 
 
 def truncate_file(disk: Disk, name: str, size: int) -> None:
-    """Cut a file durably."""
+    """Truncate a file durably."""
     file = disk.open(name)
     try:
         file.truncate(size)

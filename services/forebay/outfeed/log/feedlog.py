@@ -1,9 +1,9 @@
-"""The feed log: every accepted article in order, durable, with the peers that still need its body.
+"""The feed log: a durable, ordered record of accepted articles and of the peers that still need each one.
 
-peers.json                    numbers of the peers
+peers.json                    peer numbers
 log/<number>.log              records (`logsegment`)
 ownership/<number>.journal    releases and checkpoints (`ownershipjournal`)
-clean                         there while the log is closed
+clean                         marker of a clean shutdown
 """
 
 import asyncio
@@ -27,34 +27,37 @@ from forebay.outfeed.log.ownershipjournal import OwnershipJournal, changes
 from forebay.outfeed.token import Token, message_key
 
 MAX_PENDING = 1 << 16
-"""Records handed to `append` and not yet written; further callers wait."""
+"""Maximum number of records waiting to be written. Further callers of `append` wait."""
 FORGET_BATCH = 1024
-"""Bits of a removed peer that are cleared at once."""
+"""Number of a removed peer's articles to release at once."""
 T = TypeVar("T")
 COMPACT_BELOW = 4
-"""A segment is rewritten when fewer than one in so many of its records are needed."""
+"""A segment is rewritten when fewer than one in this many records is still needed."""
 SMALL_SEGMENT = 4096
-"""Octets; rewriting a smaller one would free no block of the disk."""
+"""Size in bytes up to which rewriting a segment would free no disk block."""
 
 
 @dataclass(frozen=True, slots=True)
 class FeedLogSettings:
-    """Bounds of the feed log."""
+    """Limits of the feed log."""
 
     limit: int = 1 << 30
-    """Octets of records that some peer's checkpoint has not passed; when they are more, nothing is appended."""
+    """Maximum bytes of records beyond the slowest peer's checkpoint. Above it, appends fail."""
     reserve: int = 8 << 20
-    """Octets of free disk below which nothing is appended, so that releases, which free the disk, still can be."""
+    """Free disk space in bytes below which appends fail, so that releases can still be written."""
 
 
 class LogThread:
-    """Runs work while the event loop goes on."""
+    """The worker thread that runs flushes and compaction, one job at a time."""
 
     def __init__(self) -> None:
         self._pool = ThreadPoolExecutor(1, "feedlog-files")
 
     async def run(self, work: Callable[[], T]) -> T:
-        """What `work` returns. Raises `DiskFullError` when the disk had no room, `StoreFailedError` when it failed."""
+        """Run `work` in the thread.
+
+        Raises `DiskFullError` if the disk is full, `StoreFailedError` on other I/O errors.
+        """
         try:
             return await asyncio.get_running_loop().run_in_executor(self._pool, work)
         except OSError as error:
@@ -63,16 +66,16 @@ class LogThread:
             raise StoreFailedError(f"feed log: {error}; restart after checking the disk") from error
 
     def close(self) -> None:
-        """Wait for what is at work, and end."""
+        """Wait for the current job and stop the thread."""
         self._pool.shutdown()
 
 
 class LogCapacity:
-    """Measured at each flush; what is appended since is added."""
+    """Tracks the feed log backlog against its limit. Measured at each flush, plus the appends since."""
 
     def __init__(self, limit: int, files: LogFiles, ownership: Ownership, writer: LogWriter) -> None:
         self.limit = limit
-        """Octets that `backlog` may grow to."""
+        """Maximum `backlog` in bytes."""
         self._files = files
         self._ownership = ownership
         self._writer = writer
@@ -82,30 +85,30 @@ class LogCapacity:
 
     @property
     def backlog(self) -> int:
-        """Octets of records that some peer's checkpoint had not passed at the last flush, and of those since."""
+        """Bytes of records beyond the slowest checkpoint of the last flush."""
         return self._measured + self._writer.size_bytes - self._measured_at
 
     @property
     def is_full(self) -> bool:
-        """The backlog is over the limit: nothing is appended until a checkpoint moves."""
+        """Whether the backlog exceeds the limit. Appends fail until a checkpoint advances."""
         return self.backlog > self.limit
 
     def check(self) -> None:
-        """Raise `LogFullError` while it is full."""
+        """Raise `LogFullError` if the log is full."""
         if self.is_full:
             raise LogFullError(
                 f"feed log: {self.backlog} bytes are waiting for peers or Redis; the limit is {self.limit}"
             )
 
     def measure(self) -> None:
-        """Look where the slowest checkpoint is."""
+        """Recompute the backlog from the slowest checkpoint."""
         self._measured_at = self._writer.size_bytes
         front = self._ownership.front()
         self._measured = 0 if front is None else self._files.bytes_from(front >> SEGMENT_BITS, front & SLOT_MASK)
 
 
 class LogCompactor:
-    """Called by the feed log alone, one method at a time. All raise `DiskFullError`, and `StoreFailedError`."""
+    """Reclaims feed log space. Methods must not overlap, and may raise `DiskFullError` or `StoreFailedError`."""
 
     def __init__(self, files: LogFiles, ownership: Ownership, journal: OwnershipJournal, thread: LogThread) -> None:
         self._files = files
@@ -114,7 +117,7 @@ class LogCompactor:
         self._thread = thread
 
     async def delete_dead(self, history_mark: int) -> None:
-        """Delete segments that nobody needs. The history on disk has everything up to `history_mark`, a seq."""
+        """Delete the segments that no peer needs. The on-disk history covers all seqs up to `history_mark`."""
         segments = self._ownership.segments
         dead = [number for number in self._candidates(history_mark) if segments[number].dead]
         if dead:
@@ -124,12 +127,12 @@ class LogCompactor:
             self._ownership.touched.difference_update(dead)
 
     async def compact_sparse(self, history_mark: int) -> None:
-        """Rewrite segments of which little is needed."""
+        """Rewrite the segments in which few records are still needed."""
         segments, touched = self._ownership.segments, self._ownership.touched
         for number in self._candidates(history_mark):
             live = segments[number].live()
             if not live:
-                continue  # it died just now, and is deleted next time
+                continue  # just became dead; the next pass deletes it
             touched.discard(number)
             if len(live) * COMPACT_BELOW < len(segments[number]) and self._files.indexes[number].size > SMALL_SEGMENT:
                 await self._compact(number, live)
@@ -144,29 +147,29 @@ class LogCompactor:
         self._ownership.segments[number] = self._ownership.segments[number].keep(live)
 
     async def compact_journal(self) -> None:
-        """Have the journal say what it says in fewer words, once it has grown."""
+        """Replace the journal with a snapshot if it has grown too large."""
         if self._journal.grown:
             segments = [segment.copy() for segment in self._ownership.segments.values()]
             checkpoints = dict(self._ownership.checkpoints)
             await self._thread.run(lambda: self._journal.replace(state(segments, checkpoints)))
 
     def _candidates(self, history_mark: int) -> list[int]:
-        """Segments with cleared bits that are appended to no more and whose articles are in the history on disk."""
+        """Return the closed segments that have new releases and are fully covered by the on-disk history."""
         newest = max(self._ownership.segments, default=-1)
         end = history_mark + 1 >> SEGMENT_BITS
         return sorted(number for number in self._ownership.touched if number < min(newest, end))
 
 
 class FeedLog:
-    """Used from one event loop, which reads; a thread appends, and another one flushes and tidies up."""
+    """The feed log. Used from one event loop; one thread appends, and another flushes and compacts."""
 
     def __init__(self, disk: Disk, settings: FeedLogSettings, recovered: Recovered) -> None:
         self.was_clean = recovered.was_clean
-        """The log was closed in order before it was opened."""
+        """Whether the previous process closed the log cleanly."""
         self.flushed = 0
-        """Number of the last flush that is done."""
+        """Number of the last completed flush."""
         self.history_mark = -1
-        """Everything up to this seq is in the history on disk; segments above it are kept whole. Set by the owner."""
+        """The on-disk history covers all seqs up to this one; later segments are kept whole. Set by the owner."""
         self._disk = disk
         self._files = recovered.files
         self._ownership = recovered.ownership
@@ -183,27 +186,27 @@ class FeedLog:
 
     @classmethod
     def open(cls, disk: Disk, settings: FeedLogSettings) -> "FeedLog":
-        """Read what is on disk; blocks for about a second per million entries.
+        """Open and recover the log. Blocks for about one second per million records.
 
-        Raises `FormatError` when it is of a newer release or the peers' numbers are lost, `OSError` of the disk.
+        Raises `FormatError` if it was written by a newer release or the peer numbers are missing, or `OSError`.
         """
         return cls(disk, settings, recover(disk))
 
-    # What is known
+    # Queries
 
     @property
     def damage(self) -> Sequence[str]:
-        """What could not be read, by file and place; records there are left out."""
+        """Descriptions of corrupt regions, by file and offset. Records in them are skipped."""
         return list(self._files.damage)
 
     @property
     def head(self) -> int:
-        """Above every seq there is; 0 when there never was one."""
+        """One more than the highest sequence number; 0 for a new log."""
         return self._ownership.head
 
     @property
     def peers(self) -> dict[str, int]:
-        """Numbers of the peers, by uid."""
+        """Peer numbers, by UID."""
         return self._peers.items()
 
     @property
@@ -212,33 +215,33 @@ class FeedLog:
         return self._files.bytes_from(-1, 0)
 
     def checkpoint(self, peer: int) -> int:
-        """Articles of the peer up to this seq belong to its spill streams, later ones to the log; -1 for none."""
+        """Return a peer's checkpoint, or -1. Redis owns its articles up to there, and the log owns later ones."""
         return self._ownership.checkpoints.get(peer, -1)
 
     def holds(self, peer: int, seq: int) -> bool:
-        """Whether the peer still needs the article's body."""
+        """Return whether the peer still needs the article."""
         return self._ownership.holds(peer, seq)
 
     def holds_all(self, peer: int, seqs: Sequence[int]) -> bool:
-        """Whether the peer still needs the bodies of all these articles."""
+        """Return whether the peer still needs all of these articles."""
         return self._ownership.holds_all(peer, seqs)
 
     def owed(self, peer: int, start: int = 0) -> Iterator[int]:
-        """Seqs from `start` on that the peer still needs."""
+        """Yield the sequence numbers from `start` that the peer still needs."""
         return self._ownership.owed(peer, start)
 
     def count_owed(self, peer: int, start: int = 0) -> int:
-        """How many seqs from `start` on the peer still needs."""
+        """Count the articles from `start` that the peer still needs."""
         return self._ownership.count_owed(peer, start)
 
     def groups_of(self, seqs: Iterable[int]) -> list[bytes]:
-        """First group of each article; empty where its record is gone."""
+        """Return each article's first newsgroup, or an empty value if its record is gone."""
         return self._ownership.groups_of(seqs)
 
-    # The owners' part of the start
+    # Startup
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """Key of every body that is still needed, with by how many peers. For the start: it reads all segments."""
+        """Yield the key and reference count of every needed body. Reads all segments, so use it only at startup."""
         for number, segment in self._ownership.segments.items():
             counts = dict(segment.counts())
             for entry in self._files.read(number):
@@ -246,7 +249,7 @@ class FeedLog:
                     yield message_key(entry.message_id), count
 
     def articles(self, start: int = 0) -> Iterator[tuple[bytes, int]]:
-        """Key and arrival (ms) of every article from `start` on that is still logged, to rebuild the history."""
+        """Yield the key and arrival time (ms) of each logged article from `start`, for rebuilding the history."""
         for number in self._ownership.segments:
             if number >= start >> SEGMENT_BITS:
                 for entry in self._files.read(number):
@@ -256,11 +259,10 @@ class FeedLog:
     # Articles
 
     async def append(self, records: Sequence[LogRecord]) -> int:
-        """Log articles; returns the seq of the first, the others follow it. They are durable then.
+        """Append records durably and return the first of their consecutive sequence numbers.
 
-        When the caller is cancelled meanwhile they are logged all the same.
-        Raises `LogFullError` when the backlog is over its limit, `DiskFullError` when the disk has no room,
-        `StoreFailedError` when it failed; nothing is kept then.
+        The records are written even if the caller is cancelled. Raises `LogFullError`, `DiskFullError` or
+        `StoreFailedError`, in which case nothing is stored.
         """
         self.capacity.check()
         if not records:
@@ -271,34 +273,34 @@ class FeedLog:
         return batch.first
 
     def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
-        """The peer needs these bodies no more; returns those that it needed until now, each once.
+        """Mark articles as no longer needed by the peer, and return the distinct ones that it still needed.
 
-        Their references may go only when `flush` has returned their keys.
+        Their bodies may be released only after `flush` has returned their keys.
         """
         return self._ownership.release(peer, tokens)
 
     @property
     def next_flush(self) -> int:
-        """Number of the flush that makes durable what is released now: it is when `flushed` is no less."""
+        """Number of the flush that covers the releases so far. They are durable once `flushed` reaches it."""
         return self._flushes + 1
 
     def advance(self, peer: int, seq: int) -> None:
-        """Articles of the peer up to `seq` are done, or belong to its spill streams; durable at the next flush."""
+        """Advance a peer's checkpoint to `seq`. It becomes durable at the next flush."""
         self._ownership.advance(peer, seq)
 
     def read(self, start: int, limit: int, peer: int) -> tuple[list[Token], int]:
-        """Up to `limit` tokens from `start` on that the peer needs, and where to go on: `head` at the end.
+        """Return up to `limit` tokens from `start` that the peer needs, and the next position (`head` at the end).
 
-        Reads the disk, a few hundred KB for a thousand tokens that follow each other. A damaged record is left out;
-        `damage` tells of it.
+        Reads from disk, a few hundred KB per thousand consecutive tokens. Corrupt records are skipped and listed in
+        `damage`.
         """
         wanted, following = self._ownership.wanted(peer, start, limit)
         return self._files.tokens(wanted), following
 
     async def flush(self) -> list[bytes]:
-        """Make releases and checkpoints durable; returns the keys of which one reference each may go now.
+        """Make releases and checkpoints durable, and return one key for each body reference that may now be dropped.
 
-        Raises `DiskFullError`, and the next flush tries again; `StoreFailedError` when the disk failed.
+        Raises `DiskFullError`, in which case the next flush retries, or `StoreFailedError`.
         """
         async with self._maintenance:
             self._admit()
@@ -313,7 +315,10 @@ class FeedLog:
     # Peers
 
     async def add_peer(self, uid: str) -> int:
-        """The number of a peer: the position of its bit. A new one gets what is logged from now on."""
+        """Return a peer's number (its bit position), registering it if necessary.
+
+        A new peer gets only later articles.
+        """
         async with self._maintenance:
             self._admit()
             if uid not in self._peers:
@@ -322,7 +327,7 @@ class FeedLog:
             return self._peers[uid]
 
     async def add_peers(self, uids: Collection[str]) -> None:
-        """As `add_peer` for many, with one write for all; those for whom there is no number are left out."""
+        """Register many peers in one write. Peers are skipped if no number is free."""
         async with self._maintenance:
             self._admit()
             new = [uid for uid in uids if uid not in self._peers]
@@ -337,9 +342,9 @@ class FeedLog:
         self.capacity.measure()
 
     async def remove_peer(self, uid: str) -> AsyncIterator[list[bytes]]:
-        """Clear all bits of a peer that is routed to no more, then free its number; yields what `flush` returns.
+        """Release all articles of a peer that is no longer routed to, then free its number.
 
-        Stopped half-way, it goes on when it is called again.
+        Yields the results of `flush`. If interrupted, it resumes when called again.
         """
         peer = self._peers[uid]
         start = 0
@@ -357,9 +362,9 @@ class FeedLog:
     # Housekeeping
 
     async def tidy(self) -> None:
-        """Delete segments that nobody needs, compact those that few need, shorten the journal. Call it now and then.
+        """Delete dead segments, rewrite sparse ones and compact the journal. Call it periodically.
 
-        A full disk only puts it off. Raises `StoreFailedError` when the disk failed.
+        If the disk is full, the work is left to the next call. Raises `StoreFailedError`.
         """
         async with self._maintenance:
             self._admit()
@@ -371,9 +376,9 @@ class FeedLog:
                 return
 
     async def close(self) -> list[bytes]:
-        """Flush, then close; returns what `flush` does. When it raises, the next start is one after a dirty stop.
+        """Flush and close the log, and return the result of `flush`. Idempotent.
 
-        A second time it does nothing.
+        If it raises, the next start recovers as after a crash.
         """
         if self._closed:
             return []
@@ -397,7 +402,7 @@ class FeedLog:
             raise
 
     def _admit(self) -> None:
-        # A caller of append may be cancelled after its batch was written, so whoever comes next takes it in.
+        # A caller of append may be cancelled after its batch was written, so the next operation admits it.
         written = self._writer.written
         while written:
             self._ownership.admit(written.popleft())

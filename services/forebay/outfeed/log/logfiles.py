@@ -1,4 +1,4 @@
-"""The segment files of the feed log: reading records back, compacting and deleting."""
+"""Reads, compacts and deletes the feed log's segment files."""
 
 from collections.abc import Container, Iterable, Iterator, Sequence
 from threading import Lock
@@ -19,20 +19,20 @@ from forebay.outfeed.token import Token, message_key
 
 
 class LogFiles:
-    """All segment files. The event loop reads them, one thread appends (`LogWriter`), one compacts and deletes."""
+    """The segment files. The event loop reads them, `LogWriter` appends, and another thread compacts and deletes."""
 
     def __init__(self, disk: Disk) -> None:
         self.indexes: dict[int, SegmentIndex] = {}
-        """By number of the segment."""
+        """Indexes by segment number."""
         self.damage: dict[str, None] = {}
-        """What could not be read, for people: each place once, however often it is come across."""
+        """Distinct descriptions of corrupt regions, in order of discovery."""
         self._disk = disk
         self._swap = Lock()
 
     def load(self, number: int) -> tuple[list[Entry], bytes, list[Gap]]:
-        """Read a segment whole and index it; also its content, and where that is damaged.
+        """Read and index a segment. Return its records, its raw content and its corrupt regions.
 
-        Raises `FormatError` when it was written by a newer release.
+        Raises `FormatError` if it was written by a newer release.
         """
         name = segment_name(number)
         data = read_file(self._disk, name)
@@ -49,14 +49,14 @@ class LogFiles:
         return found, data, gaps
 
     def read(self, number: int) -> Iterator[Entry]:
-        """All sound records of a segment; damage was told of by `load`."""
+        """Yield a segment's intact records. `load` has already reported any corruption."""
         name = segment_name(number)
         data = read_file(self._disk, name)
         for _, _, entry in entries(data, [], content_start(data, KIND, name)):
             yield entry
 
     def tokens(self, wanted: Iterable[tuple[int, Sequence[int]]]) -> list[Token]:
-        """Tokens for slots, which are in rising order, by segment; damaged records are left out."""
+        """Read the tokens for (segment, ascending slots) pairs, skipping corrupt records."""
         found: list[Token] = []
         for number, slots in wanted:
             found += self._tokens(number, slots[0], slots[-1], frozenset(slots))
@@ -73,14 +73,11 @@ class LogFiles:
         self.note(segment_name(number), gaps, offset)
 
     def note(self, name: str, gaps: Iterable[Gap], offset: int = 0) -> None:
-        """Remember damage found in the piece of a file that begins at `offset`."""
+        """Record corrupt regions found in the part of a file that starts at `offset`."""
         self.damage.update(dict.fromkeys(gap.describe(name, offset) for gap in gaps))
 
     def compact(self, number: int, slots: Container[int]) -> None:
-        """Rewrite a segment that is not appended to any more, with these records only.
-
-        Raises `OSError` when it stays as it was.
-        """
+        """Rewrite a closed segment, keeping only the given slots. Raises `OSError`, leaving it unchanged."""
         name = segment_name(number)
         pieces, kept, starts, at = [header(KIND, number)], [], [], HEADER_SIZE
         data = read_file(self._disk, name)
@@ -96,11 +93,11 @@ class LogFiles:
         with self._swap:
             self._disk.rename(f"{name}.new", name)
             self.indexes[number] = index
-        # Before a new journal no longer tells of the records that are gone from here.
+        # The rename must be durable before a new journal omits the removed records.
         self._disk.sync_folder(FOLDER)
 
     def delete(self, numbers: Iterable[int]) -> None:
-        """Remove segments, durably."""
+        """Delete segments durably."""
         for number in numbers:
             if number in self.indexes:
                 self._disk.unlink(segment_name(number))
@@ -108,7 +105,7 @@ class LogFiles:
         self._disk.sync_folder(FOLDER)
 
     def bytes_from(self, number: int, slot: int) -> int:
-        """Octets of all segments from a slot of one on; exact to a few hundred records."""
+        """Return the log's size from a segment and slot onward, accurate to a few hundred records."""
         later = sum(index.size for other, index in list(self.indexes.items()) if other > number)
         index = self.indexes.get(number)
         return later if index is None else later + index.size - index.span(slot, slot)[0]

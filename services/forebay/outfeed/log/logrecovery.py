@@ -1,4 +1,4 @@
-"""What the feed log does at start: read segments and the journal, and leave aside what is damaged."""
+"""Recovers the feed log at startup: reads the segments and the journal, and skips corrupt records."""
 
 from array import array
 from dataclasses import dataclass
@@ -19,26 +19,26 @@ from forebay.outfeed.log.peernumbers import NAME as PEERS_NAME
 from forebay.outfeed.log.peernumbers import PeerNumbers
 
 CLEAN = "clean"
-"""Name of the file that says that the log was closed."""
+"""Name of the marker file that indicates a clean shutdown."""
 
 
 @dataclass(slots=True)
 class Recovered:
-    """The log as it was found."""
+    """The state of the log after recovery."""
 
     files: LogFiles
     ownership: Ownership
     journal: OwnershipJournal
     peers: PeerNumbers
     next_number: int
-    """Of the segment to append to: numbers, and so seqs, are never given twice, whatever the disk has lost."""
+    """Next segment to append to. Segment and sequence numbers are never reused, even after data loss."""
     was_clean: bool
 
 
 def recover(disk: Disk) -> Recovered:
-    """Read everything. What an unfinished append left behind is cut off; other damage is told of in `files.damage`.
+    """Read the log, truncating an incomplete final append. Other corruption is reported in `files.damage`.
 
-    Raises `FormatError` when a file is of a newer release, or when it is not known whose the bits are.
+    Raises `FormatError` if a file was written by a newer release, or the peer numbers are missing.
     """
     was_clean = _consume_clean_marker(disk)
     _prepare(disk, LOG_FOLDER)
@@ -59,7 +59,7 @@ def recover(disk: Disk) -> Recovered:
 
 
 def write_clean_marker(disk: Disk) -> None:
-    """Say that the log was closed and all of it is on disk."""
+    """Record that the log was closed with everything on disk."""
     disk.create(CLEAN).close()
     disk.sync_folder()
 
@@ -87,7 +87,7 @@ def _load(disk: Disk, files: LogFiles, number: int, groups: GroupNames, *, may_b
 
 
 def _handle_damage(disk: Disk, name: str, data: bytes, gaps: list[Gap], files: LogFiles, *, may_be_torn: bool) -> int:
-    """Cut a torn tail off, tell of all other gaps; returns the size of the file."""
+    """Truncate a torn tail, record all other corruption, and return the file's size."""
     size = len(data)
     tail = torn_tail(data, gaps) if may_be_torn else None
     if tail is not None:
@@ -134,7 +134,7 @@ def _recover_peers(disk: Disk, ownership: Ownership) -> PeerNumbers:
 
 
 def _clear_unknown_peers(ownership: Ownership, known: set[int]) -> bool:
-    """Clear the bits of numbers that belong to no peer, which only a damaged journal leaves; tells whether any were."""
+    """Clear the bits of unassigned peer numbers, left by a corrupt journal. Return whether any were set."""
     cleared = False
     for segment in ownership.segments.values():
         for peer in set(segment.peers) - known:

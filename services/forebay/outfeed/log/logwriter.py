@@ -1,4 +1,4 @@
-"""Appending to the feed log: what gathers meanwhile is written at once and synced once."""
+"""Appends to the feed log with group commit: pending batches share one write and one sync."""
 
 from collections import deque
 from collections.abc import Sequence
@@ -27,7 +27,7 @@ from forebay.outfeed.log.segmentindex import SegmentIndex
 
 @dataclass(slots=True)
 class Batch:
-    """Records to append; `first` becomes the seq of the first of them."""
+    """Records to append. `commit` sets `first` to the sequence number of the first one."""
 
     records: Sequence[LogRecord]
     first: int = -1
@@ -48,14 +48,14 @@ class _Chunk(NamedTuple):
 
 
 class LogWriter:
-    """Appends to the newest segment and begins the next. Used by one thread."""
+    """Appends to the newest segment, starting a new one when it is full. Used by one thread."""
 
     def __init__(self, disk: Disk, files: LogFiles, next_number: int, reserve: int) -> None:
-        """reserve: octets of free disk below which nothing is appended, so that releases still can be."""
+        """Appends fail below `reserve` bytes of free disk space, so that releases can still be written."""
         self.size_bytes = 0
-        """Octets appended so far."""
+        """Bytes appended so far."""
         self.written: deque[DurableRecords] = deque()
-        """What became durable and is not yet in the bits; taken by the event loop."""
+        """Durable records that the event loop has yet to add to the ownership bitmaps."""
         self._disk = disk
         self._files = files
         self._next_number = next_number
@@ -66,7 +66,8 @@ class LogWriter:
     def commit(self, batches: list[Batch]) -> None:
         """Append all batches durably, or none.
 
-        Raises `DiskFullError` when there is no room; `StoreFailedError` when the disk failed, and ever after.
+        Raises `DiskFullError` if the disk is full. After an I/O failure, this and every later call raise
+        `StoreFailedError`.
         """
         if self._failed:
             raise StoreFailedError("feed log: an earlier write or sync failed; restart after checking the disk")
@@ -120,7 +121,7 @@ class LogWriter:
         return self._current
 
     def _roll_back(self, before: list[tuple[_OpenSegment, int, int]], fresh: list[_OpenSegment]) -> None:
-        """Leave everything as it was before the commit."""
+        """Undo a partial commit."""
         self._failed = True
         self._current = None
         for segment in fresh:

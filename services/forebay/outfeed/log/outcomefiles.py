@@ -1,7 +1,7 @@
-"""Bounded, rotated files of lines that other programs read and may take away.
+"""Rotated, size-limited files of the outcome log, which other programs may read and remove.
 
-A file is called `<ms since the epoch>.part` while it is written and `….jsonl` from when it is whole. Of closed files
-the oldest are deleted when all together are too large.
+A file is named `<epoch milliseconds>.part` while it is written and renamed to `.jsonl` when complete. The oldest
+complete files are deleted if the total size exceeds the limit.
 """
 
 from dataclasses import dataclass
@@ -18,26 +18,26 @@ WHOLE = ".jsonl"
 
 @dataclass(frozen=True, slots=True)
 class OutcomeLogSettings:
-    """Bounds of the outcome log."""
+    """Limits of the outcome log."""
 
     file_size: int = 16 << 20
-    """Octets after which a file is closed; it may be longer by one batch."""
+    """Size in bytes at which a file is rotated. It may be exceeded by one batch."""
     file_age: float = 300.0
-    """Seconds after which a file is closed, if anything is in it."""
+    """Age in seconds at which a non-empty file is rotated."""
     total_size: int = 1 << 30
-    """Octets of all closed files; beyond it the oldest are deleted."""
+    """Maximum bytes of complete files. Above it, the oldest are deleted."""
     reserve: int = 16 << 20
-    """Octets of free disk below which nothing is written: articles need them more."""
+    """Free disk space in bytes below which nothing is written, to leave space for articles."""
     pending: int = 1 << 18
-    """Outcomes in memory that wait to be written; beyond it they are lost, and counted."""
+    """Maximum number of buffered outcomes. Further ones are dropped and counted."""
 
 
 class OutcomeFiles:
-    """Used by one thread. Every method may raise `OSError`; it can be used on afterwards."""
+    """Writes the files from one thread. Any method may raise `OSError`; the object remains usable."""
 
     def __init__(self, disk: Disk, settings: OutcomeLogSettings, clock: Clock) -> None:
         self.deleted = 0
-        """Files deleted to keep within `total_size`."""
+        """Number of files deleted to stay within `total_size`."""
         self._disk = disk
         self._settings = settings
         self._clock = clock
@@ -45,14 +45,14 @@ class OutcomeFiles:
         self._opened_at = 0.0
 
     def recover(self) -> None:
-        """Close what the last run left open, up to its last whole line."""
+        """Complete the files that the last run left open, truncating them after the last full line."""
         self._disk.make_folder(FOLDER)
         for name in self._disk.names(FOLDER):
             if name.endswith(PART):
                 self._recover(f"{FOLDER}/{name}")
 
     def write(self, lines: bytes) -> None:
-        """Append whole lines."""
+        """Append complete lines."""
         self.rotate()
         if self._disk.free_bytes() < self._settings.reserve:
             raise OSError(f"less than {self._settings.reserve} bytes of disk are free")
@@ -62,7 +62,7 @@ class OutcomeFiles:
         self._file.append([lines])
 
     def rotate(self) -> None:
-        """Close the file when it is large or old enough."""
+        """Close the current file if it has reached its size or age limit."""
         file, settings = self._file, self._settings
         if file and (
             file.size() >= settings.file_size or self._clock.monotonic() - self._opened_at >= settings.file_age
@@ -70,7 +70,7 @@ class OutcomeFiles:
             self.close()
 
     def close(self) -> None:
-        """Close the file, whatever its size and age."""
+        """Close the current file."""
         if self._file is None:
             return
         file, self._file = self._file, None
@@ -114,13 +114,13 @@ class OutcomeFiles:
             try:
                 self._disk.unlink(f"{FOLDER}/{name}")
             except FileNotFoundError:
-                continue  # taken by another program, which has kept what was in it
+                continue  # another program has archived it
             self.deleted += 1
 
     def _size(self, name: str) -> int:
         try:
             file = self._disk.open(f"{FOLDER}/{name}")
-        except FileNotFoundError:  # taken by another program since it was listed
+        except FileNotFoundError:  # removed by another program since it was listed
             return 0
         try:
             return file.size()

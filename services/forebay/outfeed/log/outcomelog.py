@@ -1,10 +1,10 @@
-"""The outcome log: what became of every article at every peer, and how long the peers' backlogs are, as JSON lines.
+"""The outcome log: JSON lines that record each article's outcome at each peer, and samples of backlog depth.
 
     {"time":…,"peer":…,"outcome":…,"reason":…,"message_id":…,"group":…,"size":…}
     {"time":…,"peer":…,"backlog":{"queued":…,…}}
 
-Times are milliseconds since the epoch. It serves reports: it never keeps an article waiting, and what it cannot write
-is lost and counted.
+Times are milliseconds since the epoch. The log is only for reports, so it never delays an article: outcomes that
+cannot be written are dropped and counted.
 """
 
 import json
@@ -23,11 +23,11 @@ from forebay.runtime.clock import Clock
 log = structlog.stdlib.get_logger(__name__)
 
 TICK = 0.25
-"""Seconds between two looks of the thread at what waits: waking it for each batch would cost the loop far more."""
+"""Polling interval of the writer thread, in seconds. Waking it for each batch would slow the event loop."""
 WRITE_BATCH = 256
-"""Batches written at once."""
+"""Number of batches per write."""
 _PLAIN = bytes(set(range(0x20, 0x7F)) - {ord('"'), ord("\\")})
-"""Octets that stand for themselves in a JSON string."""
+"""Bytes that need no escaping in a JSON string."""
 
 
 class _Outcomes(NamedTuple):
@@ -40,7 +40,7 @@ class _Outcomes(NamedTuple):
 
     def lines(self) -> bytes:
         head = _json({"time": self.time, "peer": self.peer, "outcome": self.outcome, "reason": self.reason})[:-1]
-        # One join: a format an article takes four times as long, and the event loop waits for this thread.
+        # One join: formatting each article takes four times as long, and this thread holds the GIL meanwhile.
         parts = [head, b',"message_id":', b"", b',"group":', b"", b',"size":', b"", b"}\n"] * len(self.tokens)
         parts[2::8] = _quoted([token.message_id for token in self.tokens])
         parts[4::8] = _quoted(self.groups)
@@ -59,7 +59,7 @@ class _Sample(NamedTuple):
 
 
 class OutcomeLog:
-    """Outcomes are handed over on the event loop; a thread of its own turns them into lines and writes them."""
+    """Buffers outcomes from the event loop, and formats and writes them in a background thread."""
 
     def __init__(
         self,
@@ -68,11 +68,11 @@ class OutcomeLog:
         clock: Clock,
         groups_of: Callable[[Iterable[int]], list[bytes]],
     ) -> None:
-        """groups_of: the first group of each article, by seq."""
+        """`groups_of` returns the first newsgroup for each sequence number."""
         self.lost = 0
-        """Outcomes that found no room in memory."""
+        """Outcomes dropped because the buffer was full."""
         self.unwritten = 0
-        """Outcomes that the disk did not take."""
+        """Outcomes dropped because a write failed."""
         self._settings = settings
         self._clock = clock
         self._groups_of = groups_of
@@ -87,11 +87,11 @@ class OutcomeLog:
 
     @property
     def deleted_files(self) -> int:
-        """Files deleted because all together were too large."""
+        """Number of files deleted to stay within the size limit."""
         return self._files.deleted
 
     def add(self, peer: str, outcome: str, reason: str, tokens: Sequence[Token]) -> None:
-        """Note what became of articles at a peer."""
+        """Record an outcome for articles at a peer."""
         if not tokens:
             return
         if self._added - self._taken + len(tokens) > self._settings.pending:
@@ -102,11 +102,11 @@ class OutcomeLog:
         self._waiting.append(_Outcomes(self._now(), peer, outcome, reason, tokens, groups))
 
     def sample(self, peer: str, backlog: Mapping[str, int]) -> None:
-        """Note how much waits for a peer, by kind; meant to be called once a minute."""
+        """Record a peer's pending article counts. Call once per minute."""
         self._waiting.append(_Sample(self._now(), peer, backlog))
 
     def close(self) -> None:
-        """Write what waits and close the file; blocks until then."""
+        """Write the buffered outcomes and close the file. Blocks until done."""
         self._closing.set()
         self._thread.join()
 
@@ -148,7 +148,7 @@ def _json(value: object) -> bytes:
 
 
 def _quoted(names: Sequence[bytes]) -> list[bytes]:
-    """JSON strings of names, at least one, most of which are plain."""
+    """Encode one or more names as JSON strings, with a fast path if none needs escaping."""
     if not b"".join(names).translate(None, _PLAIN):
         return (b'"' + b'"\n"'.join(names) + b'"').split(b"\n")
     return [_json(name.decode("utf-8", "replace")) for name in names]

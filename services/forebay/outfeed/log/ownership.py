@@ -1,4 +1,4 @@
-"""Who still needs what: the bits of all live segments, the checkpoints, and the releases not yet on disk."""
+"""In-memory record of which peers still need which articles: bitmaps, checkpoints and unflushed releases."""
 
 from array import array
 from bisect import bisect_right
@@ -14,11 +14,11 @@ from forebay.outfeed.log.segmentindex import INDEX_STEP
 from forebay.outfeed.token import Token
 
 READ_SPAN = 4096
-"""Records that may be gone through for one read."""
+"""Maximum number of records scanned in one read."""
 
 
 class DurableRecords(NamedTuple):
-    """Records of one segment that became durable, in the form memory keeps them."""
+    """Newly durable records of one segment, in their in-memory form."""
 
     number: int
     bits: bytes
@@ -28,35 +28,35 @@ class DurableRecords(NamedTuple):
 
 @dataclass(slots=True)
 class PendingChanges:
-    """What changed since the last flush."""
+    """The changes since the last flush."""
 
     releases: defaultdict[tuple[int, int], list[int]] = field(default_factory=lambda: defaultdict(list))
     """Slots by segment and peer."""
     checkpoints: dict[int, int] = field(default_factory=dict)
-    """Seq by peer."""
+    """Checkpoints by peer."""
     keys: list[bytes] = field(default_factory=list)
-    """References that may go once this is durable."""
+    """Body references that may be dropped once these changes are durable."""
 
     def __bool__(self) -> bool:
         return bool(self.releases or self.checkpoints or self.keys)
 
 
 class GroupNames:
-    """Small numbers for the names of groups. Number 0 is no name, and all names beyond the limit."""
+    """Interns newsgroup names as 16-bit numbers. 0 stands for no name, and for all names beyond the limit."""
 
     def __init__(self) -> None:
         self._names = [b""]
         self._numbers = {b"": 0}
 
     def number(self, name: bytes) -> int:
-        """The number of a name; a new one gets the next."""
+        """Return a name's number, assigning one if necessary."""
         number = self._numbers.get(name)
         if number is None:
             number = self._add(name)
         return number
 
     def names(self, numbers: Iterable[int]) -> Iterator[bytes]:
-        """The opposite, for many."""
+        """Return the names for these numbers."""
         return map(self._names.__getitem__, numbers)
 
     def _add(self, name: bytes) -> int:
@@ -68,31 +68,31 @@ class GroupNames:
 
 
 class Ownership:
-    """All bits. Used by the event loop alone, so that nothing here needs a lock."""
+    """The per-peer bitmaps of all segments. Used only by the event loop, so it needs no locks."""
 
     def __init__(self) -> None:
         self.segments: dict[int, SegmentBits] = {}
-        """By number, in rising order."""
+        """Segments by number, ascending."""
         self.checkpoints: dict[int, int] = {}
-        """By peer: everything up to this seq belongs to the spill streams, if to anything."""
+        """Checkpoints by peer. Unsettled articles up to a checkpoint are owned by Redis."""
         self.detached: frozenset[int] = frozenset()
         """Peers whose checkpoints cannot advance, and so do not count towards the log's backlog."""
         self.groups = GroupNames()
         self.touched: set[int] = set()
-        """Segments in which bits were cleared since they were last looked at by whoever tidies up."""
+        """Segments with releases since the last compaction pass."""
         self._pending = PendingChanges()
         self._fronts: dict[int, int] = {}
 
     @property
     def head(self) -> int:
-        """Above every seq there is, or ever was: the newest segment is kept even when nothing is in it."""
+        """One more than the highest sequence number ever used. The newest segment is kept even if empty."""
         newest = next(reversed(self.segments.values()), None)
         if newest is None:
             return 0
         return newest.base + (newest.slots[-1] + 1 if newest.slots else 0)
 
     def admit(self, written: DurableRecords) -> None:
-        """Records became durable."""
+        """Add records that have become durable."""
         segment = self.segments.get(written.number)
         if segment is None:
             segment = SegmentBits(written.number, range(0), b"", written.width, array("H"))
@@ -100,7 +100,7 @@ class Ownership:
         segment.extend(written.bits, written.width, map(self.groups.number, written.groups))
 
     def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
-        """The peer needs these no more; returns those that it still needed until now."""
+        """Clear the peer's bits for these articles, and return the tokens whose bit was set."""
         released: list[Token] = []
         for number, some in _by_segment(tokens):
             released += self._release(peer, number, some)
@@ -123,7 +123,7 @@ class Ownership:
         return [by_slot[slot] for slot in cleared]
 
     def release_rest(self, peer: int) -> None:
-        """Clear all bits of a peer; for articles whose records cannot be read any more, so without keys."""
+        """Clear a peer's remaining bits. Their records are unreadable, so no body keys are released."""
         for number, segment in self.segments.items():
             if slots := list(segment.owed(peer)):
                 segment.clear_run(peer, 0, SLOT_MASK + 1)
@@ -131,27 +131,27 @@ class Ownership:
                 self.touched.add(number)
 
     def enrol(self, peer: int) -> None:
-        """A peer is new: nothing that the log holds by now is for it."""
+        """Register a new peer, which needs none of the existing articles."""
         self.checkpoints.setdefault(peer, -1)
         self.advance(peer, self.head - 1)
 
     def advance(self, peer: int, seq: int) -> None:
-        """Raise the peer's checkpoint; a lower one is ignored."""
+        """Advance a peer's checkpoint. A lower value is ignored."""
         if seq > self.checkpoints.get(peer, -1):
             self.checkpoints[peer] = self._pending.checkpoints[peer] = seq
 
     def drop(self, peer: int) -> None:
-        """Forget the checkpoint of a peer that has no bits any more."""
+        """Remove the checkpoint of a peer that has no bits left."""
         for checkpoints in (self.checkpoints, self._pending.checkpoints, self._fronts):
             checkpoints.pop(peer, None)
 
     def holds(self, peer: int, seq: int) -> bool:
-        """Whether the peer still needs the article."""
+        """Return whether the peer still needs the article."""
         segment = self.segments.get(seq >> SEGMENT_BITS)
         return segment is not None and segment.holds(peer, seq & SLOT_MASK)
 
     def holds_all(self, peer: int, seqs: Sequence[int]) -> bool:
-        """Whether the peer still needs each of the articles."""
+        """Return whether the peer still needs all of these articles."""
         slots: defaultdict[int, list[int]] = defaultdict(list)
         for seq in seqs:
             slots[seq >> SEGMENT_BITS].append(seq & SLOT_MASK)
@@ -159,7 +159,7 @@ class Ownership:
         return all(number in segments and segments[number].holds_all(peer, some) for number, some in slots.items())
 
     def groups_of(self, seqs: Iterable[int]) -> list[bytes]:
-        """First group of each article; empty where its record is gone."""
+        """Return each article's first newsgroup, or an empty value if its record is gone."""
         names: list[bytes] = []
         for number, run in groupby(seqs, SEGMENT_BITS.__rrshift__):
             slots = [seq & SLOT_MASK for seq in run]
@@ -168,19 +168,19 @@ class Ownership:
         return names
 
     def owed(self, peer: int, start: int) -> Iterator[int]:
-        """Seqs from `start` on whose bit is set; what changes while it runs may or may not be seen."""
+        """Yield the sequence numbers from `start` that the peer needs. Concurrent changes may or may not be seen."""
         for segment, slot in self._from(start):
             for owed in segment.owed(peer, slot):
                 yield segment.base + owed
 
     def count_owed(self, peer: int, start: int) -> int:
-        """How many seqs from `start` on have their bit set."""
+        """Count the articles from `start` that the peer needs."""
         return sum(segment.count_owed(peer, slot) for segment, slot in self._from(start))
 
     def wanted(self, peer: int, start: int, limit: int) -> tuple[list[tuple[int, list[int]]], int]:
-        """Slots from `start` on by segment, and the seq below which that is all the peer needs.
+        """Return the slots from `start` that the peer needs, by segment, and the position at which to continue.
 
-        They are up to `limit`, and no more than lie close enough to each other to be read at once.
+        Returns at most `limit` slots, and only as many as are close enough together for one read.
         """
         wanted: list[tuple[int, list[int]]] = []
         span = READ_SPAN
@@ -195,12 +195,12 @@ class Ownership:
         return wanted, max(start, self.head)
 
     def front(self) -> int | None:
-        """The first seq that any peer still needs and that is above its checkpoint: where the log's backlog begins."""
+        """Return the start of the log's backlog: the lowest seq that an attached peer needs above its checkpoint."""
         fronts = [front for peer in self.checkpoints.keys() - self.detached if (front := self._front(peer)) is not None]
         return min(fronts, default=None)
 
     def _front(self, peer: int) -> int | None:
-        # It only ever moves on, so the search goes on from where it stopped.
+        # The front only advances, so the search resumes where it stopped.
         start = max(self._fronts.get(peer, 0), self.checkpoints[peer] + 1)
         if not self.holds(peer, start):
             start = next(self.owed(peer, start), self.head)
@@ -208,12 +208,12 @@ class Ownership:
         return start if start < self.head else None
 
     def take(self) -> PendingChanges:
-        """What is to be made durable now."""
+        """Remove and return the changes to flush."""
         pending, self._pending = self._pending, PendingChanges()
         return pending
 
     def restore(self, pending: PendingChanges) -> None:
-        """It could not be made durable: it is part of the next flush."""
+        """Put back changes whose flush failed, for the next flush."""
         later, self._pending = self._pending, pending
         for key, slots in later.releases.items():
             pending.releases[key] += slots
@@ -221,7 +221,7 @@ class Ownership:
         pending.keys += later.keys
 
     def _from(self, start: int) -> Iterable[tuple[SegmentBits, int]]:
-        """Segments that can hold seqs from `start` on, each with the slot to begin at."""
+        """Yield each segment at or after `start`, with the slot to begin at."""
         first, slot = start >> SEGMENT_BITS, start & SLOT_MASK
         for segment in list(self.segments.values()):
             if segment.number >= first:

@@ -1,6 +1,6 @@
-"""The ownership journal as it grows: releases and checkpoints, one append and one sync a flush.
+"""The ownership journal: an append-only file of releases and checkpoints, with one write and sync per flush.
 
-A journal that has grown is replaced by one that says the same about all live segments.
+When it grows too large, it is replaced by a snapshot of the live segments.
 """
 
 from collections.abc import Iterable
@@ -14,11 +14,11 @@ from forebay.outfeed.log.diskfiles import write_fresh
 from forebay.outfeed.log.ownership import PendingChanges
 
 MIN_GROWTH = 1 << 20
-"""Octets a journal may always grow before it is replaced."""
+"""Minimum growth in bytes before a journal is replaced."""
 
 
 def changes(pending: PendingChanges) -> list[bytes]:
-    """Frames for what is to be flushed."""
+    """Encode pending changes as journal frames."""
     frames = list(checkpoints(pending.checkpoints))
     for (number, peer), slots in pending.releases.items():
         frames += releases(number, peer, runs(slots))
@@ -26,7 +26,7 @@ def changes(pending: PendingChanges) -> list[bytes]:
 
 
 class OwnershipJournal:
-    """The file being appended to. Used by one thread at a time."""
+    """The current journal file. Used by one thread at a time."""
 
     def __init__(self, disk: Disk, number: int, file: File, state_size: int) -> None:
         self._disk = disk
@@ -37,9 +37,9 @@ class OwnershipJournal:
 
     @classmethod
     def create(cls, disk: Disk, number: int, frames: Iterable[bytes]) -> "OwnershipJournal":
-        """Write a journal whole, so that it is there with all its frames or not at all.
+        """Create a journal atomically.
 
-        Raises `OSError` when it is not there; `StoreFailedError` when that is not known.
+        Raises `OSError` if it was not created, or `StoreFailedError` if the result is unknown.
         """
         name = journal_name(number)
         write_fresh(disk, f"{name}.new", [header(KIND, number), *frames])
@@ -52,19 +52,20 @@ class OwnershipJournal:
 
     @classmethod
     def open(cls, disk: Disk, number: int) -> "OwnershipJournal":
-        """Go on with a journal that ends with a sound frame."""
+        """Open a journal that ends with an intact frame."""
         file = disk.open(journal_name(number))
         return cls(disk, number, file, file.size())
 
     @property
     def grown(self) -> bool:
-        """It is time to replace it."""
+        """Whether the journal is large enough to be replaced."""
         return self._file.size() - self._state_size > max(MIN_GROWTH, self._state_size)
 
     def append(self, frames: list[bytes]) -> None:
-        """Make frames durable.
+        """Append frames durably.
 
-        Raises `OSError` when nothing was kept; `StoreFailedError` when that is not known, and ever after.
+        Raises `OSError` if nothing was written. If the result is unknown, this and every later call raise
+        `StoreFailedError`.
         """
         if self._failed:
             raise StoreFailedError(f"{self._file.name}: an earlier sync failed; restart after checking the disk")
@@ -76,9 +77,9 @@ class OwnershipJournal:
             raise StoreFailedError(f"{self._file.name}: sync failed ({error}); restart after checking it") from error
 
     def replace(self, frames: Iterable[bytes]) -> None:
-        """Go on in a new file that begins with `frames`.
+        """Switch to a new journal that starts with `frames`.
 
-        Raises `OSError` when there is none and the old one goes on; `StoreFailedError` when that is not known.
+        Raises `OSError` if the old journal remains in use, or `StoreFailedError` if the result is unknown.
         """
         try:
             successor = self.create(self._disk, self._number + 1, frames)

@@ -1,4 +1,4 @@
-"""Small stable numbers for peers: the positions of their bits."""
+"""Assigns each peer a small, stable number: its bit position in the feed log's bitmaps."""
 
 import json
 from collections.abc import Iterable
@@ -11,11 +11,11 @@ from forebay.outfeed.log.diskfiles import read_file
 
 NAME = "peers.json"
 MAX_PEERS = 255 * 8
-"""A record has up to 255 octets of bits."""
+"""A record's bitmap is at most 255 bytes."""
 
 
 class PeerNumbers:
-    """Numbers by uid of the peer, kept in a small file that is replaced whole."""
+    """Peer numbers by UID, persisted in a small file that is replaced atomically."""
 
     def __init__(self, disk: Disk, numbers: dict[str, int]) -> None:
         self._disk = disk
@@ -23,9 +23,9 @@ class PeerNumbers:
 
     @classmethod
     def open(cls, disk: Disk) -> "PeerNumbers":
-        """Read the file; none are known where it is missing.
+        """Load the file, or start empty if it is missing.
 
-        Raises `FormatError` when it cannot be read: without it no bit says whose it is.
+        Raises `FormatError` if it is unreadable, because the bitmaps cannot be interpreted without it.
         """
         if not disk.exists(NAME):
             return cls(disk, {})
@@ -50,18 +50,18 @@ class PeerNumbers:
         return len(self._numbers)
 
     def items(self) -> dict[str, int]:
-        """A copy: numbers by uid."""
+        """Return a copy of the numbers by UID."""
         return dict(self._numbers)
 
     def add(self, uid: str) -> int:
-        """The peer's number; a new peer gets the lowest that is free, durably."""
+        """Return a peer's number, durably assigning the lowest free one to a new peer."""
         self.add_all([uid])
         if uid not in self._numbers:
             raise OutfeedError(f"peer {uid}: the feed log supports at most {MAX_PEERS} peers; remove one first")
         return self._numbers[uid]
 
     def add_all(self, uids: Iterable[str]) -> None:
-        """Give numbers to new peers as long as there are any, with one write for all."""
+        """Assign numbers to new peers in one write, for as long as numbers are free."""
         taken = set(self._numbers.values())
         free = (number for number in range(MAX_PEERS) if number not in taken)
         new = dict(zip((uid for uid in uids if uid not in self._numbers), free, strict=False))
@@ -69,7 +69,7 @@ class PeerNumbers:
             self._save({**self._numbers, **new})
 
     def remove(self, uid: str) -> None:
-        """Free the number of a peer that has no bits any more, durably."""
+        """Durably free the number of a peer that has no bits left."""
         self._save({other: number for other, number in self._numbers.items() if other != uid})
 
     def _save(self, numbers: dict[str, int]) -> None:

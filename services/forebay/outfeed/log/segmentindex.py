@@ -1,25 +1,25 @@
-"""Where the records of one segment of the feed log lie in its file."""
+"""A sparse in-memory index of record offsets in one feed log segment."""
 
 from array import array
 from bisect import bisect_right
 from collections.abc import Sequence
 
 INDEX_STEP = 256
-"""Of so many records the place of one is kept in memory."""
+"""One in this many records is indexed."""
 
 
 class SegmentIndex:
-    """Where the records of one segment lie: the slot and the offset of every 256th of them."""
+    """The slot and file offset of every `INDEX_STEP`th record of a segment."""
 
     def __init__(self) -> None:
         self.size = 0
-        """Octets of the file."""
+        """File size in bytes."""
         self._count = 0
         self._slots = array("H")
         self._offsets = array("I")
 
     def add(self, slots: Sequence[int], starts: Sequence[int], base: int, size: int) -> None:
-        """Records were appended: their slots, and offsets relative to `base`; `size` is the file's since then."""
+        """Index appended records. `starts` are offsets relative to `base`, and `size` is the new file size."""
         for position in range(-self._count % INDEX_STEP, len(slots), INDEX_STEP):
             self._slots.append(slots[position])
             self._offsets.append(base + starts[position])
@@ -27,7 +27,7 @@ class SegmentIndex:
         self.size = size
 
     def span(self, first: int, last: int) -> tuple[int, int]:
-        """Begin and end of the piece of the file that holds these slots and those between."""
+        """Return a byte range that contains the slots from `first` to `last`."""
         block = bisect_right(self._slots, first) - 1
         following = bisect_right(self._slots, last)
         end = self._offsets[following] if following < len(self._slots) else self.size

@@ -1,1 +1,1 @@
-"""What INN says of a feed, in innfeed.conf and newsfeeds, read and written as resources."""
+"""Converts INN's innfeed.conf and newsfeeds files into Forebay resources."""

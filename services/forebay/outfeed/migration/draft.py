@@ -1,28 +1,28 @@
-"""A peer on its way from INN's files to a Peerfeed."""
+"""Intermediate results of an INN import: draft Peerfeeds, and notes on settings that could not be converted."""
 
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 
 class SourceLocation(NamedTuple):
-    """Where something stands."""
+    """A position in an input file."""
 
     file: str
     line: int
-    """From 1."""
+    """Starts at 1."""
 
     def __str__(self) -> str:
         return f"{self.file}:{self.line}"
 
 
 class Note(NamedTuple):
-    """One thing that could not be carried over, or not as it was."""
+    """A setting that could not be converted, or was changed."""
 
     location: SourceLocation
     subject: str
-    """The key or the flag, behind the peer's name where only one peer is meant."""
+    """The key or flag, prefixed with the peer's name if it concerns one peer."""
     reason: str
-    """Why, and what to do where something is to be done."""
+    """The explanation, with a remedy if one is needed."""
 
     def __str__(self) -> str:
         return f"{self.location}: {self.subject}: {self.reason}"
@@ -30,20 +30,20 @@ class Note(NamedTuple):
 
 @dataclass
 class PeerDraft:
-    """What is known of a peer so far."""
+    """A Peerfeed under construction."""
 
     site: str
-    """Its name in INN's files."""
+    """The peer's name in INN's files."""
     location: SourceLocation
-    """Where it is described."""
+    """The place where the peer is defined."""
     spec: dict[str, Any] = field(default_factory=dict)
-    """As a manifest has it."""
+    """The Peerfeed spec in manifest form."""
     username: str = ""
     password: str = field(default="", repr=False)
     notes: list[Note] = field(default_factory=list)
 
     def put(self, path: str, value: object) -> None:
-        """Set a field of the spec, named as `a.b`."""
+        """Set a spec field, given as a dotted path."""
         *objects, name = path.split(".")
         held = self.spec
         for part in objects:
@@ -51,10 +51,10 @@ class PeerDraft:
         held[name] = value
 
     def note(self, location: SourceLocation, subject: str, reason: str) -> None:
-        """Something is not carried over as it was, which does not change what the peer gets."""
+        """Add a note about a setting that does not affect which articles the peer receives."""
         self.notes.append(Note(location, f"{self.site}: {subject}", reason))
 
     def pause_with_note(self, location: SourceLocation, subject: str, reason: str) -> None:
-        """A rule is lost that kept articles from the peer, or decided which it gets: until someone has looked, none."""
+        """Add a note about a lost selection rule, and pause the peer so that it receives nothing until reviewed."""
         self.put("pause", True)
         self.note(location, subject, f"{reason}; the peer is paused until you review it")

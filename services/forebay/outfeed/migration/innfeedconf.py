@@ -1,4 +1,4 @@
-"""innfeed.conf: settings, peers and groups as innfeed.conf(5) describes them, with inheritance and includes."""
+"""Parses innfeed.conf(5): settings, peers and groups, with inheritance and includes."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -30,17 +30,17 @@ _REAL = re.compile(r"[-+]?[0-9]+\.[0-9]*")
 
 
 class ConfToken(NamedTuple):
-    """One piece of the file."""
+    """One lexical token."""
 
     kind: str
     """`word`, `string`, `character`, `sign` or `include`."""
     text: str
-    """What it stands for, without quotes and escapes."""
+    """The token's text, without quotes and escapes."""
     location: SourceLocation
 
     @property
     def value(self) -> Value:
-        """What it is as a value: of a word the number or the truth that it spells, if it spells one."""
+        """The token as a value. A bare word becomes a number or boolean if it looks like one."""
         if self.kind != "word":
             return self.text
         if self.text.lower() in ("true", "false"):
@@ -51,7 +51,7 @@ class ConfToken(NamedTuple):
 
 
 def conf_tokens(file: str, text: str) -> Iterator[ConfToken]:
-    """Cut a file up, comments and white space left out. Raises `MigrationError` at a quote that is never closed."""
+    """Tokenize a file, skipping comments and whitespace. Raises `MigrationError` for an unterminated string."""
     position, line = 0, 1
     while position < len(text):
         found = _TOKEN.match(text, position)
@@ -77,7 +77,7 @@ def _unescaped(found: re.Match[str]) -> str:
 
 
 class Setting(NamedTuple):
-    """The value of a key."""
+    """A key and its value."""
 
     key: str
     value: Value
@@ -86,39 +86,39 @@ class Setting(NamedTuple):
 
 @dataclass
 class Scope:
-    """The settings of the file itself, of a group or of a peer."""
+    """The settings at the top level, in a group or in a peer."""
 
     name: str
     location: SourceLocation
     parent: "Scope | None" = None
-    """The group that it stands in, or the file; None for the file."""
+    """The enclosing scope; None at the top level."""
     settings: dict[str, Setting] = field(default_factory=dict)
-    """Its own, by key."""
+    """Settings defined directly in this scope, by key."""
 
     def find(self, key: str) -> Setting | None:
-        """A setting of its own, else of the closest scope around that has it; None where none has."""
+        """Return a setting from this scope or the nearest enclosing one that defines it."""
         return self.settings.get(key) or (self.parent.find(key) if self.parent else None)
 
 
 @dataclass
 class InnfeedConf:
-    """A file with all that it includes."""
+    """A parsed innfeed.conf, including the files that it includes."""
 
     top: Scope
     groups: list[Scope] = field(default_factory=list)
     peers: dict[str, Scope] = field(default_factory=dict)
-    """By name, in the order of the file."""
+    """Peers by name, in file order."""
 
     @property
     def scopes(self) -> Iterator[Scope]:
-        """All of it: the file, the groups, the peers."""
+        """All scopes: the top level, the groups and the peers."""
         yield from (self.top, *self.groups, *self.peers.values())
 
 
 def read_innfeed_conf(file: Path, text: str, load: Callable[[Path], str]) -> InnfeedConf:
-    """Read a file; `load` gives the text of one that it includes, whose path is relative to the folder of `file`.
+    """Parse a file. `load` reads included files, whose paths are relative to the directory of `file`.
 
-    Raises `MigrationError` where innfeed could not read it either, and what `load` raises.
+    Raises `MigrationError` for input that innfeed would also reject, and any error from `load`.
     """
     conf = InnfeedConf(Scope("", SourceLocation(str(file), 1)))
     _Reader(conf, file.parent, load).read(file, text)
@@ -126,7 +126,7 @@ def read_innfeed_conf(file: Path, text: str, load: Callable[[Path], str]) -> Inn
 
 
 class _Reader:
-    """Takes the file in token by token; blocks may be opened in one file and closed in another."""
+    """The parser. A block may be opened in one file and closed in another."""
 
     def __init__(self, conf: InnfeedConf, directory: Path, load: Callable[[Path], str]) -> None:
         self._conf = conf

@@ -1,4 +1,4 @@
-"""Every key of innfeed.conf(5), and where it went."""
+"""Maps every key of innfeed.conf(5) to its Peerfeed field."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -7,7 +7,7 @@ from forebay.outfeed.migration.draft import PeerDraft
 from forebay.outfeed.migration.innfeedconf import Setting
 
 Converter = Callable[[PeerDraft, Setting], None]
-"""Puts a setting into a draft. Raises `ValueError` with the reason where its value is none of its key's."""
+"""Applies a setting to a draft. Raises `ValueError` if the value is invalid for the key."""
 
 MAX_CONNECTIONS = 100
 MIN_QUEUE_SIZE = 10
@@ -20,23 +20,23 @@ MAX_LIFETIME = "365d"
 
 @dataclass(frozen=True)
 class KeyMapping:
-    """What became of a key."""
+    """The translation of one key."""
 
     description: str
-    """Where it went, or why nowhere; a line of Markdown."""
+    """The target field, or the reason that there is none, as one line of Markdown."""
     convert: Converter | None = None
-    """None where it is not carried over."""
+    """None if the key is not converted."""
 
 
 def parse_count(setting: Setting) -> int:
-    """The value as a whole number that is not negative."""
+    """Return the value as a non-negative integer. Raises `ValueError`."""
     if type(setting.value) is not int or setting.value < 0:
         raise ValueError(f"{setting.value!r} is not a non-negative integer")
     return setting.value
 
 
 def parse_bool(setting: Setting) -> bool:
-    """The value as true or false."""
+    """Return the value as a boolean. Raises `ValueError`."""
     if not isinstance(setting.value, bool):
         raise ValueError(f"{setting.value!r} is neither true nor false")
     return setting.value
@@ -64,7 +64,7 @@ def _bool(path: str) -> Converter:
 
 
 def _seconds(path: str, unlimited: str = "") -> Converter:
-    """`unlimited` is the longest time, which stands for a 0."""
+    """Return a converter for a duration. `unlimited`, if given, replaces a value of 0."""
 
     def convert(draft: PeerDraft, setting: Setting) -> None:
         seconds = parse_count(setting)
@@ -134,7 +134,7 @@ def _dns_expire(draft: PeerDraft, setting: Setting) -> None:
 
 
 def _bind(other: str) -> Converter:
-    """`other` is the family that is left where this one is not to be used."""
+    """Return a converter for a bind address. The value `none` restricts connections to the family `other`."""
 
     def convert(draft: PeerDraft, setting: Setting) -> None:
         address = str(setting.value)
@@ -191,7 +191,7 @@ PEER_KEYS: Mapping[str, KeyMapping] = {
     "bindaddress6": KeyMapping("`network.bind`; `none` is `network.family: ipv4`, `any` the default", _bind("ipv4")),
     "force-ipv4": KeyMapping("`network.family: ipv4`", _force_ipv4),
 }
-"""Keys that a peer, a group or the file may have."""
+"""Keys allowed in a peer, in a group or at the top level."""
 
 PROCESS_KEYS: Mapping[str, KeyMapping] = {
     "host-queue-highwater": KeyMapping("`queue.size` of every peer; below 10 becomes 10", _queue_size),
@@ -227,6 +227,6 @@ PROCESS_KEYS: Mapping[str, KeyMapping] = {
     "deliver-rcpt-to": KeyMapping(IMAP),
     "deliver-to-header": KeyMapping(IMAP),
 }
-"""Keys that only the file may have."""
+"""Keys allowed only at the top level."""
 
 KEYS = {**PEER_KEYS, **PROCESS_KEYS}

@@ -1,4 +1,4 @@
-"""A migration: innfeed.conf and newsfeeds, recognised, read, translated, and written as YAML."""
+"""Entry point of the INN import: identifies, parses and translates the files, and renders the result as YAML."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -22,41 +22,41 @@ _LOOKS_LIKE = {
 
 
 def kind_of(path: Path, text: str) -> str:
-    """Which of the two files it is, by its name, else by what it holds; empty where it is neither."""
+    """Identify a file as innfeed.conf or newsfeeds by its name, or else its content. Return "" if it is neither."""
     named = next((kind for kind in _LOOKS_LIKE if kind in path.name), "")
     return named or next((kind for kind, pattern in _LOOKS_LIKE.items() if pattern.search(text)), "")
 
 
 @dataclass(frozen=True)
 class Migration:
-    """What was made of INN's files."""
+    """The result of an import."""
 
     service: list[Manifest]
     """The Outfeed and its Spill."""
     peers: list[PeerManifest]
-    """Those that can be resources."""
+    """The peers that could be converted."""
     notes: list[Note]
-    """All that could not be carried over, in the order of the files."""
+    """Everything that could not be converted, in file order."""
 
     def service_yaml(self) -> str:
-        """The Outfeed and its Spill."""
+        """Render the Outfeed and its Spill."""
         return _documents(self.service)
 
     def peers_yaml(self) -> str:
-        """The Peerfeeds, each behind the notes about it."""
+        """Render the Peerfeeds, each preceded by its notes as comments."""
         parts = ["".join(f"# {note}\n" for note in peer.notes) + _documents([peer.manifest]) for peer in self.peers]
         return "---\n".join(parts)
 
     def secrets_yaml(self) -> str:
-        """The Secrets that the Peerfeeds name; empty when there is none."""
+        """Render the Secrets that the Peerfeeds refer to; empty if there are none."""
         return _documents(peer.secret for peer in self.peers if peer.secret)
 
 
 def migrate(files: Sequence[tuple[Path, str]], outfeed: str, load: Callable[[Path], str]) -> Migration:
-    """Translate one innfeed.conf, one newsfeeds, or one of each, into the peers of an Outfeed.
+    """Translate an innfeed.conf, a newsfeeds file, or one of each, into an Outfeed and its Peerfeeds.
 
-    `files` are paths with what is in them, all of which `kind_of` knows; `load` gives the text of an included file.
-    Raises `MigrationError`, and what `load` raises.
+    `files` holds (path, text) pairs that `kind_of` recognizes, and `load` reads included files. Raises
+    `MigrationError`, and any error from `load`.
     """
     conf: InnfeedConf | None = None
     feeds: Newsfeeds | None = None

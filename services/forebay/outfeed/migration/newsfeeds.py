@@ -1,4 +1,4 @@
-"""newsfeeds: the entries of INN's file of feeds, as newsfeeds(5) describes them, with joined lines and variables."""
+"""Parses newsfeeds(5), including continuation lines and variables, and finds the funnels that lead to innfeed."""
 
 import re
 import shlex
@@ -14,13 +14,13 @@ _VARIABLE = re.compile(r"([!@]?)\$([A-Za-z][A-Za-z0-9_]*)")
 _ASSIGNMENT = re.compile(r"\$([A-Za-z][A-Za-z0-9_]*)=(.*)")
 ME = "ME"
 MAX_FUNNEL_DEPTH = 10
-"""Funnels that one may lead through."""
+"""Maximum length of a chain of funnels."""
 _SECONDS = re.compile(r"--delay(?:=|\s+)([0-9]+)|-d\s*([0-9]+)")
 
 
 @dataclass(frozen=True)
 class Entry:
-    """One feed, or ME."""
+    """One feed entry, or the ME entry."""
 
     name: str
     location: SourceLocation
@@ -32,31 +32,31 @@ class Entry:
 
     @property
     def kind(self) -> str:
-        """Letter of its T flag; `f` where it has none."""
+        """The letter of the entry's T flag; `f` by default."""
         return next((flag[1:2] for flag in reversed(self.flags) if flag.startswith("T")), "f")
 
 
 @dataclass
 class Newsfeeds:
-    """What the file holds."""
+    """A parsed newsfeeds file."""
 
     me: Entry | None = None
     entries: list[Entry] = field(default_factory=list)
-    """All but ME, in the order of the file."""
+    """All entries except ME, in file order."""
     notes: list[Note] = field(default_factory=list)
 
 
 class Funnel(NamedTuple):
-    """A program that is innfeed in the end."""
+    """A channel that runs innfeed, directly or through a wrapper."""
 
     names_are_hosts: bool
-    """A site that innfeed.conf does not have is dialled by its name."""
+    """Whether a site that is missing from innfeed.conf is dialed by its name (`innfeed -y`)."""
     delay: int = 0
-    """Seconds that articles are held back before."""
+    """Seconds by which `delayer` holds articles back."""
 
 
 def read_newsfeeds(file: str, text: str) -> Newsfeeds:
-    """Read a file. Raises `MigrationError` where a line is no entry."""
+    """Parse a file. Raises `MigrationError` for an invalid line."""
     feeds = Newsfeeds()
     variables: dict[str, str] = {}
     for location, line in _logical_lines(file, text):
@@ -85,7 +85,7 @@ def _add(feeds: Newsfeeds, entry: Entry) -> None:
 
 
 def _logical_lines(file: str, text: str) -> Iterator[tuple[SourceLocation, str]]:
-    """Lines joined where one ends in a backslash, each with the place where it begins."""
+    """Join continuation lines, and yield each result with its starting location."""
     whole, begins = "", 0
     for number, line in enumerate(text.split("\n"), 1):
         if whole:
@@ -108,7 +108,7 @@ def _assignment(location: SourceLocation, line: str) -> tuple[str, str]:
 
 
 def _expanded(line: str, variables: dict[str, str]) -> str:
-    """The line with the values of variables in it. A sign before one goes before each of its members."""
+    """Substitute variables. A `!` or `@` before a variable applies to each of its items."""
 
     def value(found: re.Match[str]) -> str:
         sign, name = found.groups()
@@ -140,7 +140,7 @@ def _items(text: str) -> tuple[str, ...]:
 
 
 def innfeed_funnel(entry: Entry) -> Funnel | None:
-    """What an entry runs, if it is innfeed."""
+    """Return how an entry runs innfeed, or None if it does not."""
     if entry.kind not in "cx":
         return None
     try:
@@ -166,7 +166,7 @@ def _parse_command(words: Sequence[str]) -> Funnel | None:
 
 
 def resolve_funnel(entry: Entry, entries: Mapping[str, Entry]) -> Entry | None:
-    """The entry that a funnel leads to; None where it leads nowhere. `entries` are by name in small letters."""
+    """Follow funnels to the final entry, or return None. `entries` is keyed by lower-case name."""
     found: Entry | None = entry
     for _ in range(MAX_FUNNEL_DEPTH):
         if found is None or found.kind != "m":

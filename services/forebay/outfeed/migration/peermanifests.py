@@ -1,4 +1,4 @@
-"""Manifests: what was translated as resources that are sound, each with the notes about it."""
+"""Turns draft peers into valid Peerfeed manifests, noting every field that has to be removed."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -32,24 +32,24 @@ SELECTION_FIELDS = frozenset(
         "hashfeed",
     }
 )
-"""Fields that decide which articles a peer gets."""
+"""Fields that decide which articles a peer receives."""
 REQUIRED_FIELDS = frozenset({"hosts", "outfeedRef"})
-"""Fields without which there is no peer."""
+"""Fields without which a peer is skipped."""
 MAX_NAME_LENGTH = 253
 PASSWORD = "password"  # noqa: S105 - the name of a key
 
 
 class PeerManifest(NamedTuple):
-    """A peer as a resource."""
+    """A Peerfeed manifest with its notes."""
 
     manifest: Manifest
     secret: Manifest | None
-    """The Secret that it names, if any."""
+    """The Secret that it refers to, if any."""
     notes: list[Note]
 
 
 def peer_manifests(drafts: Iterable[PeerDraft], outfeed: str) -> Iterator[PeerManifest]:
-    """The drafts as Peerfeeds of an Outfeed; one that cannot be one is only in the notes, with an empty manifest."""
+    """Convert drafts to Peerfeeds. A draft that cannot be converted yields an empty manifest and its notes."""
     taken: set[str] = set()
     for draft in drafts:
         name = _name(draft.site, taken)
@@ -62,7 +62,7 @@ def peer_manifests(drafts: Iterable[PeerDraft], outfeed: str) -> Iterator[PeerMa
 
 
 def outfeed_manifests(name: str) -> list[Manifest]:
-    """An Outfeed that INN can feed, and the Spill that it needs."""
+    """Return the manifests of an Outfeed with an NNTP listener, and of its Spill."""
     spill = _manifest("Spill", "main", {"managed": {}})
     return [spill, _manifest("Outfeed", name, {"spillRef": {"name": "main"}, "listeners": {"nntp": {}}})]
 
@@ -84,7 +84,7 @@ def _login(draft: PeerDraft, name: str) -> Manifest | None:
 
 
 def _valid_manifest(draft: PeerDraft, name: str, outfeed: str) -> Manifest:
-    """The manifest without the fields that would be refused; empty when it needs one of those."""
+    """Return the manifest without its invalid fields, or an empty one if a required field is invalid."""
     spec = {"outfeedRef": {"name": outfeed}, **draft.spec}
     while found := _violations(name, outfeed, spec):
         for violation in found:
@@ -107,12 +107,12 @@ def _violations(name: str, outfeed: str, spec: Manifest) -> list[Violation]:
 
 
 def _in_order(path: Path) -> list[tuple[bool, str | int]]:
-    """Makes paths comparable: positions in a list as numbers, so that the last can be removed first."""
+    """Return a sort key that orders list indexes numerically, so that later items can be removed first."""
     return [(isinstance(part, int), part) for part in path]
 
 
 def _remove(spec: Manifest, path: Path) -> None:
-    """Remove a field or an item; where it is not given, what it stands in: the rule that is broken is about that."""
+    """Remove a field or item. If it is absent, remove the top-level field, to which the failed rule applies."""
     try:
         holder: Any = spec
         for part in path[:-1]:
@@ -127,7 +127,7 @@ def _manifest(kind: str, name: str, spec: Manifest) -> Manifest:
 
 
 def _name(site: str, taken: set[str]) -> str:
-    """A name of RFC 1123 as near to the site's as can be, that none has yet."""
+    """Derive an unused RFC 1123 name from a site name."""
     words = [re.sub(r"[^a-z0-9-]", "-", word).strip("-")[:63].rstrip("-") for word in site.lower().split(".")]
     base = ".".join(filter(None, words))[: MAX_NAME_LENGTH - 5].strip("-.") or "peer"
     numbered = (f"{base}-{number}" for number in range(2, len(taken) + 3))

@@ -1,4 +1,4 @@
-"""Every flag of newsfeeds(5), and where it went."""
+"""Maps every flag of newsfeeds(5) to its Peerfeed field."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -8,21 +8,21 @@ from forebay.outfeed.migration.draft import PeerDraft, SourceLocation
 from forebay.outfeed.migration.newsfeeds import Entry
 
 Converter = Callable[[PeerDraft, SourceLocation, str], None]
-"""Puts a flag's argument into a draft. Raises `ValueError` with the reason where it cannot."""
+"""Applies a flag's argument to a draft. Raises `ValueError` if it cannot be converted."""
 
 _HASHFEED = re.compile(r"(@?)([0-9]+)(?:-([0-9]+))?/([0-9]+)(?:_([0-9]+))?")
 
 
 @dataclass(frozen=True)
 class FlagMapping:
-    """What became of a flag."""
+    """The translation of one flag."""
 
     description: str
-    """Where it went, or why nowhere; a line of Markdown."""
+    """The target field, or the reason that there is none, as one line of Markdown."""
     convert: Converter | None = None
-    """None where there is nothing to carry over."""
+    """None if there is nothing to convert."""
     selects_articles: bool = False
-    """It decides which articles the peer gets, so that without it the peer must not be fed."""
+    """Whether the flag selects articles, so that the peer must be paused if it cannot be converted."""
 
 
 def _count(text: str, default: int | None = None) -> int:
@@ -73,7 +73,7 @@ def _hashfeed(draft: PeerDraft, location: SourceLocation, text: str) -> None:
 
 
 def _kind(item: str) -> Converter:
-    """One kind more among `articleTypes`; of a kind that is there already, the last counts."""
+    """Return a converter that adds an item to `articleTypes`, replacing any earlier item for the same type."""
 
     def convert(draft: PeerDraft, location: SourceLocation, text: str) -> None:
         kind = item.removeprefix("!")
@@ -81,7 +81,7 @@ def _kind(item: str) -> Converter:
         wanted = [each for each in (*listed, item) if not each.startswith("!")]
         if len(wanted) > 1:
             raise ValueError(f"cannot require articles to be both {' and '.join(wanted)}")
-        # The last that applies decides, so what is not wanted comes last.
+        # The last match decides, so exclusions go last.
         draft.put("articleTypes", wanted + [each for each in (*listed, item) if each.startswith("!")])
 
     return convert
@@ -135,13 +135,13 @@ FLAGS: Mapping[str, FlagMapping] = {
     "U": FlagMapping("`maxFollowups`", _limit("maxFollowups"), selects_articles=True),
     "W": FlagMapping(INND_DELIVERY),
 }
-"""By letter; those of A by both."""
+"""Flags by letter; A flags by both letters."""
 SILENT = frozenset({"Af", "Aj", "Ap", "T", "W"})
-"""Flags of which nobody needs to be told."""
+"""Flags that are ignored without a note."""
 
 
 def convert_flags(draft: PeerDraft, entry: Entry) -> None:
-    """Put the flags of an entry into a draft, with a note on each that cannot be."""
+    """Apply an entry's flags to a draft, adding a note for each that cannot be converted."""
     for flag in entry.flags:
         if flag.startswith("A"):
             for check in flag[1:]:

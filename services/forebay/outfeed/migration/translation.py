@@ -1,4 +1,4 @@
-"""Translation: the peers of INN's files as Peerfeeds."""
+"""Combines parsed innfeed.conf and newsfeeds files into draft Peerfeeds."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -14,26 +14,26 @@ NOT_FED = "is not fed by innfeed, so it is skipped"
 
 @dataclass
 class Translation:
-    """What was made of INN's files."""
+    """The drafts and notes produced from INN's files."""
 
     drafts: list[PeerDraft] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
-    """What concerns no peer alone."""
+    """Notes that do not belong to a draft."""
 
 
 class Translator:
-    """Takes innfeed.conf, newsfeeds or both. What one of them would say of a peer stays open where it is missing."""
+    """Translates innfeed.conf, newsfeeds or both. Settings from a missing file keep their defaults."""
 
     def __init__(self, conf: InnfeedConf | None, feeds: Newsfeeds | None) -> None:
         self._conf = conf
         self._feeds = feeds
         self._entries = {entry.name.lower(): entry for entry in feeds.entries} if feeds else {}
         self._fed: set[str] = set()
-        """Names of peers of innfeed.conf that an entry feeds."""
+        """Names of the innfeed.conf peers that a newsfeeds entry feeds."""
         self._translation = Translation()
 
     def translate(self) -> Translation:
-        """Every peer that both files together describe; what could not be carried over is in the notes."""
+        """Return a draft for every peer, and notes on what could not be converted."""
         if self._feeds:
             self._translation.notes += self._feeds.notes
             for entry in self._feeds.entries:
@@ -86,7 +86,7 @@ class Translator:
         return peers.get(entry.name) or next(alike, None)
 
     def _convert_subscription(self, draft: PeerDraft, entry: Entry) -> bool:
-        """Patterns, distributions and exclusions; False when the entry asks for nothing at all."""
+        """Convert patterns, distributions and exclusions. Return False if the entry matches no group."""
         me = self._feeds.me if self._feeds else None
         patterns = [*(me.patterns if me else ()), *entry.patterns] or ["*"]
         groups = list(without_leading_negations(patterns))
@@ -107,7 +107,7 @@ class Translator:
         return True
 
     def _translate_unfed_peer(self, peer: Scope) -> None:
-        """A peer of innfeed.conf that no entry was found for."""
+        """Handle an innfeed.conf peer that may have no newsfeeds entry."""
         if peer.name in self._fed:
             return
         if self._feeds:
@@ -123,7 +123,7 @@ class Translator:
 
 
 def convert_settings(draft: PeerDraft, scope: Scope) -> None:
-    """Put the settings of a peer, its own and those it inherits, into a draft."""
+    """Apply a peer's own and inherited settings to a draft."""
     for name, key in KEYS.items():
         setting = scope.find(name) if key.convert else None
         if setting is None or key.convert is None:
@@ -135,7 +135,7 @@ def convert_settings(draft: PeerDraft, scope: Scope) -> None:
 
 
 def conf_notes(conf: InnfeedConf) -> Iterator[Note]:
-    """A note on each key that is not carried over, where it is found first."""
+    """Yield a note for the first occurrence of each key that is not converted."""
     reported: set[str] = set()
     for scope in conf.scopes:
         for setting in scope.settings.values():
@@ -146,7 +146,7 @@ def conf_notes(conf: InnfeedConf) -> Iterator[Note]:
 
 
 def without_leading_negations(patterns: list[str]) -> Iterator[str]:
-    """The same patterns without those at their head that take nothing out, as nothing was in."""
+    """Drop leading `!` patterns, which have nothing to exclude."""
     begun = False
     for pattern in patterns:
         begun = begun or not pattern.startswith("!")
@@ -155,7 +155,7 @@ def without_leading_negations(patterns: list[str]) -> Iterator[str]:
 
 
 def _unique(names: Iterable[str]) -> list[str]:
-    """The names, each once; case does not matter."""
+    """Remove duplicate names, ignoring case."""
     found: dict[str, str] = {}
     for name in names:
         found.setdefault(name.lower(), name)
@@ -169,7 +169,7 @@ def _kind(entry: Entry) -> str:
 
 
 def passes(distributions: Sequence[str], word: str) -> bool:
-    """Whether a list lets a distribution pass, as newsfeeds(5) has it."""
+    """Return whether a distribution list accepts a distribution, as in newsfeeds(5)."""
     for listed in distributions:
         if listed.removeprefix("!").lower() == word.lower():
             return not listed.startswith("!")
@@ -177,10 +177,10 @@ def passes(distributions: Sequence[str], word: str) -> bool:
 
 
 def intersect_distributions(one: Sequence[str], other: Sequence[str]) -> list[str] | None:
-    """The list that lets pass what both do; None where they have nothing in common."""
+    """Return a list that accepts what both lists accept, or None if they have nothing in common."""
     words = list(dict.fromkeys(listed.removeprefix("!").lower() for listed in (*one, *other)))
     agreed = {word: passes(one, word) and passes(other, word) for word in words}
-    unlisted = "!"  # No distribution is called so: it stands for all that are not listed.
+    unlisted = "!"  # Not a valid name; stands for every unlisted distribution.
     if passes(one, unlisted) and passes(other, unlisted):
         return [f"!{word}" for word, allowed in agreed.items() if not allowed]
     return [word for word, allowed in agreed.items() if allowed] or None

@@ -1,1 +1,1 @@
-"""The page `/status` of an outfeed."""
+"""The outfeed's `/status` page."""

@@ -1,4 +1,4 @@
-"""What the status page says of each peer, as plain values: names and numbers that programs can rely on."""
+"""Per-peer data for the `/status` page. The keys are the page's stable JSON format."""
 
 from collections.abc import Iterable
 from typing import Any, NamedTuple
@@ -15,31 +15,31 @@ PLACES = {value: name.removeprefix("WAITING_PLACE_").lower() for name, value in 
 
 
 class Connections(NamedTuple):
-    """The connections of a peer by what they do."""
+    """A peer's connection counts, by state."""
 
     active: int
-    """Up, with commands unanswered."""
+    """Established, with unanswered commands."""
     idle: int
-    """Up, with nothing to do."""
+    """Established, with no unanswered commands."""
     sleeping: int
-    """Not up, and waiting for the next try."""
+    """Waiting to reconnect."""
     most: int
-    """That there may be."""
+    """The configured maximum. The name is a JSON key."""
 
 
 def peer_stats(peers: Iterable[Peer], now: float) -> list[Json]:
-    """One object a peer, by name; `now` is the time of the wall clock in seconds."""
+    """Return one JSON object per peer. `now` is the wall clock time in seconds."""
     return [_stats(peer_status(peer, now), peer_refusals(peer)) for peer in peers]
 
 
 def accept_percentage(counters: pb.PeerCounters) -> float | None:
-    """Of the articles that a peer answered for good, the share that it took; None before the first answer."""
+    """Return the percentage of final replies that were acceptances, or None if there are none yet."""
     answered = counters.accepted + counters.refused + counters.rejected
     return round(100 * counters.accepted / answered, 1) if answered else None
 
 
 def connections(status: pb.PeerStatus) -> Connections:
-    """The connections of a peer, counted."""
+    """Count a peer's connections by state."""
     active = sum(1 for connection in status.connections if connection.in_flight)
     sleeping = status.max_connections if status.state == pb.PEER_STATE_BACKING_OFF else 0
     return Connections(active, len(status.connections) - active, sleeping, status.max_connections)

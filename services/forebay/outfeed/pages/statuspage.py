@@ -1,4 +1,4 @@
-"""The page `/status`: how the feeds to all peers go, for people as HTML that needs no scripts, for programs as JSON."""
+"""Serves `/status`: statistics for all peers, as HTML or JSON."""
 
 import json
 from collections.abc import Callable, Iterable, Sequence
@@ -15,13 +15,13 @@ from forebay.runtime.statuspage import Table, render_status_page
 PATH = "/status"
 _TITLES = {"put_offs": "deferrals", "put_off_bytes": "deferred"}
 CACHE_SECONDS = 1.0
-"""Seconds that figures are shown to whoever asks: many who look cost little more than one."""
+"""Time for which statistics are cached, so that many viewers cost little more than one."""
 TOP_REFUSALS = 10
-"""Texts shown of each peer in HTML; JSON has all."""
+"""Number of refusal texts shown per peer in HTML. JSON has all of them."""
 
 
 class StatusPage:
-    """Answers requests for the page; the peers are looked at once a second at most."""
+    """The request handler for the status page."""
 
     def __init__(self, title: str, get_peers: Callable[[], Iterable[Peer]], clock: Clock) -> None:
         self._title = title
@@ -31,7 +31,7 @@ class StatusPage:
         self._until = float("-inf")
 
     async def answer(self, request: web.Request) -> web.Response:
-        """The page; the query `format` may be `html` or `json`, and `peer` the name of one peer."""
+        """Render the page. Query parameters: `format` (`html` or `json`) and `peer` (a peer name)."""
         wanted = request.query.get("format", "html")
         if wanted not in ("html", "json"):
             raise web.HTTPBadRequest(text="format must be html or json\n")
@@ -56,7 +56,7 @@ class StatusPage:
 
 
 def status_html(title: str, peers: Sequence[Json]) -> str:
-    """The page as HTML."""
+    """Render the page as HTML."""
     builders = (_peers, _articles, _dropped, _spooling, _waiting, _queues, _bytes, _refusals, _errors)
     tables = [table for build in builders if (table := build(peers))]
     return render_status_page(f"Outfeed {title}", tables, note="Counters start at zero when the service starts.")

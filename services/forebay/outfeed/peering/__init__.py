@@ -1,1 +1,1 @@
-"""A peer: its queue, its accounts, its lines, and its backlog."""
+"""Per-peer state: the memory queue, counters, connection pool and Redis backlog."""

@@ -1,4 +1,7 @@
-"""The backlog of a peer: what moves between its memory queue and its spool on Redis."""
+"""A peer's backlog: moves tokens between its memory queue and its spool in Redis.
+
+A spool has backlog (B), deferred (D) and dead-letter streams, and one resend stream (R) that is being drained.
+"""
 
 import asyncio
 from collections import deque
@@ -23,83 +26,82 @@ from forebay.spill import (
 )
 
 APPEND_BATCH = 4000
-"""Tokens appended at once."""
+"""Maximum number of tokens per append."""
 READ_BATCH = 1000
-"""Entries read from R at once at most."""
+"""Maximum number of entries per read from the resend stream."""
 MAX_BACKOFF_EXPONENT = 100
-"""Tries after which a rest grows no more, whatever its factor: it would be no number any more."""
+"""Number of tries after which the delay stops growing, to avoid a floating-point overflow."""
 
 
 class BacklogOwner(Protocol):
-    """The peerfeed as its backlog sees it."""
+    """The peerfeed, as seen by its backlog."""
 
     ledger: PeerCounters
     queue: PeerQueue
 
     def needs(self, seq: int) -> bool:
-        """Whether the peer still needs the article."""
+        """Return whether the peer still needs the article."""
 
     def logged(self, seq: int) -> bool:
-        """Whether an article was handed out of the feed log and is still its own."""
+        """Return whether the article was dispatched from the feed log and is still owned by it."""
 
     def needs_all(self, seqs: list[int]) -> bool:
-        """Whether `needs` is true of each."""
+        """Return whether `needs` is true for every article."""
 
     def filter_logged(self, seqs: list[int]) -> set[int]:
-        """Those of which `logged` is true."""
+        """Return the articles for which `logged` is true."""
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """These are safe on Redis: the feed log need not keep them for this peer."""
+        """Record that Redis holds these articles, so the peer's checkpoint may pass them."""
 
     def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
-        """A limit or a compaction removed these, of which nothing else is on its way."""
+        """Release articles that a limit or a compaction removed and that have no other copy pending."""
 
     @property
     def next_flush(self) -> int:
-        """Number of the flush of the feed log that makes durable what was dropped until now."""
+        """Number of the feed log flush that will make the releases so far durable."""
 
     @property
     def flushed(self) -> int:
-        """Number of the last one that is done."""
+        """Number of the last completed flush."""
 
     @property
     def is_sending(self) -> bool:
-        """A line is up that takes what is read back."""
+        """Whether a connection is up."""
 
     def refilled(self) -> None:
-        """There is something to send again."""
+        """Signal that the queue has tokens again."""
 
 
 @dataclass(frozen=True)
 class DeferralBackoff:
-    """Times in seconds."""
+    """Exponential backoff for articles that a peer deferred. Times are in seconds."""
 
     first: float
-    """What was put off once rests so long."""
+    """Delay after the first deferral."""
     factor: float = 1.0
-    """What the rest is multiplied with each time that everything is put off again."""
+    """Multiplier applied each time that all the articles are deferred again."""
     maximum: float = 3600.0
-    """What it grows to."""
 
     def after(self, tries: int) -> float:
-        """How long articles rest which were put off so many times."""
+        """Return the delay for articles that have been deferred `tries` times."""
         growth = self.factor ** max(0, min(tries, MAX_BACKOFF_EXPONENT) - 1)
         return max(self.first, min(self.first * growth, self.maximum))
 
 
 class PendingDeadLetter(NamedTuple):
-    """A token that is given up."""
+    """A token waiting to be written to the dead-letter stream."""
 
     token: Token
     reason: str
 
 
 class UnsyncedAppends:
-    """Seqs by append, the oldest first."""
+    """Appends that Redis has not confirmed as durable, oldest first. The feed log still owns their articles."""
 
     def __init__(self) -> None:
         self.in_doubt = False
-        """Something that was appended may be gone, though Redis was not restarted: an audit has to tell."""
+        """Whether an append may have been lost although Redis did not restart. An audit must decide."""
         self._appended: deque[tuple[Durable, list[int]]] = deque()
         self._seqs: set[int] = set()
 
@@ -110,12 +112,12 @@ class UnsyncedAppends:
         return seq in self._seqs
 
     def add(self, durable: Durable, seqs: list[int]) -> None:
-        """These were appended."""
+        """Record an append."""
         self._appended.append((durable, seqs))
         self._seqs.update(seqs)
 
     async def confirmed(self) -> list[int] | None:
-        """The next seqs that are on disk; None when there are none now. Raises `SpillUnavailableError`."""
+        """Pop the oldest append if it is durable and return its seqs, else None. Raises `SpillUnavailableError`."""
         if not self._appended or not self._appended[0][0].done:
             return None
         durable, seqs = self._appended[0]
@@ -129,7 +131,7 @@ class UnsyncedAppends:
         return seqs
 
     def forget(self) -> set[int]:
-        """All of them; from now on they are an audit's business."""
+        """Remove and return all seqs, for an audit to resolve."""
         seqs, self._seqs = self._seqs, set()
         self._appended.clear()
         self.in_doubt = False
@@ -137,7 +139,7 @@ class UnsyncedAppends:
 
 
 class ResendReader:
-    """Fills the queue of a peer from R."""
+    """Refills a peer's memory queue from the resend stream."""
 
     def __init__(self, owner: BacklogOwner, resend_index: ResendIndex, unsynced: UnsyncedAppends) -> None:
         self._owner = owner
@@ -145,17 +147,17 @@ class ResendReader:
         self._unsynced = unsynced
 
     def enqueue(self, entries: list[Entry]) -> list[bytes]:
-        """Queue what is to be sent. Returns ids of entries for what the peer has, or what is on its way already."""
+        """Queue the entries to send. Return the IDs of redundant ones, which are settled or already pending."""
         if not entries or self._enqueue_all(entries):
             return []
         return [entry_id for entry in entries if (entry_id := self._enqueue_one(entry))]
 
     def only_in_log(self, seq: int) -> bool:
-        """Whether the feed log has handed out an article that was not written to Redis since."""
+        """Return whether the article was dispatched from the feed log and has not been written to Redis."""
         return self._owner.logged(seq) and seq not in self._unsynced
 
     def _enqueue_all(self, entries: list[Entry]) -> bool:
-        """Queue all at once if all are to be sent, as nearly always; otherwise nothing is done, and it is False."""
+        """Fast path: queue all entries if none is redundant. Otherwise change nothing and return False."""
         entry_ids, data = zip(*entries, strict=True)
         try:
             tokens = decode_all(data)
@@ -177,7 +179,7 @@ class ResendReader:
         if token is None or self._is_redundant(token.seq):
             return entry.id
         if self._resend_index.holds(token.seq):
-            # The spool was taken over anew while the token was in memory: this is its place now.
+            # The spool was reloaded while the token was in memory: record its new entry ID.
             return self._resend_index.find(token.seq, entry.id)
         self._resend_index.add(token.seq, entry.id)
         self._owner.queue.resent.append(token)
@@ -189,25 +191,26 @@ class ResendReader:
 
 
 class DroppedEntryReleaser:
-    """Called by the backlog and its custodian."""
+    """Releases from the feed log the entries that a limit or a compaction removed from Redis."""
 
     def __init__(self, owner: BacklogOwner, spool: Spool, lacks: Callable[[int], bool]) -> None:
-        """`lacks` tells of a seq whether the peer needs an article of which nothing is in memory or in flight."""
+        """`lacks` is `Backlog.lacks`."""
         self._owner = owner
         self._spool = spool
         self._lacks = lacks
         self._forget_after_flush = 0
-        """Number of the flush after which Redis may forget what a compaction has dropped; 0 when there is nothing."""
+        """The flush after which Redis may forget the entries that a compaction dropped; 0 if none."""
 
     async def enforce(self) -> None:
-        """Have the limits kept. Raises `SpillError`."""
+        """Enforce the backlog's size and age limits. Raises `SpillError`."""
         while dropped := await self._spool.enforce():
             self._release_entries(dropped)
 
     async def release(self) -> bool:
-        """Let go of the next entries that a compaction has dropped; whether there may be more. Raises `SpillError`.
+        """Release the next entries that a compaction dropped, and return whether there may be more.
 
-        An audit would take them for lost. Redis forgets them once the feed log has let go of them for good.
+        An audit would otherwise treat them as lost. Redis forgets them once the release is durable. Raises
+        `SpillError`.
         """
         if dropped := await self._spool.dropped():
             self._release_entries(dropped)
@@ -224,16 +227,18 @@ class DroppedEntryReleaser:
 
 
 class Backlog:
-    """Runs as one task. Everything else is called by the peerfeed, changes memory, and wakes that task."""
+    """Writes to and drains one spool.
+
+    All I/O happens in the `drain` task. The methods that the peerfeed calls only update memory and wake that task.
+    """
 
     def __init__(
         self, owner: BacklogOwner, spool: Spool, deferral_backoff: DeferralBackoff, now: Callable[[], int]
     ) -> None:
         self.spool = spool
         self.deferral_backoff = deferral_backoff
-        """How long what was put off rests."""
         self.error: SpillError | None = SpillUnavailableError("not connected to Redis yet")
-        """Why nothing can be appended; None while it can."""
+        """The error that prevents appends, or None."""
         self.unsynced = UnsyncedAppends()
         self.discards = DroppedEntryReleaser(owner, spool, self.lacks)
         self._owner = owner
@@ -247,58 +252,58 @@ class Backlog:
         self._dead_letters: deque[PendingDeadLetter] = deque()
         self._writing = False
         self._min_tries = 0
-        """Of what was put off since something was promoted; 0 when that is not known."""
+        """Fewest tries of any token deferred since the last promotion; 0 if unknown."""
 
     # Called by the peerfeed
 
     @property
     def writable(self) -> bool:
-        """What overflows can be appended."""
+        """Whether entries can be appended."""
         return self.error is None
 
     @property
     def congested(self) -> bool:
-        """So much was put off that has no place on Redis that nothing more should be sent."""
+        """Whether so many deferrals and dead letters are waiting for Redis that sending should stop."""
         return len(self._deferred) + len(self._dead_letters) >= self._queue.size
 
     @property
     def pending_deferrals(self) -> int:
-        """Tokens that were put off and have no place on Redis yet, but for those that are in R."""
+        """Number of deferred tokens not yet written to the deferred stream."""
         return len(self._deferred)
 
     @property
     def oldest_pending_deferral(self) -> int | None:
-        """When the oldest of those came in, milliseconds since the epoch."""
+        """Earliest arrival time of the pending deferrals, in milliseconds since the epoch."""
         return min((token.arrival for token in self._deferred), default=None)
 
     @property
     def pending_dead_letters(self) -> int:
-        """Tokens that were given up and are not among the dead letters yet."""
+        """Number of tokens not yet written to the dead-letter stream."""
         return len(self._dead_letters)
 
     @property
     def has_unread(self) -> bool:
-        """Redis holds what was neither put off nor read back yet, or will in a moment."""
+        """Whether Redis has, or is about to have, unread entries other than deferred ones."""
         state = self.spool.state
         return self._writing or state.backlog.entries > 0 or state.resend.entries > len(self._resend_index)
 
     def wake(self) -> None:
-        """There is something to do."""
+        """Wake the drain task."""
         self._wakeup.set()
 
     def by_origin(self, tokens: Sequence[Token]) -> tuple[list[Token], list[Token]]:
-        """Split tokens into those of the feed log and those of R."""
+        """Split tokens into those from the feed log and those from the resend stream."""
         return self._resend_index.by_origin(tokens)
 
     def finish(self, tokens: list[Token]) -> list[Token]:
-        """These are settled; returns those of the feed log."""
+        """Acknowledge settled tokens in the resend stream, and return those that came from the feed log."""
         fresh, entry_ids = self._resend_index.finish(tokens)
         if entry_ids:
             self.spool.ack(entry_ids)
         return fresh
 
     def defer(self, tokens: Iterable[Token]) -> None:
-        """Put these off."""
+        """Queue tokens for the deferred stream."""
         tokens = list(tokens)
         self._deferred.extend(tokens)
         tries = min((token.tries for token in tokens), default=0)
@@ -306,35 +311,35 @@ class Backlog:
         self.wake()
 
     def dead_letter(self, tokens: Iterable[Token], reason: str) -> None:
-        """Give these up."""
+        """Queue tokens for the dead-letter stream."""
         self._dead_letters.extend(PendingDeadLetter(token, reason) for token in tokens)
         self.wake()
 
     def holds(self, seq: int) -> bool:
-        """Whether a token that came from R is in memory or in flight."""
+        """Return whether a token from the resend stream is in memory or in flight."""
         return self._resend_index.holds(seq)
 
     def lacks(self, seq: int) -> bool:
-        """Whether the peer needs an article of which nothing is in memory or in flight."""
+        """Return whether the peer needs an article that has no token in memory or in flight."""
         return self._owner.needs(seq) and not self.holds(seq) and not self._resend_reader.only_in_log(seq)
 
     async def settled(self) -> None:
-        """Wait until all that had to be written is on Redis' disk."""
+        """Wait until all pending writes are durable in Redis."""
         async with self._stepped:
             await self._stepped.wait_for(lambda: not self._pending())
 
     def _pending(self) -> bool:
         return bool(self._writing or self._queue.spilling or self._deferred or self._dead_letters or self.unsynced)
 
-    # Called by the custodian
+    # Called by the spool supervisor
 
     def reset_resend(self, *, restarted: bool) -> None:
-        """The spool was taken over anew: R is read from its checkpoint again, but for what is in flight."""
+        """Prepare to reread the resend stream from its checkpoint after a reload. Tokens in flight are kept."""
         self._resend_index.lose({token.seq for token in self._queue.resent}, restarted=restarted)
         self._queue.resent.clear()
 
     async def drain(self) -> None:
-        """Work until the spool is lost: raises `SpillError`."""
+        """Run until the spool becomes unusable, which raises `SpillError`."""
         while True:
             await self._wakeup.wait()
             self._wakeup.clear()
@@ -344,7 +349,7 @@ class Backlog:
     # One step
 
     async def _step(self) -> bool:
-        """Do what there is to do, once; whether there may be more."""
+        """Do one round of work, and return whether there may be more."""
         if self.writable:
             await self._write_all()
         released = await self.discards.release()
@@ -360,7 +365,7 @@ class Backlog:
         try:
             await self._write()
         except SpillFullError as error:
-            # What there is can be drained all the same, which makes room.
+            # Existing entries can still be drained, which frees memory in Redis.
             self.error = error
         finally:
             self._writing = False
@@ -372,7 +377,7 @@ class Backlog:
             await self._append(Kind.BACKLOG, tokens, self._queue.spilling)
 
     async def _append(self, kind: Kind, tokens: list[Token], origin: deque[Token]) -> None:
-        """Append tokens that are in memory only; what is not taken goes back to where it came from."""
+        """Append tokens that exist only in memory. Any that Redis does not take are returned to `origin`."""
         try:
             durable = await self.spool.append(kind, [token.encode() for token in tokens])
         except SpillFullError as error:
@@ -424,7 +429,7 @@ class Backlog:
         return DeadLetter(token.encode(), pending.reason, token.tries, self._now(), self._resend_index[token.seq])
 
     async def _refill(self) -> bool:
-        """Read more of R while the queue runs dry; make an older segment R when there is none."""
+        """Read from the resend stream if the queue is low, promoting an older segment if that stream is empty."""
         if not (self._owner.is_sending and self._queue.running_low):
             return False
         count = min(READ_BATCH, max(1, self._queue.size // 2))

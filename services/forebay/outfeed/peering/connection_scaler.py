@@ -1,35 +1,35 @@
-"""Growth: how many connections a peer may have at the moment, told by what more of them have brought."""
+"""Scales a peer's connection limit with throughput and queue occupancy."""
 
 from dataclasses import dataclass
 
 PERIOD = 10
-"""Looks, one a second, over which articles are counted before another number of connections is tried."""
+"""Number of one-second samples over which throughput is measured."""
 COOLDOWN_PERIODS = 6
-"""Periods without a trial after one that brought nothing."""
+"""Periods to wait after an additional connection brought no gain."""
 MIN_GAIN = 1.05
-"""A connection more is worth it where so many times the articles go out."""
+"""Throughput ratio that justifies keeping an additional connection."""
 ACCEPT_RATIO_WINDOW = 100
-"""About how many answers tell what share of its articles a peer takes."""
+"""Approximate number of replies that the acceptance ratio covers."""
 
 
 @dataclass(frozen=True)
 class GrowthSettings:
-    """What bounds the number of connections below the most there may be: methods 0 to 3 of innfeed(8)."""
+    """The scaling policy; equivalent to `dynamic-method` 0 to 3 of innfeed(8)."""
 
     by_rate: bool = False
-    """Articles a second do."""
+    """Scale with throughput."""
     by_queue: bool = False
-    """The fullness of the queue does. With both, the share of articles that the peer takes decides between them."""
+    """Scale with queue occupancy. If both are set, they are weighted by the peer's acceptance ratio."""
     low: float = 20.0
-    """Per cent of the queue below which there is one less."""
+    """Queue occupancy, in percent, below which a connection is removed."""
     high: float = 50.0
-    """Per cent of the queue above which there is one more."""
+    """Queue occupancy, in percent, above which a connection is added."""
     filter: float = 0.7
-    """The part of the fullness that is that of the look before, from 0 up to but without 1."""
+    """Weight of the previous value when smoothing occupancy; at least 0 and below 1."""
 
 
 class ThroughputProbe:
-    """Tries one connection more and keeps it where more articles go out for it."""
+    """Hill climbing: adds one connection and keeps it if throughput improves."""
 
     def __init__(self) -> None:
         self.limit = 1
@@ -40,11 +40,11 @@ class ThroughputProbe:
         self._before = 0
 
     def settle(self, count: int) -> None:
-        """So many articles were answered."""
+        """Record answered articles."""
         self._settled += count
 
     def sample(self, maximum: int) -> None:
-        """Once a second; `maximum` is what the limit may be at most."""
+        """Update the limit, up to `maximum`. Call once per second."""
         self._samples += 1
         if self._samples < PERIOD:
             return
@@ -58,7 +58,7 @@ class ThroughputProbe:
 
 
 class ConnectionScaler:
-    """The limit of a peer's connections, which follows `sample` and `settle`."""
+    """Computes a peer's connection limit from the data passed to `sample` and `settle`."""
 
     def __init__(self, settings: GrowthSettings) -> None:
         self.settings = settings
@@ -68,7 +68,7 @@ class ConnectionScaler:
         self._accept_ratio = 1.0
 
     def limit(self, maximum: int) -> int:
-        """How many connections there may be, at least 1 and at most `maximum`."""
+        """Return the current limit, between 1 and `maximum`."""
         match self.settings.by_rate, self.settings.by_queue:
             case False, False:
                 return maximum
@@ -81,14 +81,14 @@ class ConnectionScaler:
         return max(1, min(maximum, limit))
 
     def settle(self, taken: int, declined: int) -> None:
-        """The peer answered about so many articles that it takes, or does not."""
+        """Record accepted and declined articles."""
         self._probe.settle(taken + declined)
         decay = 1 - 1 / ACCEPT_RATIO_WINDOW
         self._accept_ratio = 1 - (1 - self._accept_ratio) * decay**taken
         self._accept_ratio *= decay**declined
 
     def sample(self, fullness: float, maximum: int) -> None:
-        """Once a second; `fullness` of the queue is from 0 to 1."""
+        """Record the queue occupancy, from 0 to 1. Call once per second."""
         settings = self.settings
         self._fullness = settings.filter * self._fullness + (1 - settings.filter) * 100 * fullness
         if self._fullness > settings.high:

@@ -1,4 +1,4 @@
-"""Dead letters of a peer: articles that were given up, to be looked at and sent again."""
+"""Lists and replays a peer's dead letters: articles that are no longer retried automatically."""
 
 from dataclasses import dataclass
 
@@ -13,9 +13,9 @@ RETRY_SECONDS = 5.0
 
 
 async def page(peer: Peer, size: int, token: str) -> list[DeadLetter]:
-    """Up to `size` dead letters behind the place that `token` names.
+    """Return up to `size` dead letters after the page token.
 
-    Raises `InvalidArgumentError` for a token that is none, `UnavailableError` while Redis is away.
+    Raises `InvalidArgumentError` for an invalid token, and `UnavailableError` if Redis is unavailable.
     """
     milliseconds, dash, number = token.partition("-")
     if token and not (token.isascii() and dash and milliseconds.isdecimal() and number.isdecimal()):
@@ -33,15 +33,15 @@ async def _letters(peer: Peer, size: int, after: bytes | None) -> list[DeadLette
 
 @dataclass(frozen=True)
 class DeadLetterFilter:
-    """Which dead letters are meant; the default is all."""
+    """Selects dead letters. The default matches all."""
 
     message_ids: frozenset[bytes] = frozenset()
-    """With their angle brackets; empty for any."""
+    """Message IDs with angle brackets; empty matches any."""
     reason: str = ""
-    """Text in the reason, whatever the case of its letters; empty for any."""
+    """Case-insensitive substring of the reason; empty matches any."""
 
     def matches(self, letter: DeadLetter) -> bool:
-        """Whether a letter is meant. One about nothing readable has no message-id."""
+        """Return whether a dead letter matches. An unreadable one matches no message ID."""
         if self.reason.casefold() not in letter.reason.casefold():
             return False
         if not self.message_ids:
@@ -51,9 +51,9 @@ class DeadLetterFilter:
 
 
 async def replay(peer: Peer, selection: DeadLetterFilter) -> int:
-    """Queue dead letters again with no tries counted; returns how many.
+    """Requeue matching dead letters with their tries reset, and return the count.
 
-    Raises `UnavailableError` while the backlog cannot be used.
+    Raises `UnavailableError` if the backlog is unavailable.
     """
     if peer.backlog.error:
         raise UnavailableError(f"peer {peer.options.name}: {peer.backlog.error}", retry_after=RETRY_SECONDS)
@@ -70,7 +70,7 @@ async def replay(peer: Peer, selection: DeadLetterFilter) -> int:
 
 
 async def _replay(peer: Peer, letters: list[tuple[bytes, Token]]) -> int:
-    # A crash may leave two letters of one article, or one of an article that is sent again all the same.
+    # A crash may leave two dead letters for one article, or one for an article that is also queued.
     count = len({token.seq for _, token in letters if peer.backlog.lacks(token.seq)})
     try:
         await peer.spool.replay([(letter_id, token._replace(tries=0).encode()) for letter_id, token in letters])
@@ -81,7 +81,7 @@ async def _replay(peer: Peer, letters: list[tuple[bytes, Token]]) -> int:
 
 
 def message(letter: DeadLetter) -> pb.DeadLetter:
-    """The message for a dead letter."""
+    """Convert a dead letter to its protobuf message."""
     found = pb.DeadLetter(reason=letter.reason, tries=letter.tries)
     found.dead_letter_time.FromMilliseconds(letter.time)
     if token := read_token(letter.data):

@@ -1,4 +1,4 @@
-"""Feed hours: when a peer may be fed, by the week's days and the clock of a time zone."""
+"""Weekly schedules that restrict when a peer is fed (`spec.hours`)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,17 +10,17 @@ WEEK = 7
 
 @dataclass(frozen=True)
 class Window:
-    """A time of day on some days."""
+    """A time range on certain days of the week."""
 
     days: frozenset[int]
-    """From 0, which is Monday."""
+    """0 is Monday."""
     start: int
-    """Minute of the day at which it begins."""
+    """Start time, in minutes after midnight."""
     end: int
-    """Minute of the day at which it ends; on the next day where it is not after the start."""
+    """End time, in minutes after midnight. If it is not after `start`, the window ends on the next day."""
 
     def contains(self, day: int, minute: int) -> bool:
-        """Whether a minute of a day lies within."""
+        """Return whether the window includes a minute of a weekday."""
         if self.start < self.end:
             return day in self.days and self.start <= minute < self.end
         began_yesterday = (day - 1) % WEEK in self.days and minute < self.end
@@ -29,22 +29,22 @@ class Window:
 
 @dataclass(frozen=True)
 class FeedHours:
-    """When a peer may be fed: in any of the windows."""
+    """The windows during which a peer may be fed, in one time zone."""
 
     windows: tuple[Window, ...]
     zone: tzinfo
 
     def is_open(self, wall: float) -> bool:
-        """Whether a time, in seconds since the epoch, lies within."""
+        """Return whether a Unix timestamp falls in any window."""
         local = datetime.fromtimestamp(wall, self.zone)
         minute = local.hour * 60 + local.minute
         return any(window.contains(local.weekday(), minute) for window in self.windows)
 
 
 def feed_hours(windows: Iterable[tuple[Iterable[int], str, str]], zone: str) -> FeedHours:
-    """`windows` are days, none of which stand for all, and times of day as `22:30`.
+    """Build a schedule from (days, start, end) tuples. No days means every day; times look like `22:30`.
 
-    Raises `ValueError` where this machine does not know the time zone.
+    Raises `ValueError` for an unknown time zone.
     """
     parsed = tuple(Window(frozenset(days) or frozenset(range(WEEK)), _minute(a), _minute(b)) for days, a, b in windows)
     if zone == "UTC":

@@ -1,4 +1,4 @@
-"""What a peerfeed stands on: what all of them share, and how articles flow through each."""
+"""Flow control for peerfeeds (rate limit, delay, ordering), and the context that they share."""
 
 import sys
 from collections.abc import Callable
@@ -11,20 +11,20 @@ from forebay.outfeed.log.outcomelog import OutcomeLog
 from forebay.outfeed.token import Token
 
 MIN_BURST = 2.0
-"""Articles that it grows to however low the rate is, so that what a late look would cost is not lost."""
+"""Minimum bucket size, so that a late poll loses no tokens at low rates."""
 
 
 class FanOutCursor(Protocol):
-    """How far the feed log was fanned out to the peers. Records behind it may be on disk already."""
+    """The feed log position up to which articles have been fanned out. Later records may already be on disk."""
 
     @property
     def head(self) -> int:
-        """The first seq that was not."""
+        """The first sequence number not yet fanned out."""
 
 
 @dataclass(frozen=True)
 class PeerContext:
-    """What all peerfeeds of an outfeed share."""
+    """The objects shared by all peerfeeds of an outfeed."""
 
     feedlog: FeedLog
     front: FanOutCursor
@@ -36,31 +36,31 @@ class PeerContext:
 
 @dataclass(frozen=True)
 class FlowSettings:
-    """How articles flow through a peerfeed."""
+    """Flow control settings of one peerfeed."""
 
     delay: float = 0.0
-    """Seconds since its arrival before an article is handed out; until then it rests in the feed log."""
+    """Seconds that an article stays in the feed log after arrival, before it is dispatched."""
     backlog_first: bool = False
-    """What comes in queues up behind the backlog, so that all goes out in order."""
+    """Whether new articles queue behind the backlog, which preserves order."""
     keeps_backlog: bool = True
-    """What the memory queue cannot take goes to the backlog; else it is dropped."""
+    """Whether overflow from the memory queue goes to the backlog instead of being dropped."""
     rate: float | None = None
-    """Articles a second that go to the peer at most, over all its lines; None sets no limit."""
+    """Maximum articles per second over all connections; None means no limit."""
     headers_only: bool = False
-    """Articles go without their bodies."""
+    """Whether bodies are omitted."""
 
 
 class RateLimiter:
-    """Grows with the time, up to what a second allows, or to `MIN_BURST`."""
+    """A token bucket that holds one second's worth of articles, and at least `MIN_BURST`."""
 
     def __init__(self, rate: float | None, now: int) -> None:
-        """`rate` is in articles a second, None sets no limit; times are in milliseconds of one clock."""
+        """`rate` is in articles per second, or None for no limit. Times are in milliseconds."""
         self._rate = rate
         self._tokens = 0.0
         self._updated_at = now
 
     def available(self, now: int) -> int:
-        """How many may go now."""
+        """Return the number of articles that may be sent now."""
         if self._rate is None:
             return sys.maxsize
         grown = self._tokens + self._rate * max(0, now - self._updated_at) / 1000
@@ -69,15 +69,15 @@ class RateLimiter:
         return int(self._tokens)
 
     def spend(self, count: int) -> None:
-        """So many went."""
+        """Record that `count` articles were sent."""
         self._tokens -= count
 
 
 class DelayGate:
-    """Tells which articles have rested long enough; they come in the order in which they came in."""
+    """Holds articles back for a fixed time after arrival. Articles must be passed in arrival order."""
 
     def __init__(self, seconds: float, now: Callable[[], int]) -> None:
-        """`now` is the wall clock, milliseconds since the epoch."""
+        """`now` returns the wall clock time in milliseconds since the epoch."""
         self._length = int(seconds * 1000)
         self._now = now
         self._due_at = 0
@@ -87,16 +87,16 @@ class DelayGate:
 
     @property
     def holds_some(self) -> bool:
-        """At the last look some had not rested long enough."""
+        """Whether the last call to `held_back` held any articles."""
         return self._due_at > 0
 
     @property
     def holds_all(self) -> bool:
-        """None has rested long enough since."""
+        """Whether the oldest held article is still not due."""
         return self._now() < self._due_at
 
     def held_back(self, tokens: list[Token]) -> list[Token]:
-        """Those at the end that have not rested long enough."""
+        """Return the trailing tokens that are not due yet."""
         if not self:
             return []
         latest = self._now() - self._length

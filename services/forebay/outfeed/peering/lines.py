@@ -1,4 +1,4 @@
-"""The lines of a peer: its connections, when another is opened, and when the next try is due."""
+"""A peer's connection pool: opens, scales and closes connections, and backs off after failures."""
 
 import asyncio
 from collections import Counter
@@ -22,13 +22,13 @@ from forebay.runtime.clock import Clock
 
 log = structlog.stdlib.get_logger(__name__)
 _VALID_OUTCOMES = frozenset({Outcome.ACCEPTED, Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED})
-"""What a peer that works answers."""
+"""Outcomes that show that the peer is working."""
 SURPLUS_GRACE = 10.0
-"""Seconds that what is in flight has on a line that is not needed any more."""
+"""Seconds that a surplus connection has to finish its articles in flight."""
 
 
 class ArticleSource(Protocol):
-    """The peerfeed as its lines see it: `Feed` without the coming and going of connections."""
+    """The peerfeed, as seen by its pool: like `Feed`, but without per-connection events."""
 
     def take(self, limit: int) -> list[Token]:
         """See `Feed`."""
@@ -46,54 +46,52 @@ class ArticleSource(Protocol):
         """See `Feed`."""
 
     def broke(self, token: Token) -> None:
-        """The peer broke the connection at this article, which was alone on it."""
+        """Report that the connection dropped while this was the only article on it."""
 
     def connected(self) -> None:
-        """The first line is up."""
+        """Report that the first connection is up."""
 
     def disconnected(self) -> None:
-        """The last line is gone."""
+        """Report that the last connection has closed."""
 
 
 @dataclass(frozen=True)
 class PoolSettings:
-    """Where a peer is and how it is dialled."""
+    """A peer's addresses and connection settings."""
 
     hosts: tuple[tuple[str, int], ...]
-    """Host and port; the next one is tried after a failure."""
+    """Host and port pairs. After a failure the next one is tried."""
     max_connections: int
-    """Connections at most."""
     reconnect: BackoffSettings
     connection: ConnectionSettings
     initial: int = 1
-    """Connections that are opened at the start, though nothing waits."""
+    """Connections to open at startup even if nothing is queued."""
     start_delay: float = 0.0
-    """Seconds from the start until the first is opened."""
+    """Seconds to wait before opening the first connection."""
     growth: GrowthSettings = field(default_factory=GrowthSettings)
-    """What bounds their number below `max_connections`."""
     login: Login | None = None
-    """What the peer is told about us, from the next connection on: those that are open stay."""
+    """Credentials for new connections. A change does not close open ones."""
 
 
 class PooledConnection:
-    """One connection and what it did. It is the `Feed` that the connection sees."""
+    """A connection with its statistics. Implements `Feed` for that connection."""
 
     def __init__(self, pool: "ConnectionPool", number: int, address: str, opened: float) -> None:
         self.number = number
         self.address = address
         self.opened = opened
-        """Wall clock, seconds; of the handshake's end once it is up."""
+        """Unix time at which dialing began or, once the connection is up, the handshake completed."""
         self.is_up = False
         self.is_secured = pool.settings.connection.tls is not None
-        """Articles go under TLS; where that fails none go."""
+        """Whether TLS is used. There is no fallback to plain text."""
         self.has_replied = False
-        """The peer answered to an article as it should."""
+        """Whether the peer has sent a valid reply to an article."""
         self.outcomes: Counter[Outcome] = Counter()
         self.connection = Connection(self, pool.settings.connection, pool.settings.login)
         self._pool = pool
         self._source = pool.source
         self._taken = 0
-        """Articles that were neither settled nor given back."""
+        """Number of articles that are neither settled nor requeued."""
 
     def take(self, limit: int) -> list[Token]:  # noqa: D102
         if self._pool.disconnects.isolating:
@@ -133,25 +131,25 @@ class PooledConnection:
 
 
 class ConnectionPool:
-    """All connections of one peer. At most one is being opened at a time."""
+    """The connections to one peer. At most one is being opened at a time."""
 
     def __init__(self, peer: str, source: ArticleSource, settings: PoolSettings, clock: Clock) -> None:
         self.source = source
         self.settings = settings
         self.held = ""
-        """Why no line may be open; empty when they may."""
+        """Reason that no connection may be open; empty otherwise."""
         self.last_error = ""
         self.last_error_at: float | None = None
         self._peer = peer
         self._clock = clock
-        self._backoff = Backoff(settings.reconnect, clock, Random())  # noqa: S311 - spreads tries, guards nothing
+        self._backoff = Backoff(settings.reconnect, clock, Random())  # noqa: S311 - jitter, not security
         self._connections: list[PooledConnection] = []
         self._numbers = count(1)
         self._host = 0
         self._cause: Cause | None = None
         self._dial: asyncio.Task[None] | None = None
         self._initial = settings.initial
-        """Lines still to be opened though nothing waits."""
+        """Initial connections that remain to be opened."""
         self._start = clock.monotonic() + settings.start_delay
         self._scaler = ConnectionScaler(settings.growth)
         self.disconnects = DisconnectTracker()
@@ -160,52 +158,52 @@ class ConnectionPool:
 
     @property
     def open(self) -> list[PooledConnection]:
-        """Lines that take articles, the oldest first."""
+        """The established connections, oldest first."""
         return [pooled for pooled in self._connections if pooled.is_up]
 
     @property
     def is_up(self) -> bool:
-        """At least one line takes articles."""
+        """Whether at least one connection is established."""
         return any(pooled.is_up for pooled in self._connections)
 
     @property
     def error_cause(self) -> Cause | None:
-        """What `last_error` was; None while a line is up, and when nothing went wrong."""
+        """The cause of `last_error`; None while connected or if there was no error."""
         return None if self.is_up else self._cause
 
     @property
     def dialling(self) -> bool:
-        """A line is being opened."""
+        """Whether a connection is being opened."""
         return len(self.open) < len(self._connections)
 
     @property
     def next_try_in(self) -> float:
-        """Seconds until a line may be opened again."""
+        """Seconds until the backoff allows another attempt."""
         return self._backoff.remaining()
 
     def wake(self) -> None:
-        """Let one line that has room take articles; the oldest such one, so that spare lines can fall idle."""
+        """Wake the oldest connection with free capacity, so that surplus connections become idle."""
         for pooled in self._connections:
             if pooled.connection.capacity > 0:
                 pooled.connection.wake()
                 return
 
     def connect_if_needed(self) -> None:
-        """There is something to send and no line: open one, unless it is not yet time."""
+        """Open a connection if there is none and one is allowed now."""
         if not self._connections and self._may_open():
             self._open()
 
     def poll(self, waiting: int, fullness: float) -> None:
-        """Once a second: time-outs, and a line more while `waiting` articles find all lines busy twice in a row.
+        """Check timeouts, and add a connection if articles found all connections busy on two polls in a row.
 
-        `fullness` is that of the queue in memory, from 0 to 1.
+        Call once per second. `waiting` counts the sendable articles; `fullness` is the queue occupancy, from 0 to 1.
         """
         for pooled in list(self._connections):
             pooled.connection.poll(asyncio.get_running_loop().time())
         self._scaler.sample(fullness, self.settings.max_connections)
         limit = self._scaler.limit(self.settings.max_connections)
         self._shrink(limit)
-        # What may not be opened at the start is not left over for later.
+        # Initial connections beyond the current limit are not carried over.
         self._initial = min(self._initial, max(0, limit - len(self._connections)))
         if waiting or self._initial:
             self.connect_if_needed()
@@ -226,29 +224,29 @@ class ConnectionPool:
         return len(self._connections) < limit and not self.dialling and self._may_open()
 
     def answered(self, outcome: Outcome, count: int) -> None:
-        """The peer answered about so many articles."""
+        """Report answered articles to the scaler."""
         taken = outcome is Outcome.ACCEPTED
         self._scaler.settle(count if taken else 0, 0 if taken else count)
 
     def hold(self, reason: str, grace: float) -> None:
-        """Close all lines and open none until `release`."""
+        """Close all connections and open none until `release`."""
         self.held = reason
         for pooled in list(self._connections):
             pooled.connection.close(reason, grace)
 
     async def wait_closed(self) -> None:
-        """Wait until no line is left."""
+        """Wait until all connections have closed."""
         while self._connections:
             self._ended.clear()
             await self._ended.wait()
 
     def release(self) -> None:
-        """Lines may be opened again, at once."""
+        """Allow connections again, without backoff."""
         self.held = ""
         self._backoff.reset()
 
     def renew(self, settings: PoolSettings, grace: float) -> None:
-        """Use other settings: lines to another place or of another kind end, the next are opened with the new ones."""
+        """Apply new settings, closing connections that are surplus or whose hosts or connection settings changed."""
         same = settings.hosts == self.settings.hosts and settings.connection == self.settings.connection
         if not same or (settings.reconnect, settings.login) != (self.settings.reconnect, self.settings.login):
             self._backoff = Backoff(settings.reconnect, self._clock, Random())  # noqa: S311 - as above
@@ -261,20 +259,20 @@ class ConnectionPool:
             pooled.connection.close("the settings changed", grace)
 
     def fail(self, reason: str) -> None:
-        """Something is wrong with the peer itself: wait as long as a failed try would, and say why."""
+        """Record that the peer is failing on every article, close all connections and back off."""
         self._record_error(Ending(Cause.ARTICLES_FAILED, reason))
         self._backoff.fail()
         for pooled in list(self._connections):
             pooled.connection.close(reason)
 
     def first_reply(self, pooled: PooledConnection) -> None:
-        """`pooled` got its first proper answer about an article: the peer works."""
+        """Reset the backoff when a connection receives its first valid reply to an article."""
         pooled.has_replied = True
         self._backoff.reset()
         log.debug("first valid reply from peer", peer=self._peer, connection=pooled.number, address=pooled.address)
 
     def up(self, pooled: PooledConnection) -> None:
-        """`pooled` may be used."""
+        """Handle a completed handshake."""
         first = not self.is_up
         pooled.is_up = True
         pooled.opened = self._clock.wall()
@@ -285,7 +283,7 @@ class ConnectionPool:
         pooled.connection.wake()
 
     def down(self, pooled: PooledConnection, ending: Ending) -> None:
-        """`pooled` ended."""
+        """Handle a closed connection. After a failure, back off and move to the next host."""
         self._connections.remove(pooled)
         self._ended.set()
         if not pooled.connection.close_requested:

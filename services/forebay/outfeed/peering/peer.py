@@ -1,4 +1,4 @@
-"""A peer with all that belongs to it: its feed, its lines, its backlog, and the tasks that keep them going."""
+"""A running peer: wires together its peerfeed, connection pool and backlog, and owns their tasks."""
 
 import asyncio
 from contextlib import suppress
@@ -20,12 +20,12 @@ PAUSED_BY_SPEC = "spec.pause is set"
 OUTSIDE_HOURS = "outside spec.hours"
 PAUSED_BY_CALL = "paused through the API"
 CLOSE_GRACE = 10.0
-"""Seconds that articles in flight have to be answered when a line is closed."""
+"""Seconds to wait for replies to articles in flight when a connection is closed."""
 RESTART = BackoffSettings(first=0.5, longest=30.0)
 
 
 class Peer:
-    """One peer. `start` sets it to work; afterwards either `stop` or `detach` ends it."""
+    """One peer. Call `start`, and later either `stop` or `detach`."""
 
     def __init__(self, options: PeerOptions, number: int, context: PeerContext, spill: Spill, clock: Clock) -> None:
         spec = options.spec
@@ -41,11 +41,11 @@ class Peer:
         self.paused_by_call = False
         self._clock = clock
         self._reason = ""
-        """Why no line may be open, as far as options and calls say."""
+        """Reason that sending is currently paused; empty otherwise."""
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self, tasks: Supervisor) -> None:
-        """Begin to feed."""
+        """Start the peer's tasks."""
         name = self.options.name
         self._tasks = [
             tasks.spawn(f"peer {name}: feed log", self.feed.follow, RESTART),
@@ -54,7 +54,7 @@ class Peer:
         self.poll()
 
     def change(self, options: PeerOptions) -> None:
-        """Use other options; lines that are open stay open unless they would be made in another way."""
+        """Apply new options. Connections stay open unless their settings changed."""
         spec = options.spec
         self.options = options
         self.feed.queue.size = spec.queue.size
@@ -67,24 +67,24 @@ class Peer:
         self._hold()
 
     def on_redis_available(self) -> None:
-        """Redis can be used again, as far as is known."""
+        """Resume using the backlog after Redis has recovered."""
         if isinstance(self.backlog.error, SpillFullError):
             self.backlog.error = None
         self.supervisor.on_redis_available()
         self.backlog.wake()
 
     def pause(self) -> None:
-        """Send nothing until `resume`."""
+        """Stop sending until `resume`."""
         self.paused_by_call = True
         self._hold()
 
     def resume(self) -> None:
-        """End what `pause` began."""
+        """Undo `pause`."""
         self.paused_by_call = False
         self._hold()
 
     def poll(self) -> None:
-        """Once a second: look at the hours, and go on with whatever can go on."""
+        """Check the feed hours and poll the peerfeed. Call once per second."""
         if self._reason_to_hold() != self._reason:
             self._hold()
         self.feed.poll()
@@ -101,7 +101,7 @@ class Peer:
 
     @property
     def hold_reason(self) -> tuple[str, str]:
-        """The field of the Peerfeed that makes articles wait now, and what it does; empty when none does."""
+        """The Peerfeed field that is currently holding articles back and a description; empty if none."""
         fields = {PAUSED_BY_SPEC: "pause", OUTSIDE_HOURS: "hours"}
         if reason := self._reason_to_hold():
             return fields.get(reason, ""), f"held: {reason}"
@@ -116,9 +116,9 @@ class Peer:
             self.pool.release()
 
     async def flush(self) -> int:
-        """Move what is queued in memory to the backlog, durably; returns how many articles that were.
+        """Move the memory queue to the backlog durably, and return the number of articles moved.
 
-        Without a backlog all stays where it is; at the end of the service the feed log has it.
+        Does nothing if the backlog is disabled; the feed log still has the articles at shutdown.
         """
         if not self.feed.flow.keeps_backlog:
             return 0
@@ -130,7 +130,7 @@ class Peer:
         return count
 
     async def stop(self, grace: float) -> None:
-        """Let what is in flight be answered, move the rest to the backlog, and give the spool up."""
+        """Wait for articles in flight, move the rest to the backlog, and release the spool."""
         self.pool.hold("the service is shutting down", grace)
         await self.pool.wait_closed()
         # The feed log still owns what Redis does not take.

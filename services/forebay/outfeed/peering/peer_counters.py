@@ -1,89 +1,87 @@
-"""The accounts of one peer: every article offered to it is in exactly one column at any moment."""
+"""Per-peer statistics: article counters, memory queue occupancy and throughput."""
 
 from collections import Counter
 from dataclasses import dataclass, field
 
 SPOOL_REASONS = ("overflow", "on-close", "sleeping")
-"""Why articles go to the backlog: the queue is full or the backlog first; the last connection ended; none is up."""
+"""Reasons for moving articles to the backlog: queue full or backlog first; disconnect; not connected."""
 BUCKETS = ("empty", "below 25 %", "below 50 %", "below 75 %", "below 100 %", "full")
-"""What each bucket stands for; the limits are those of innfeed's status file."""
+"""Labels of the occupancy histogram. The boundaries match innfeed's status file."""
 RATE_WINDOW_SECONDS = 5
-"""Over about so many seconds."""
+"""Approximate period that the rate is averaged over."""
 
 
 @dataclass(slots=True)
 class PeerCounters:
-    """Counts of articles of one peer.
+    """Article counters of one peer. Every offered article is in exactly one state at any moment.
 
-    `queued`, `deferred` and `in_flight` rise and fall; all others only rise. `offered` begins with what was
-    recovered at start, so the columns add up over restarts too.
+    `queued`, `deferred` and `in_flight` are gauges; the other states only increase. `offered` includes the articles
+    recovered at startup, so the sum also holds after a restart. Fields after `in_flight` are not part of the sum.
     """
 
     offered: int = 0
     accepted: int = 0
     refused: int = 0
-    """The peer did not want it (438): it had it already."""
+    """Not wanted by the peer (438), usually as a duplicate."""
     rejected: int = 0
-    """The peer took it and turned it down (439, or a 431 to TAKETHIS)."""
+    """Rejected after transfer (439, or a 431 to TAKETHIS)."""
     expired: int = 0
-    """Grew older in the backlog than `backlog.maxAge`."""
+    """Exceeded `backlog.maxAge`."""
     dead_lettered: int = 0
     dropped: Counter[str] = field(default_factory=Counter)
-    """By reason: what a limit, a damaged body or a repeat cost."""
+    """Dropped because of a limit, a missing body or a duplicate entry, by reason."""
     queued: int = 0
-    """In memory, in B or R, or in the feed log and not yet handed out."""
+    """In memory, in the backlog or resend stream, or not yet dispatched from the feed log."""
     deferred: int = 0
-    """In D, or on the way there."""
+    """In the deferred stream, or about to be written to it."""
     in_flight: int = 0
     dead_kept: int = 0
-    """Dead letters that can be replayed; a remark, not a column."""
+    """Dead letters that can be replayed."""
     requeued: int = 0
-    """Given back unanswered by a connection that ended; a remark, not a column."""
+    """Returned unanswered by a closed connection."""
     bytes_offered: int = 0
-    """Octets of what was offered, without what was recovered at start: of that the sizes are not known."""
+    """Excludes articles recovered at startup, whose sizes are unknown."""
     bytes_accepted: int = 0
     bytes_refused: int = 0
-    """Octets that the peer did not want, and that were not sent for that."""
     bytes_rejected: int = 0
     bytes_deferred: int = 0
-    """Octets of articles that were put off, each time."""
+    """Counted on every deferral."""
     deferrals: int = 0
-    """How often an article was put off; a remark, as all below."""
     spooled: Counter[str] = field(default_factory=Counter)
-    """Articles that went towards the backlog, by why: `SPOOL_REASONS`."""
+    """Articles moved to the backlog, by one of `SPOOL_REASONS`."""
     unspooled: int = 0
-    """Articles that were read back from it."""
+    """Articles read back from the backlog."""
     restored: int = 0
-    """Articles that Redis lacked and that were queued again from the feed log."""
+    """Articles missing from Redis that were requeued from the feed log."""
     answers: Counter[str] = field(default_factory=Counter)
-    """Articles by the code of the peer's answer that settled them or put them off."""
+    """Articles settled or deferred, by reply code."""
 
     @property
     def settled(self) -> int:
-        """Articles that this peer is done with."""
+        """Number of articles in a final state."""
         final = self.accepted + self.refused + self.rejected + self.expired + self.dead_lettered
         return final + self.dropped.total()
 
     @property
     def owed(self) -> int:
-        """Articles that still have to go to this peer."""
+        """Number of articles still to be delivered."""
         return self.queued + self.deferred + self.in_flight
 
     @property
     def imbalance(self) -> int:
-        """0 in a sound ledger."""
+        """Offered articles minus the sum of all states. Always 0 unless there is a bug."""
         return self.offered - self.settled - self.owed
 
     def offer(self, count: int, size: int = 0) -> None:
-        """`count` articles were routed to this peer, or recovered for it."""
+        """Count articles routed to this peer or recovered for it."""
         self.offered += count
         self.queued += count
         self.bytes_offered += size
 
     def recover(self, deferred: int, dead: int) -> None:
-        """What Redis holds is known now: of all that is owed so much is deferred, and so much given up.
+        """Set the deferred and dead-letter counts to what an audit found in Redis.
 
-        Dead letters of before the start count as offered and given up; ones that Redis lost are offered again.
+        Dead letters from before startup count as offered and dead-lettered. Those that Redis lost are offered again.
         """
         found = dead - self.dead_kept
         if found > 0:
@@ -96,15 +94,15 @@ class PeerCounters:
         self.deferred = deferred
 
     def replay(self, count: int) -> None:
-        """`count` dead letters are offered again."""
-        # A crash may leave letters of what is queued all the same.
+        """Count replayed dead letters as offered again."""
+        # A crash may leave dead letters for articles that are also queued.
         count = min(count, self.dead_kept)
         self.dead_kept -= count
         self.offer(count)
 
     def send(self, count: int) -> None:
-        """`count` articles went from the queue to a connection."""
-        # An append that Redis took without saying so can leave an article in B, and in D or among the dead letters.
+        """Move articles from queued to in flight."""
+        # An append whose reply was lost can leave an article in the backlog and also deferred or dead-lettered.
         if (twice := count - self.queued) > 0:
             self.recall(twice)
         if (again := count - self.queued) > 0:
@@ -113,103 +111,102 @@ class PeerCounters:
         self.in_flight += count
 
     def requeue(self, count: int) -> None:
-        """A connection ended with `count` articles unanswered."""
+        """Move unanswered articles from in flight back to queued."""
         self.in_flight -= count
         self.queued += count
         self.requeued += count
 
     def accept(self, count: int, size: int) -> None:
-        """The peer took `count` articles that were in flight."""
+        """Move articles from in flight to accepted."""
         self.in_flight -= count
         self.accepted += count
         self.bytes_accepted += size
 
     def refuse(self, count: int, size: int) -> None:
-        """The peer did not want `count` articles that were in flight."""
+        """Move articles from in flight to refused."""
         self.in_flight -= count
         self.refused += count
         self.bytes_refused += size
 
     def reject(self, count: int, size: int) -> None:
-        """The peer turned down `count` articles that it had been sent."""
+        """Move articles from in flight to rejected."""
         self.in_flight -= count
         self.rejected += count
         self.bytes_rejected += size
 
     def dead_letter(self, count: int) -> None:
-        """`count` articles that were in flight are given up and kept as dead letters."""
+        """Move articles from in flight to dead-lettered."""
         self.in_flight -= count
         self.dead_lettered += count
         self.dead_kept += count
 
     def lose(self, count: int, reason: str) -> None:
-        """`count` articles that were to be sent cannot be."""
+        """Move articles from in flight to dropped."""
         self.in_flight -= count
         self.dropped[reason] += count
 
     def defer(self, count: int, size: int) -> None:
-        """The peer put off `count` articles that were in flight."""
+        """Move articles from in flight to deferred."""
         self.in_flight -= count
         self.deferred += count
         self.deferrals += count
         self.bytes_deferred += size
 
     def drop(self, count: int, reason: str) -> None:
-        """`count` queued articles will never be sent."""
+        """Move articles from queued to dropped."""
         self.queued -= count
         self.dropped[reason] += count
 
     def expire(self, count: int) -> None:
-        """`count` queued articles became too old."""
+        """Move articles from queued to expired."""
         self.queued -= count
         self.expired += count
 
     def recall(self, count: int) -> None:
-        """D became R: its `count` articles wait for their turn again."""
-        # After a crash D may hold some that are settled, or counted elsewhere.
+        """Move articles from deferred to queued, when a deferred segment becomes the resend stream."""
+        # After a crash the deferred stream may hold some that are settled, or counted elsewhere.
         count = min(count, self.deferred)
         self.deferred -= count
         self.queued += count
 
 
 class QueueOccupancy:
-    """Looks at a queue since the start of the service."""
+    """A histogram of a memory queue's length, sampled once per second since startup."""
 
     def __init__(self) -> None:
         self.samples = [0] * len(BUCKETS)
-        """How often the queue was found so full, by bucket."""
+        """Number of samples in each bucket."""
         self.max_length = 0
-        """Articles in it at the most."""
         self._sum = 0
 
     @property
     def mean(self) -> float:
-        """Articles in it on the average."""
+        """Mean queue length."""
         samples = sum(self.samples)
         return self._sum / samples if samples else 0.0
 
     def sample(self, length: int, size: int) -> None:
-        """The queue has `length` articles now, and room for `size`."""
+        """Record the current `length` of a queue whose capacity is `size`."""
         self.samples[bucket(length, size)] += 1
         self.max_length = max(self.max_length, length)
         self._sum += length
 
 
 def bucket(length: int, size: int) -> int:
-    """The place in `BUCKETS`."""
+    """Return the index in `BUCKETS` for a queue length."""
     if not length:
         return 0
     return 5 if length >= size else 1 + 4 * length // size
 
 
 class RateMeter:
-    """Follows a count that only rises, looked at once a second."""
+    """A moving average of the rate of a counter that is sampled once per second."""
 
     def __init__(self) -> None:
         self.per_second = 0.0
         self._count = 0
 
     def sample(self, count: int) -> None:
-        """So many are done by now."""
+        """Record the counter's current value."""
         self.per_second += (count - self._count - self.per_second) / RATE_WINDOW_SECONDS
         self._count = count

@@ -1,4 +1,4 @@
-"""A peerfeed: one peer's share of the masterfeed, from the feed log to its final answer."""
+"""A peerfeed: tracks each article routed to one peer, from the feed log to the peer's final reply."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
@@ -25,17 +25,17 @@ if TYPE_CHECKING:
 
 log = structlog.stdlib.get_logger(__name__)
 CATCH_UP_BATCH = 1000
-"""Records read from the feed log at once."""
+"""Number of records to read from the feed log at once."""
 _size = attrgetter("size")
 DISCONNECT_REASON = "the connection broke at this article"
-"""What stands for the answer then."""
+"""Recorded in place of a reply when an article makes the peer drop the connection."""
 
 
 class Peerfeed:
-    """Takes what the masterfeed routes to a peer, hands it to the peer's lines, and keeps account of it.
+    """Queues one peer's articles for its connections and records their outcomes.
 
-    While it is *live* it is handed each article as it comes in. When neither its queue nor its backlog takes more it
-    falls behind: the feed log then is its backlog, and is read from `cursor` on until it has caught up.
+    While `live`, it receives each article on arrival. If neither the memory queue nor the backlog can take more, it
+    falls behind and later reads the feed log from `cursor` until it has caught up.
     """
 
     def __init__(
@@ -60,7 +60,7 @@ class Peerfeed:
         self.pool: ConnectionPool
         self.backlog: Backlog
         self.cursor = context.feedlog.checkpoint(number) + 1
-        """The first article of the feed log that was not handed out."""
+        """The first feed log position that has not been dispatched."""
         self.live = False
         self.rate = RateMeter()
         self._flow = flow
@@ -84,14 +84,14 @@ class Peerfeed:
 
     @property
     def checkpoint(self) -> int:
-        """Up to here the feed log owns nothing of this peer's."""
+        """The position up to which all of this peer's articles are settled or held by Redis."""
         if len(self._window):
             return self._window.low_water
         return (self._context.front.head if self.live else self.cursor) - 1
 
     @property
     def flow(self) -> FlowSettings:
-        """How articles flow through it."""
+        """The flow control settings."""
         return self._flow
 
     @flow.setter
@@ -107,7 +107,7 @@ class Peerfeed:
     # From the masterfeed and the feed log
 
     def offer(self, tokens: list[Token]) -> None:
-        """Articles that were just logged and are for this peer."""
+        """Receive newly logged articles that are routed to this peer."""
         self.ledger.offer(len(tokens), sum(token.size for token in tokens))
         if self.live and not self.queue.overflowing:
             self._dispatch(tokens)
@@ -116,7 +116,7 @@ class Peerfeed:
             self._behind.set()
 
     async def follow(self) -> None:
-        """As a task: hand out what the feed log has for this peer, as far as there is a place for it."""
+        """Run forever, dispatching articles from the feed log whenever the peer is behind and has capacity."""
         while True:
             await self._behind.wait()
             self._behind.clear()
@@ -126,7 +126,7 @@ class Peerfeed:
                 await asyncio.sleep(0)
 
     def _catch_up(self) -> bool:
-        """Hand out the next of the feed log; whether there may be more."""
+        """Dispatch the next batch from the feed log, and return whether there may be more."""
         front, start = self._context.front.head, self.cursor
         if self._delay.holds_all:
             return False
@@ -165,7 +165,7 @@ class Peerfeed:
             self._overflowed(len(self.queue.spilling) - spilling)
 
     def _queues_fresh(self) -> bool:
-        """Whether what comes in is to be sent from memory, not from the backlog."""
+        """Return whether new articles go to the memory queue rather than the backlog."""
         if not self._flow.keeps_backlog:
             return True
         behind = self.queue.spilling or self.queue.resent or self.backlog.has_unread
@@ -179,13 +179,13 @@ class Peerfeed:
             self._discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
 
     def oldest_in_log(self) -> int | None:
-        """When the first article came in that was not handed out, milliseconds since the epoch."""
+        """Return the arrival time of the first undispatched article, in milliseconds since the epoch."""
         front = self._context.front.head
         tokens = [] if self.live else self._log.read(self.cursor, 1, self.number)[0]
         return tokens[0].arrival if tokens and tokens[0].seq < front else None
 
     def poll(self) -> None:
-        """Once a second: go on with whatever can go on."""
+        """Sample statistics, poll the pool and wake the background tasks. Call once per second."""
         self.rate.sample(self.ledger.settled)
         self.occupancy.sample(len(self.queue.fresh), self.queue.size)
         self.pool.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
@@ -193,70 +193,70 @@ class Peerfeed:
         self.backlog.wake()
 
     def _waiting(self) -> int:
-        """Articles that could be sent now."""
+        """Return the number of articles that could be sent now."""
         held_back = self._log.count_owed(self.number, self.cursor) if self._delay.holds_some else 0
         queued = max(0, self.ledger.queued - held_back)
         return queued or self.ledger.deferred
 
-    # What the backlog asks for (`backlogowner.Owner`, `custody.Ward`)
+    # The `BacklogOwner` and `SpoolOwner` protocols
 
     def needs(self, seq: int) -> bool:
-        """Whether the peer still needs the article."""
+        """Return whether the peer still needs the article."""
         return self._log.holds(self.number, seq)
 
     def logged(self, seq: int) -> bool:
-        """Whether an article was handed out of the feed log and is still its own."""
+        """Return whether the article was dispatched from the feed log and is still owned by it."""
         return seq in self._window
 
     def needs_all(self, seqs: list[int]) -> bool:
-        """Whether `needs` is true of each."""
+        """Return whether `needs` is true for every article."""
         return self._log.holds_all(self.number, seqs)
 
     def filter_logged(self, seqs: list[int]) -> set[int]:
-        """Those of which `logged` is true."""
+        """Return the articles for which `logged` is true."""
         return self._window.filter_pending(seqs)
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """These are safe on Redis: the feed log need not keep them for this peer."""
+        """Let the checkpoint pass these articles, which are settled or held by Redis."""
         self._window.done(seqs)
 
     def skip_spilled(self, seqs: set[int]) -> None:
-        """Redis has these, which the feed log would hand out still."""
+        """Skip these articles when reading the feed log, because Redis already has them."""
         self._spilled = seqs
 
     def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
-        """A limit or a compaction removed these, of which nothing else is on its way."""
+        """Release articles that a limit or a compaction removed and that have no other copy pending."""
         foreign = foreign_seqs(self._log, self.number, tokens)
         self._record_dropped(dropped, [token for token in tokens if token.seq not in foreign])
 
     @property
     def next_flush(self) -> int:
-        """Number of the flush of the feed log that makes durable what was dropped until now."""
+        """Number of the feed log flush that will make the releases so far durable."""
         return self._log.next_flush
 
     @property
     def flushed(self) -> int:
-        """Number of the last one that is done."""
+        """Number of the last completed flush."""
         return self._log.flushed
 
     @property
     def is_sending(self) -> bool:
-        """A line is up that takes what is read back."""
+        """Whether a connection is up."""
         return self.pool.is_up
 
     def refilled(self) -> None:
-        """There is something to send again."""
+        """Wake a connection, because the queue has tokens again."""
         self.pool.wake()
 
-    # What lines ask for (`pool.Source`)
+    # The `ArticleSource` protocol
 
     def take(self, limit: int) -> list[Token]:
-        """The next tokens to send; none while what was put off cannot be kept."""
+        """Return the next tokens to send; none while too many deferrals are waiting for Redis."""
         if self.backlog.congested:
             return []
         limit = min(limit, self._rate_limiter.available(self._context.now()))
         spilling_too = not self.backlog.writable
-        # What was on a line that broke comes first: one of it may be what the peer breaks at.
+        # Articles from a dropped connection go first: one of them may be the cause.
         resent_first = self._flow.backlog_first or self.pool.disconnects.isolating
         tokens = self.queue.take(limit, spilling_too=spilling_too, resent_first=resent_first)
         self._rate_limiter.spend(len(tokens))
@@ -268,7 +268,7 @@ class Peerfeed:
         return tokens
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
-        """Bodies in wire form."""
+        """Load bodies in wire form; see `Feed.load`."""
         bodies = self._context.bodies
         if not self._flow.headers_only:
             return bodies.load(tokens, on_loaded)
@@ -278,23 +278,23 @@ class Peerfeed:
         return loaded and without_bodies(loaded)
 
     def suspect(self, tokens: list[Token]) -> None:
-        """The peer fails at these and not at others."""
+        """Record articles that fail while others succeed."""
         self.poison.suspect(tokens)
 
     def requeue(self, tokens: list[Token]) -> None:
-        """A line ended with these unanswered."""
+        """Return a closed connection's unanswered articles to the queue."""
         self.ledger.requeue(len(tokens))
         fresh, resent = self.backlog.by_origin(tokens)
         self.queue.put_back(fresh, resent)
         self.pool.wake()
 
     def connected(self) -> None:
-        """The first line is up."""
+        """Resume dispatching when the first connection is up."""
         self._behind.set()
         self.backlog.wake()
 
     def disconnected(self) -> None:
-        """The last line is gone: what is queued goes to the backlog; what came from there is safe as it is."""
+        """Spill the memory queue when the last connection closes. Tokens read from Redis are still stored there."""
         if self._flow.keeps_backlog:
             self.ledger.spooled["on-close"] += len(self.queue.fresh)
             self.queue.spill_all()
@@ -303,7 +303,7 @@ class Peerfeed:
     # Settling outcomes
 
     def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
-        """An answer, or what stands for one."""
+        """Apply an outcome to the counters, the backlog, the feed log and the outcome log."""
         self._handlers[outcome](tokens, reply)
         self.replies.add(outcome, reply, len(tokens))
         if reply:
@@ -311,13 +311,12 @@ class Peerfeed:
         self._context.outcomes.add(self.name, outcome.value, reply, tokens)
 
     def _discard(self, tokens: list[Token], reason: str) -> None:
-        """Queued articles that are not kept for the peer."""
+        """Drop queued articles."""
         self.ledger.drop(len(tokens), reason)
         self._finish(tokens)
         self._context.outcomes.add(self.name, "dropped", reason, tokens)
 
     def _record_dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
-        """A limit or a compaction removed these from Redis."""
         tokens = self._log.release(self.number, tokens)
         if not tokens:
             return
@@ -373,7 +372,7 @@ class Peerfeed:
             self.pool.fail(f"the peer replies only with errors: {reply}")
 
     def broke(self, token: Token) -> None:
-        """The peer broke the connection at this article: it makes way for the others."""
+        """Defer or dead-letter an article that made the peer drop the connection, so that others can proceed."""
         self.replies.add(Outcome.FAILED, DISCONNECT_REASON, 1)
         self._context.outcomes.add(self.name, Outcome.FAILED.value, DISCONNECT_REASON, [token])
         retry, dead_letters = self.poison.broke([token])

@@ -1,4 +1,4 @@
-"""The peers as /metrics shows them."""
+"""Per-peer Prometheus metrics."""
 
 from collections.abc import Iterable
 
@@ -22,7 +22,7 @@ _STATES = {number: name.removeprefix("PEER_STATE_").lower() for name, number in 
 
 
 def peer_metrics(peers: Iterable[Peer], now: float) -> Iterable[Metric]:
-    """The peers' figures, all of one moment; `now` is the time of the wall clock in seconds."""
+    """Yield a snapshot of the metrics of all peers. `now` is the wall clock time in seconds."""
     peers = list(peers)
     yield from (_family(column, peers) for column in _COLUMNS)
     dropped = CounterMetricFamily(

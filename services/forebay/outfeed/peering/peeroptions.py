@@ -1,4 +1,4 @@
-"""From a Peerfeed resource to what each part of a peer takes."""
+"""Converts a Peerfeed resource into the settings of a peer's components."""
 
 from dataclasses import dataclass
 from datetime import timedelta
@@ -22,12 +22,11 @@ from forebay.runtime.backoff import BackoffSettings
 from forebay.spill import SpoolSettings
 
 HostPort = tuple[str, int]
-"""Host and port."""
 
 
 @dataclass(frozen=True)
 class PeerOptions:
-    """All options of one peer."""
+    """The settings of one peer."""
 
     name: str
     uid: str
@@ -38,27 +37,28 @@ class PeerOptions:
     flow: FlowSettings
     dead_letter_policy: DeadLetterPolicy
     hours: FeedHours | None = None
-    """When the peer may be fed; None: always."""
+    """Schedule for feeding the peer; None means always."""
     adopted_id: str | None = None
     """ID of its stored data, from the catalog; None: its UID."""
     problem: str = ""
-    """What is wrong with its configuration. Such a peer accumulates articles, and no connection is opened."""
+    """Configuration error, if any. Such a peer accumulates articles, and no connection is opened."""
 
     @property
     def data_id(self) -> str:
-        """Names its articles in the feed log and its spool in Redis."""
+        """The ID of the peer's articles in the feed log and of its spool in Redis."""
         return self.uid if self.adopted_id is None else self.adopted_id
 
     def rules(self, number: int) -> PeerRules:
-        """What the peer wants. Raises `PatternError`."""
+        """Return the peer's routing rules. Raises `PatternError`."""
         return rules(self.spec, number)
 
 
 def options(
     peerfeed: Peerfeed, target: HostPort | None, login: Login | None = None, tls: TlsSettings | None = None
 ) -> PeerOptions:
-    """`target` is where the Outfeed listens that the resource names as its target, if it names one; `login` and `tls`
-    are what its `auth` and `tls` stand for. Raises `ValueError` where this machine does not know its time zone.
+    """Build a peer's options. Raises `ValueError` for an unknown time zone.
+
+    `target`, `login` and `tls` are the resolved values of `spec.target`, `spec.auth` and `spec.tls`.
     """
     spec = peerfeed.spec
     hosts = (target,) if target else tuple((host, spec.port) for host in spec.hosts)
@@ -87,7 +87,7 @@ def options(
 
 
 def rules(spec: PeerfeedSpec, number: int) -> PeerRules:
-    """What a peer wants. Raises `PatternError`."""
+    """Build the routing rules for a Peerfeed spec. Raises `PatternError`."""
     originators = spec.originators
     return PeerRules(
         number=number,

@@ -1,4 +1,4 @@
-"""A peer's memory queue: pure rules of what is sent next, and of what overflows into the backlog."""
+"""A peer's memory queue: decides which tokens are sent next and which overflow to the backlog."""
 
 from collections import deque
 from collections.abc import Iterable, Sequence
@@ -12,8 +12,8 @@ T = TypeVar("T")
 class PeerQueue:
     """The tokens of one peer that are in memory and not on a connection.
 
-    `fresh` came from the feed log and is bounded by `size`; when it is full its oldest part moves to `spilling`, which
-    waits to be appended to the backlog. `resent` was read back from the resend stream.
+    `fresh` holds up to `size` tokens from the feed log. When it is full, its oldest tokens move to `spilling` to be
+    appended to the backlog. `resent` holds tokens read from the resend stream.
     """
 
     def __init__(self, size: int, spill_fraction: float) -> None:
@@ -28,24 +28,24 @@ class PeerQueue:
 
     @property
     def overflowing(self) -> bool:
-        """Nothing more may be pushed: the backlog does not take what overflowed earlier."""
+        """Whether the backlog has fallen so far behind that nothing more may be pushed."""
         return len(self.spilling) >= self.size
 
     @property
     def running_low(self) -> bool:
-        """So little is left to send that it is time to read more."""
+        """Whether the queue should be refilled."""
         return len(self.fresh) + len(self.resent) <= self.size // 4
 
     def push(self, tokens: Iterable[Token]) -> None:
-        """Append fresh tokens; when that fills the queue, its oldest part overflows."""
+        """Append fresh tokens. If the queue is full, its oldest tokens overflow."""
         self.fresh.extend(tokens)
         while len(self.fresh) > self.size:
             self._overflow(max(1, int(self.size * self.spill_fraction)))
 
     def take(self, limit: int, *, spilling_too: bool = False, resent_first: bool = False) -> list[Token]:
-        """Up to `limit` tokens to be sent next: fresh ones first, then those read back, or the other way round.
+        """Pop up to `limit` tokens to send: fresh ones first, unless `resent_first` is set.
 
-        `spilling_too` is for a backlog that is away: what overflowed is then older than anything else.
+        Set `spilling_too` while the backlog is unavailable. Overflowed tokens are the oldest and then go first.
         """
         if spilling_too and self.spilling:
             return pop(self.spilling, limit)
@@ -53,17 +53,17 @@ class PeerQueue:
         return pop(first, limit) or pop(second, limit)
 
     def put_back(self, fresh: Iterable[Token], resent: Iterable[Token]) -> None:
-        """Return tokens that a connection gave back, each to the head it came from."""
+        """Return requeued tokens to the head of the queues that they came from."""
         put_back(self.fresh, list(fresh))
         put_back(self.resent, list(resent))
 
     def spill_all(self) -> None:
-        """The peer is gone: all fresh tokens go to the backlog."""
+        """Mark all fresh tokens for the backlog."""
         self.spilling.extend(self.fresh)
         self.fresh.clear()
 
     def take_spilling(self, limit: int) -> list[Token]:
-        """The next batch for the backlog."""
+        """Pop the next batch for the backlog."""
         return pop(self.spilling, limit)
 
     def _overflow(self, count: int) -> None:
@@ -71,7 +71,7 @@ class PeerQueue:
 
 
 def pop(queue: deque[T], limit: int) -> list[T]:
-    """Take up to `limit` items off the head of a queue."""
+    """Pop up to `limit` items from the head of a queue."""
     if len(queue) <= limit:
         taken = list(queue)
         queue.clear()
@@ -80,5 +80,5 @@ def pop(queue: deque[T], limit: int) -> list[T]:
 
 
 def put_back(queue: deque[T], items: Sequence[T]) -> None:
-    """Return items to the head that they were taken off, in their old order."""
+    """Return items to the head of a queue, preserving their order."""
     queue.extendleft(reversed(items))

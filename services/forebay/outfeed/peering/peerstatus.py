@@ -1,4 +1,4 @@
-"""A peer as ListPeers, ListRefusals and the outcome log show it; as /metrics does: `peermetrics`."""
+"""Builds the peer status reported by ListPeers, ListRefusals and the outcome log."""
 
 from enum import StrEnum
 
@@ -20,27 +20,27 @@ _REFUSED = {
 
 
 class WaitingPlace(StrEnum):
-    """Where articles wait."""
+    """A location in which articles wait."""
 
     LOG = "log"
-    """In the feed log, not handed out: the peer is behind, or its articles rest."""
+    """Not yet dispatched from the feed log: the peer is behind, or has a delay."""
     QUEUE = "queue"
-    """In memory, or on the way to the backlog."""
+    """In memory, including tokens about to be spilled."""
     BACKLOG = "backlog"
-    """In B on Redis."""
+    """In a backlog stream in Redis."""
     DEFERRED = "deferred"
-    """In D on Redis, or on the way there."""
+    """In a deferred stream in Redis, or about to be written to one."""
     RESEND = "resend"
-    """In R on Redis, or read back from it."""
+    """In the resend stream in Redis, or read from it."""
 
 
 _PLACES = {place: pb.WaitingPlace.Value(f"WAITING_PLACE_{place.name}") for place in WaitingPlace}
 
 
 def oldest_arrivals(feed: Peerfeed) -> dict[WaitingPlace, int]:
-    """When the oldest article came in, milliseconds since the epoch, by place; no entry where nothing waits.
+    """Return the oldest arrival time, in milliseconds since the epoch, for each non-empty location.
 
-    What is on Redis counts from when its segment was opened: what was put off again is older than told.
+    Entries in Redis date from when their segment was opened, so a repeatedly deferred article is older than reported.
     """
     queue, state = feed.queue, feed.backlog.spool.state
     found: dict[WaitingPlace, list[int | None]] = {
@@ -55,7 +55,7 @@ def oldest_arrivals(feed: Peerfeed) -> dict[WaitingPlace, int]:
 
 
 def peer_state(peer: Peer) -> tuple[pb.PeerState, str]:
-    """What the sending side of a peer is doing, and why."""
+    """Return a peer's state and the reason for it."""
     pool = peer.pool
     if pool.held:
         return pb.PEER_STATE_PAUSED, pool.held
@@ -69,7 +69,7 @@ def peer_state(peer: Peer) -> tuple[pb.PeerState, str]:
 
 
 def peer_status(peer: Peer, now: float) -> pb.PeerStatus:
-    """The message for a peer; `now` is the time of the wall clock in seconds."""
+    """Build a peer's status message. `now` is the wall clock time in seconds."""
     state, reason = peer_state(peer)
     status = pb.PeerStatus(
         name=peer.options.name,
@@ -147,7 +147,7 @@ def _counters(ledger: PeerCounters) -> pb.PeerCounters:
 
 
 def waiting_ages(feed: Peerfeed, now: float) -> dict[WaitingPlace, int]:
-    """Milliseconds that the oldest article has waited in each place where some wait."""
+    """Return the age of the oldest article, in milliseconds, for each non-empty location."""
     return {place: max(0, int(now * 1000) - arrival) for place, arrival in oldest_arrivals(feed).items()}
 
 
@@ -159,7 +159,7 @@ def _fullness(feed: Peerfeed) -> pb.QueueFullness:
 
 
 def peer_refusals(peer: Peer) -> pb.PeerRefusals:
-    """What a peer said when it did not take articles, the most frequent first."""
+    """Return the replies with which a peer declined articles, most frequent first."""
     found = pb.PeerRefusals(peer=peer.options.name)
     for outcome, text, articles in peer.feed.replies:
         found.refusals.add(outcome=_REFUSED[outcome], text=text, articles=articles)
@@ -185,6 +185,6 @@ def _timestamp(seconds: float) -> Timestamp:
 
 
 def backlog_sample(peer: Peer) -> dict[str, int]:
-    """How much waits for a peer, for the outcome log."""
+    """Return a peer's pending article counts, for the outcome log."""
     ledger = peer.feed.ledger
     return {"queued": ledger.queued, "deferred": ledger.deferred, "in_flight": ledger.in_flight}

@@ -1,4 +1,4 @@
-"""Tells an article that no peer can swallow from a peer that is wrong altogether."""
+"""Detects poison articles, which make a peer fail or disconnect, and distinguishes them from a failing peer."""
 
 from dataclasses import dataclass
 from itertools import islice
@@ -6,64 +6,64 @@ from itertools import islice
 from forebay.outfeed.token import Token
 
 MAX_CONSECUTIVE_FAILURES = 20
-"""So many failures in a row, and it is not the articles."""
+"""Consecutive failures after which the peer is blamed instead of the articles."""
 MAX_SUSPECTS = 10_000
-"""Articles that are remembered at most to have failed while others did not."""
+"""Maximum number of articles remembered as having failed while others succeeded."""
 ISOLATE_AFTER = 3
-"""Connections that break with the same article on them, until articles go one by one."""
+"""Disconnects with the same article in flight after which articles are sent one at a time."""
 MAX_TRACKED = 10_000
-"""Articles of which such breaks are remembered."""
+"""Maximum number of articles whose disconnects are counted."""
 
 
 @dataclass(frozen=True)
 class DeadLetterPolicy:
-    """When an article is given up."""
+    """Limits at which an article is dead-lettered."""
 
     failures: int = 3
-    """After so many failures."""
+    """Maximum number of failures."""
     deferrals: int | None = None
-    """After it was put off so many times; None: never."""
+    """Maximum number of deferrals; None means no limit."""
     deferral_age: float | None = None
-    """When it is put off so many seconds after its arrival; None: never."""
+    """Age in seconds beyond which a deferred article is dead-lettered; None means no limit."""
 
 
 class PoisonDetector:
-    """Judges the failures (5xx and the like) of one peer.
+    """Decides whether a peer's failures (5xx and similar) count against the articles.
 
-    A failure counts against its article, until so many came in a row that the peer itself must be wrong; from then on
-    no failure counts until the peer gave one good answer. Articles that failed between others which did not are
-    suspects: put off together they come together, and the row that they make then tells nothing of the peer.
+    They do, until so many occur in a row that the peer must be at fault; then none counts until the next valid reply.
+    Articles that failed between successes are suspects. Suspects are deferred and retried together, so their
+    consecutive failures say nothing about the peer.
     """
 
     def __init__(self, limits: DeadLetterPolicy) -> None:
         self.limits = limits
         self._streak: list[int] = []
-        """Seqs of the last failures in a row, suspects apart; `MAX_CONSECUTIVE_FAILURES` at most."""
+        """Sequence numbers of the current run of failures, excluding suspects. At most `MAX_CONSECUTIVE_FAILURES`."""
         self._suspects: set[int] = set()
         self._breakers: list[Token] = []
-        """At which the connection broke since the last good answer; `MAX_CONSECUTIVE_FAILURES` at most."""
+        """Articles on which the connection dropped since the last valid reply; bounded like `_streak`."""
 
     @property
     def peer_is_failing(self) -> bool:
-        """The peer fails at everything."""
+        """Whether the peer is failing on every article."""
         return len(self._streak) >= MAX_CONSECUTIVE_FAILURES
 
     def good_answer(self) -> None:
-        """The peer took or turned down an article in an orderly way."""
+        """Record a valid reply, which ends the run of failures."""
         self._streak.clear()
         if self._breakers:
             self.suspect(self._breakers)
             self._breakers = []
 
     def suspect(self, tokens: list[Token]) -> None:
-        """The peer failed at these, before this call or right after it, between proper answers to others."""
+        """Mark articles that failed between valid replies. May be called just before or after `failed`."""
         if len(self._suspects) + len(tokens) > MAX_SUSPECTS:
             self._suspects.clear()
         self._suspects.update(token.seq for token in tokens)
         self._streak = [seq for seq in self._streak if seq not in self._suspects]
 
     def failed(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
-        """Split tokens that failed into those to be tried again and those to be given up."""
+        """Split failed tokens into those to retry and those to dead-letter."""
         streak = [token.seq for token in tokens if token.seq not in self._suspects]
         self._streak += streak[: MAX_CONSECUTIVE_FAILURES - len(self._streak)]
         if self.peer_is_failing:
@@ -73,7 +73,7 @@ class PoisonDetector:
         return retry, dead_letters
 
     def broke(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
-        """The same of tokens at which the connection broke: it counts only against one after a good answer."""
+        """Like `failed`, for a disconnect. It counts only against a suspect, or after a valid reply."""
         known = all(token.seq in self._suspects for token in tokens)
         counts = known or not self._streak
         if not known:
@@ -83,10 +83,7 @@ class PoisonDetector:
         return _count_try(tokens, self.limits.failures) if counts else (tokens, [])
 
     def deferred(self, tokens: list[Token], now: int) -> tuple[list[Token], list[Token]]:
-        """Split tokens that were put off into those to be tried again and those to be given up.
-
-        `now` is in milliseconds since the epoch.
-        """
+        """Split deferred tokens into those to retry and those to dead-letter. `now` is in epoch milliseconds."""
         self.good_answer()
         retry, dead_letters = _count_try(tokens, self.limits.deferrals)
         if self.limits.deferral_age is None:
@@ -104,32 +101,31 @@ def _count_try(tokens: list[Token], limit: int | None) -> tuple[list[Token], lis
 
 
 class DisconnectTracker:
-    """The breaks of one peer's connections.
+    """Finds the article that makes a peer drop its connections.
 
-    A window that breaks does not tell at which of its articles: answers may be lost with it. So the articles of one
-    that broke again and again go out one at a time, on any connection, until all were answered or one was alone on a
-    connection that broke.
+    A disconnect does not identify the article, because replies may be lost with it. After repeated disconnects,
+    articles are therefore sent one at a time per connection, until all are answered or one causes a disconnect.
     """
 
     def __init__(self) -> None:
         self._left = 0
         self._counts: dict[int, int] = {}
-        """How often an article was on a connection that broke, by seq, the latest last."""
+        """Disconnects by sequence number, most recent last."""
 
     @property
     def isolating(self) -> bool:
-        """A connection may have only one article at a time."""
+        """Whether each connection is limited to one article."""
         return self._left > 0
 
     def answered(self, tokens: list[Token]) -> None:
-        """The peer answered about these."""
+        """Record articles that received a reply."""
         self._left = max(0, self._left - len(tokens))
         if self._counts:
             for token in tokens:
                 self._counts.pop(token.seq, None)
 
     def broke(self, tokens: list[Token]) -> bool:
-        """A connection broke with these on it; whether it broke at the one that there is."""
+        """Record a disconnect with these articles in flight. Return True if it identifies one as the cause."""
         if self.isolating and len(tokens) == 1:
             self._left = 0
             return True

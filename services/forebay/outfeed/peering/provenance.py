@@ -1,7 +1,6 @@
-"""Recognition of tokens in Redis that were not written from this feed log.
+"""Detects tokens in Redis that were not written from this feed log.
 
-A data directory that is new, or restored to an older state, assigns sequence numbers again that Redis may still hold
-for other articles.
+A new or restored data directory reuses sequence numbers that Redis may still hold for other articles.
 """
 
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""What a peer says when it does not take articles: how often it said what, in a bounded number of texts."""
+"""Counts the replies with which a peer declines articles, grouped by normalized text."""
 
 import re
 from collections import Counter
@@ -10,34 +10,32 @@ from forebay.outfeed.sending.feed import Outcome
 COUNTED = (Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED, Outcome.FAILED)
 """Outcomes whose replies are counted."""
 MAX_TEXTS = 40
-"""Texts that are told apart for one peer; a text that comes later counts as `OTHER`."""
+"""Maximum number of distinct texts per peer. Further ones count as `OTHER`."""
 MAX_TEXT_LENGTH = 120
-"""Characters of a text that are kept."""
 OTHER = "other"
 
 _MAX_REPLY_LENGTH = 400
-"""Characters of a reply that are looked at."""
 _MESSAGE_ID = re.compile(r"<[^<>\s]+@[^<>\s]*>?")
 _ADDRESS = re.compile(
     r"\[[0-9a-fA-F:.]*:[0-9a-fA-F:.]*\]|\b(?:\d{1,3}\.){3}\d{1,3}\b|\b[0-9a-fA-F]+(?::[0-9a-fA-F]*){3,}"
 )
 _HOST = re.compile(r"\b(?:[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?\.)+[A-Za-z]{2,}\b(?!\.\*)")
 _QUOTED = re.compile(r'"(?:([A-Za-z-]*)|[^"]*)"')
-"""What INN quotes is a value of the article, such as a newsgroup, or the name of a header, which says what is wrong."""
+"""INN quotes either a value such as a newsgroup, which is masked, or a header name, which is kept."""
 _NUMBER = re.compile(r"\d+")
 
 
 class ReplyCount(NamedTuple):
-    """How often a peer said one thing."""
+    """The number of articles that received one reply."""
 
     outcome: Outcome
     text: str
-    """The code and the normalised text, as `439 too large: # octets`; or `OTHER`."""
+    """The code and normalized text, such as `439 too large: # octets`, or `OTHER`."""
     articles: int
 
 
 def normalised(reply: str) -> str:
-    """A reply, with its code; `<id>`, `"..."`, `host` and `#` stand for what differs from article to article."""
+    """Mask the parts of a reply that vary by article with `<id>`, `"..."`, `host` and `#`."""
     text = reply[:_MAX_REPLY_LENGTH]
     code, rest = (text[:3], text[3:]) if text[:3].isdigit() else ("", text)
     rest = _MESSAGE_ID.sub("<id>", rest)
@@ -47,21 +45,21 @@ def normalised(reply: str) -> str:
 
 
 class ReplyCounter:
-    """Counts for one peer since the start of the service."""
+    """One peer's reply counts since startup."""
 
     def __init__(self) -> None:
         self._counts: Counter[tuple[Outcome, str]] = Counter()
         self._others: Counter[Outcome] = Counter()
 
     def __iter__(self) -> Iterator[ReplyCount]:
-        """The most frequent first; what counts as `OTHER` last, a row for each outcome."""
+        """Yield the counts, most frequent first, followed by one `OTHER` row per outcome."""
         for (outcome, text), articles in self._counts.most_common():
             yield ReplyCount(outcome, text, articles)
         for outcome, articles in self._others.most_common():
             yield ReplyCount(outcome, OTHER, articles)
 
     def add(self, outcome: Outcome, reply: str, articles: int) -> None:
-        """So many articles got this reply."""
+        """Count articles that received a reply."""
         if outcome not in COUNTED:
             return
         key = outcome, normalised(reply)

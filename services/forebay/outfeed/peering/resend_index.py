@@ -1,4 +1,4 @@
-"""Places in R: where on Redis the tokens stand that were read back and are in memory or in flight."""
+"""Tracks the resend stream entry of each token that is in memory or in flight, so that it can be acknowledged."""
 
 from collections.abc import Iterable, Sequence
 
@@ -6,65 +6,62 @@ from forebay.outfeed.token import Token
 
 
 class ResendIndex:
-    """An id of an entry by seq, and what is known of tokens whose place was lost when the spool was taken over anew."""
+    """Maps sequence numbers to entry IDs, and tracks tokens whose ID was invalidated by a spool reload."""
 
     def __init__(self) -> None:
         self._ids: dict[int, bytes] = {}
         self._unlocated: set[int] = set()
-        """Seqs in flight whose place is not known any more."""
+        """Tokens in flight whose entry ID is no longer known."""
         self._moved: set[int] = set()
-        """Seqs that were written elsewhere while their place was not known: R may hold them still."""
+        """Tokens written to another stream while unlocated. The resend stream may still contain them."""
 
     def __len__(self) -> int:
         return len(self._ids)
 
     def __getitem__(self, seq: int) -> bytes:
-        """The id of a token's entry; empty for one that has none."""
+        """Return a token's entry ID, or an empty value if it has none."""
         return self._ids.get(seq, b"")
 
     def holds(self, seq: int) -> bool:
-        """Whether a token that came from R is in memory or in flight."""
+        """Return whether a token from the resend stream is in memory or in flight."""
         return seq in self._ids or seq in self._unlocated
 
     def was_moved(self, seq: int) -> bool:
-        """Whether a token that is found in R was written elsewhere meanwhile."""
+        """Return whether a token has been written to another stream."""
         return seq in self._moved
 
     def by_origin(self, tokens: Sequence[Token]) -> tuple[list[Token], list[Token]]:
-        """Split tokens into those that have no place here, and those that do."""
+        """Split tokens into those without an entry ID and those with one."""
         if not self._ids:
             return list(tokens), []
         fresh = [token for token in tokens if token.seq not in self._ids]
         return fresh, [token for token in tokens if token.seq in self._ids]
 
     def add(self, seq: int, entry_id: bytes) -> None:
-        """A token was read back."""
+        """Record the entry ID of a token that was read."""
         self._ids[seq] = entry_id
 
     def add_all(self, seqs: Iterable[int], entry_ids: Iterable[bytes]) -> None:
-        """As `add` for each."""
+        """Record many entry IDs."""
         self._ids.update(zip(seqs, entry_ids, strict=True))
 
     def knows_none_of(self, seqs: set[int]) -> bool:
-        """Whether neither `holds` nor `was_moved` is true of any."""
+        """Return whether `holds` and `was_moved` are false for all of these tokens."""
         return self._ids.keys().isdisjoint(seqs) and seqs.isdisjoint(self._unlocated) and seqs.isdisjoint(self._moved)
 
     def find(self, seq: int, entry_id: bytes) -> bytes:
-        """The place of a token that `holds` was found, after the spool was taken over anew.
-
-        Returns the id of another entry for it, if there is one; one of them is too many.
-        """
+        """Record the entry of a held token after a reload. Return the ID of a duplicate entry, if there is one."""
         earlier = self._ids.get(seq, entry_id)
         self._unlocated.discard(seq)
         self._ids[seq] = entry_id
         return earlier if earlier != entry_id else b""
 
     def leave(self, seq: int) -> bytes:
-        """A token has left R; the id that its entry had, empty if it had none."""
+        """Remove a token and return its entry ID, which is empty if it had none."""
         return self._ids.pop(seq, b"")
 
     def finish(self, tokens: list[Token]) -> tuple[list[Token], list[bytes]]:
-        """These are settled: returns those without a place, and the ids of the entries of the others."""
+        """Remove settled tokens. Return those without an entry ID, and the entry IDs of the others."""
         if not self._ids and not self._unlocated:
             return tokens, []
         entry_ids = [self._ids.pop(token.seq, b"") for token in tokens]
@@ -75,19 +72,22 @@ class ResendIndex:
         return fresh, list(filter(None, entry_ids))
 
     def mark_moved(self, seqs: Iterable[int]) -> list[bytes]:
-        """Tokens were written to another stream; the ids of the entries that they had here all the same."""
+        """Record tokens that were written to another stream, and return any entry IDs that they still had."""
         seqs = list(seqs)
         self._moved.update(self._unlocated.intersection(seqs))
         self._unlocated.difference_update(seqs)
-        # One that was adrift may have been found in R again while it waited to be written.
+        # An unlocated token may have been found in the resend stream again while it waited to be written.
         return [entry_id for seq in seqs if (entry_id := self.leave(seq))]
 
     def promoted(self) -> None:
-        """R is another stream now."""
+        """Forget the moved tokens, because another segment has become the resend stream."""
         self._moved.clear()
 
     def lose(self, in_memory: set[int], *, restarted: bool) -> None:
-        """The spool was taken over anew: those in memory are read again, those in flight are adrift."""
+        """Invalidate all entry IDs after a reload.
+
+        Tokens in memory will be reread; those in flight become unlocated.
+        """
         if restarted:
             self._moved.clear()
         self._unlocated.update(seq for seq in self._ids if seq not in in_memory)

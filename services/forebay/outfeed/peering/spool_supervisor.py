@@ -1,4 +1,4 @@
-"""Custody of a peer's spool: who takes it over, and audits it where Redis may have lost some of it."""
+"""Supervises a peer's spool: acquires it, and audits and repairs it if Redis may have lost entries."""
 
 import asyncio
 from array import array
@@ -20,19 +20,19 @@ from forebay.spill.deadletter import decode as decode_letter
 log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 5.0
-"""Between two tries to take a spool over, where nothing says earlier that Redis is back."""
+"""Delay between attempts to acquire the spool, unless Redis is reported available sooner."""
 RESTORE_BATCH = 1000
-"""Lost entries put back at once."""
+"""Number of lost entries to restore at once."""
 
 
 class SeqSet:
-    """A set of seqs of a feed log: one bit each, for they come in millions."""
+    """A bitmap set of feed log sequence numbers, compact enough for millions."""
 
     def __init__(self) -> None:
         self._segments: dict[int, bytearray] = {}
 
     def add(self, seq: int) -> bool:
-        """Put a seq in; False when it was in."""
+        """Add a sequence number. Return False if it was already present."""
         bits = self._segments.get(seq >> SEGMENT_BITS)
         if bits is None:
             bits = self._segments[seq >> SEGMENT_BITS] = bytearray(SEGMENT_ENTRIES // 8)
@@ -48,7 +48,7 @@ class SeqSet:
 
 
 class SpoolOwner(Protocol):
-    """The peerfeed whose spool is kept."""
+    """The peerfeed, as seen by its spool supervisor."""
 
     name: str
     number: int
@@ -56,29 +56,29 @@ class SpoolOwner(Protocol):
 
     @property
     def cursor(self) -> int:
-        """The first article of the feed log that was not handed out."""
+        """The first feed log position that has not been dispatched."""
 
     def needs(self, seq: int) -> bool:
-        """Whether the peer still needs the article."""
+        """Return whether the peer still needs the article."""
 
     def logged(self, seq: int) -> bool:
-        """Whether an article was handed out of the feed log and is still its own."""
+        """Return whether the article was dispatched from the feed log and is still owned by it."""
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """These are safe on Redis."""
+        """Record that Redis holds these articles."""
 
     def skip_spilled(self, seqs: set[int]) -> None:
-        """Redis has these, which the feed log would hand out still."""
+        """Skip these articles when reading the feed log, because Redis already has them."""
 
 
 class SpoolInventory:
-    """What the streams of a spool hold of the articles that the peer still needs, each counted once.
+    """The distinct articles in a spool's streams that the peer still needs.
 
-    The peer is fed while the streams are read, so what is counted is asked for at the end.
+    Sending continues during the scan, so the counts are evaluated when they are read.
     """
 
     def __init__(self, owner: SpoolOwner, lacks: Callable[[int], bool]) -> None:
-        """`lacks` tells whether nothing of an article that is needed is in memory or in flight."""
+        """`lacks` is `Backlog.lacks`."""
         self.found = SeqSet()
         self._lacks = lacks
         self._ahead: set[int] = set()
@@ -87,7 +87,7 @@ class SpoolInventory:
         self._owner = owner
 
     def add(self, kind: Kind, entries: Sequence[Entry]) -> list[Token]:
-        """Take note of entries of one kind of stream, and return their tokens."""
+        """Record entries from one kind of stream, and return their tokens."""
         owner = self._owner
         cursor = owner.cursor
         tokens = [token for entry in entries if (token := _token(kind, entry))]
@@ -104,17 +104,17 @@ class SpoolInventory:
 
     @property
     def ahead(self) -> set[int]:
-        """Seqs from the cursor on."""
+        """Sequence numbers at or after the cursor."""
         return {seq for seq in self._ahead if seq >= self._owner.cursor}
 
     @property
     def dead(self) -> int:
-        """Dead letters, but for those that are in memory too."""
+        """Number of dead letters, excluding those also in memory."""
         return sum(map(self._lacks, self._dead))
 
     @property
     def deferred(self) -> int:
-        """What was put off, but for what is in memory too."""
+        """Number of deferred articles, excluding those also in memory."""
         return sum(map(self._lacks, self._deferred))
 
 
@@ -129,24 +129,24 @@ def _token(kind: Kind, entry: Entry) -> Token | None:
 
 
 class SpoolSupervisor:
-    """Keeps a spool for as long as its peer exists."""
+    """Keeps a spool acquired and draining for the lifetime of its peer."""
 
     def __init__(self, owner: SpoolOwner, backlog: Backlog, feedlog: FeedLog) -> None:
         self.audited = False
-        """Nothing is missing on Redis, or what was missing has been put back."""
+        """Whether Redis is known to be complete, or has been repaired."""
         self._owner = owner
         self._backlog = backlog
         self._log = feedlog
         self._history: tuple[str, int] | None = None
-        """The Redis run and the spool's epoch at the last take-over; while both stay, the last audit holds."""
+        """Redis run ID and spool epoch at the last acquisition. The last audit holds while both are unchanged."""
         self._redis_available = asyncio.Event()
 
     def on_redis_available(self) -> None:
-        """Redis can be used again, as far as is known."""
+        """Retry now instead of waiting for the retry delay."""
         self._redis_available.set()
 
     async def run(self) -> None:
-        """Take the spool over and drain it, again and again."""
+        """Acquire and drain the spool, retrying after every error."""
         while True:
             self._redis_available.clear()
             try:
@@ -193,7 +193,7 @@ class SpoolSupervisor:
             pass
 
     async def _audit(self, spool: Spool) -> bool:
-        """Compare what the peer needs with what Redis holds, and put back what is missing.
+        """Compare the articles that the peer needs with those in Redis, and restore the missing ones.
 
         Returns False, without a repair, if the spool was written from another history of the data directory.
         """
@@ -202,7 +202,7 @@ class SpoolSupervisor:
         async for held in spool.iterate():
             if foreign_seqs(self._log, owner.number, inventory.add(held.kind, held.entries)):
                 return False
-        # What a compaction has dropped before it was seen would be taken for lost.
+        # Entries that a compaction dropped during the scan would otherwise look lost.
         await self._release_dropped()
         doubtful = self._backlog.unsynced.forget()
         owner.mark_handed_off([seq for seq in doubtful if seq in inventory.found or not owner.needs(seq)])
@@ -222,7 +222,7 @@ class SpoolSupervisor:
         return True
 
     def _orphans(self, found: SeqSet, doubtful: set[int]) -> list[int]:
-        """What the peer needs and neither Redis, nor memory, nor the unread part of the feed log has."""
+        """Return the needed articles that are not in Redis, in memory, or in the unread part of the feed log."""
         owner, backlog, cursor = self._owner, self._backlog, self._owner.cursor
         orphans = []
         for seq in self._log.owed(owner.number):

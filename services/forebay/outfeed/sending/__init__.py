@@ -1,1 +1,1 @@
-"""One connection to a peer: the NNTP dialogue, its window, and its outcomes."""
+"""Outgoing NNTP connections: the handshake, the window of unanswered commands, and reply handling."""

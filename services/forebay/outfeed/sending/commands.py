@@ -1,20 +1,20 @@
-"""Commands of a streaming feed (RFC 4644) built in bulk, and the replies that most of them get."""
+"""Builds batches of streaming NNTP commands (RFC 4644) and the replies usually expected for them."""
 
 from collections.abc import Sequence
 
 from forebay.msgstore.disk import Buffer
 
 ZERO_COPY_BYTES = 32 * 1024
-"""Octets from which on a body goes to the kernel from where it lies; copying smaller ones together is cheaper."""
+"""Bodies of at least this size are written without copying. Joining smaller ones is cheaper."""
 
 
 def checks(message_ids: Sequence[bytes]) -> bytes:
-    """CHECK of each; at least one."""
+    """Build a CHECK command for each message ID. There must be at least one."""
     return b"CHECK " + b"\r\nCHECK ".join(message_ids) + b"\r\n"
 
 
 def takethises(message_ids: Sequence[bytes], bodies: Sequence[Buffer]) -> list[Buffer]:
-    """TAKETHIS of each with its body, as few buffers of which none is copied when it is large."""
+    """Build a TAKETHIS command for each article, in as few buffers as possible without copying large bodies."""
     parts: list[Buffer] = [b"\r\n"] * (4 * len(message_ids))
     parts[0::4] = [b"TAKETHIS "] * len(message_ids)
     parts[1::4] = message_ids
@@ -23,7 +23,7 @@ def takethises(message_ids: Sequence[bytes], bodies: Sequence[Buffer]) -> list[B
 
 
 def replies(code: bytes, message_ids: Sequence[bytes]) -> bytes:
-    """The bare reply `code` to each; at least one."""
+    """Build the reply `code <message-id>` for each message ID. There must be at least one."""
     return code + b" " + (b"\r\n" + code + b" ").join(message_ids) + b"\r\n"
 
 

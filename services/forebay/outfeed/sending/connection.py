@@ -1,4 +1,4 @@
-"""An outgoing NNTP connection: a socket around the handshake and the feed window, with their time-outs."""
+"""An outgoing NNTP connection: drives the handshake and the feed window over a socket, and enforces timeouts."""
 
 import asyncio
 import math
@@ -23,45 +23,43 @@ from forebay.outfeed.sending.peertls import TlsSettings, ssl_context
 from forebay.outfeed.sending.replies import MAX_LINE, TOO_LONG
 
 QUIT_TIMEOUT = 5.0
-"""Seconds that a peer has for its answer to QUIT."""
+"""Seconds to wait for the reply to QUIT."""
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class ConnectionSettings:
-    """How one connection behaves; times in seconds."""
+    """Settings of one connection. Times are in seconds."""
 
     window: int = 100
-    """Articles that may be on the connection without an answer, at least 1."""
+    """Maximum number of unanswered articles; at least 1."""
     connect_timeout: float = 10.0
-    """Until the TCP connection is there, name resolution included."""
+    """Time allowed to connect, including name resolution."""
     response_timeout: float = 300.0
-    """How long a peer that owes an answer may be silent."""
+    """Time to wait for an outstanding reply."""
     idle_timeout: float = 60.0
-    """How long the connection is kept while there is nothing to send."""
+    """Time to keep the connection open while there is nothing to send."""
     lifetime: float = math.inf
-    """How long the connection may last; then it runs empty and ends, so that the next one looks the name up anew."""
+    """Age at which the connection drains and closes, so that the next one resolves the host name again."""
     network: NetworkSettings = field(default_factory=NetworkSettings)
-    """How the connection is made on our side."""
     tls: TlsSettings | None = None
-    """How the connection is secured; None leaves it in clear."""
+    """None means plain text."""
     compress: bool = False
-    """Whether COMPRESS DEFLATE is tried."""
+    """Whether to try COMPRESS DEFLATE."""
     streaming: bool = True
-    """Whether MODE STREAM is tried; without it, and where the peer declines, articles go by IHAVE."""
+    """Whether to try MODE STREAM. If false, or if the peer declines, articles are sent with IHAVE."""
     headfeed: bool = False
-    """MODE HEADFEED is said: articles come without their bodies. A peer that declines is not fed."""
+    """Whether to send MODE HEADFEED and omit bodies. A peer that declines is not fed."""
     nocheck: NoCheckSettings = field(default_factory=NoCheckSettings)
-    """When CHECK is skipped."""
 
     def handshake_options(self, login: Login | None) -> HandshakeOptions:
-        """What is asked of the peer before the first article."""
+        """Return the options to negotiate before the first article."""
         starttls = self.tls is not None and self.tls.starttls
         return HandshakeOptions(starttls, login, self.compress, self.streaming, self.headfeed)
 
 
 class Phase(Enum):
-    """What a connection is busy with."""
+    """The state of a connection."""
 
     CONNECTING = auto()
     GREETING = auto()
@@ -71,18 +69,18 @@ class Phase(Enum):
 
 
 class Connection(asyncio.Protocol):
-    """One connection of a peerfeed. It lives on the running loop and calls `feed`, never from another thread.
+    """One connection to a peer. It runs on the current event loop and calls `feed` only from there.
 
-    The owner makes it, calls `connect` once, `poll` about every second, and `wake` when `Feed.take` has something.
+    The owner calls `connect` once, `poll` about once per second, and `wake` when `Feed.take` has tokens.
     """
 
     def __init__(self, feed: Feed, settings: ConnectionSettings, login: Login | None = None) -> None:
-        """`login` is what the peer is told about us, if it wants to know."""
+        """`login` holds the AUTHINFO credentials, if any."""
         self.phase = Phase.CONNECTING
         self.close_requested = False
-        """The connection ends because its owner, or its idleness, wants it to."""
+        """Whether the connection is closing at the owner's request, or because it is idle or too old."""
         self.failed_internally = False
-        """The connection ends because of an error on our side."""
+        """Whether the connection is closing because of an error in Forebay."""
         self._feed = feed
         self._settings = settings
         self._loop = asyncio.get_running_loop()
@@ -103,22 +101,22 @@ class Connection(asyncio.Protocol):
 
     @property
     def capacity(self) -> int:
-        """How many more articles the connection would take now."""
+        """Number of additional articles that the connection can take now."""
         return self._window.capacity if self.phase is Phase.FEEDING and not self._paused else 0
 
     @property
     def unanswered(self) -> int:
-        """Commands that were sent and not answered."""
+        """Number of commands awaiting a reply."""
         return self._window.unanswered
 
     @property
     def streams(self) -> bool:
-        """Whether articles go by CHECK and TAKETHIS, not by IHAVE."""
+        """Whether articles are sent with CHECK and TAKETHIS rather than IHAVE."""
         return isinstance(self._window, FeedWindow)
 
     @property
     def compresses(self) -> bool:
-        """Whether what is written and read is compressed."""
+        """Whether compression is active."""
         return self._handshake.compresses
 
     @property
@@ -127,7 +125,7 @@ class Connection(asyncio.Protocol):
         return self._window.nocheck.skips
 
     async def connect(self, host: str, port: int) -> None:
-        """Open the TCP connection; the handshake follows by itself. A failure is told by `Feed.down`."""
+        """Open the TCP connection, which starts the handshake. Failures are reported through `Feed.down`."""
         timeout = self._settings.connect_timeout
         self._host = host
         try:
@@ -157,13 +155,13 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
 
     def wake(self) -> None:
-        """There is something to take. Many calls before the next turn of the loop cost as much as one."""
+        """Schedule sending. Calls within one event loop iteration are coalesced."""
         if not self._pump_scheduled:
             self._pump_scheduled = True
             self._loop.call_soon(self._pump)
 
     def poll(self, now: float) -> None:
-        """Go on if possible, and look at the time-outs. `now` is the loop's time."""
+        """Send what is ready and check the timeouts. `now` is event loop time."""
         if self.phase is Phase.GREETING:
             self._check_response_timeout(self._active_at, self._handshake.awaiting, now)
         elif self.phase is Phase.FEEDING:
@@ -174,7 +172,7 @@ class Connection(asyncio.Protocol):
             self._end(Cause.WANTED, self._close_reason)
 
     def close(self, reason: str, grace: float = 0.0) -> None:
-        """End once what is on the connection is settled, or after `grace` seconds (0: at once); the rest goes back."""
+        """Close once all articles are settled, or after `grace` seconds (0: now). Unsettled articles are requeued."""
         if grace > 0 and self.phase in (Phase.FEEDING, Phase.QUITTING):
             self._drain_and_close(reason, self._loop.time() + grace)
         else:
@@ -182,15 +180,15 @@ class Connection(asyncio.Protocol):
             self._end(Cause.WANTED, reason)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """The TCP connection is there (asyncio)."""
+        """Attach the transport and wait for the greeting."""
         self._transport.open(cast("asyncio.Transport", transport))
         if self.phase is Phase.CONNECTING:
             self.phase = Phase.GREETING
             self._active_at = self._connected_at = self._loop.time()
-        # Else `_open` ends it: uvloop is not yet in charge of the socket, which would close its number a second time.
+        # Otherwise `_open` aborts it: uvloop does not own the socket yet and would close the descriptor twice.
 
     def data_received(self, data: bytes) -> None:
-        """The peer sent something (asyncio)."""
+        """Process replies from the peer."""
         self._active_at = self._loop.time()
         self._transport.wrote = False
         try:
@@ -209,11 +207,11 @@ class Connection(asyncio.Protocol):
             self._transport.acknowledge()
 
     def eof_received(self) -> None:
-        """The peer closed its side (asyncio)."""
+        """Handle the peer closing its side."""
         self._closed("the peer closed the connection")
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """The socket is gone (asyncio)."""
+        """Handle the loss of the socket."""
         self._closed(f"the connection was lost: {exc}" if exc else "the peer closed the connection")
 
     def _closed(self, reason: str) -> None:
@@ -223,11 +221,11 @@ class Connection(asyncio.Protocol):
             self._end(Cause.CONNECTION_LOST, reason)
 
     def pause_writing(self) -> None:
-        """The peer reads too slowly (asyncio)."""
+        """Stop sending while the write buffer is full."""
         self._paused = True
 
     def resume_writing(self) -> None:
-        """The peer has read enough to go on (asyncio)."""
+        """Resume sending once the write buffer has drained."""
         self._paused = False
         self._pump()
 
@@ -264,7 +262,7 @@ class Connection(asyncio.Protocol):
 
     def _secure(self) -> None:
         if self._greeting:
-            # It would pass for something that the peer said under TLS.
+            # Buffered plain text would be mistaken for data that was protected by TLS.
             self._end(Cause.TLS_FAILED, "the peer sent unencrypted data after accepting STARTTLS")
         else:
             self._securing = self._loop.create_task(self._start_tls(), name="STARTTLS")

@@ -1,4 +1,4 @@
-"""Dialling: a TCP connection to a host, made as the settings of the network say."""
+"""Opens TCP connections to peers with the configured source address and socket options."""
 
 import asyncio
 import os
@@ -7,35 +7,35 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 SO_MAX_PACING_RATE = 47
-"""Of Linux; Python has no name for it."""
+"""Linux socket option that Python does not define."""
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkSettings:
-    """How connections are made on this side."""
+    """Local socket options for outgoing connections."""
 
     sources: tuple[str, ...] = ()
-    """Addresses of ours that they come from, at most one of each family; of a family without one the kernel chooses."""
+    """Source addresses, at most one per family. The kernel chooses for a family that has none."""
     family: int = socket.AF_UNSPEC
-    """AF_INET or AF_INET6, where only that is used."""
+    """AF_INET or AF_INET6 restricts connections to that family."""
     pacing_rate: int | None = None
-    """Octets a second that the kernel sends on one connection at most; None sets no limit."""
+    """Maximum bytes per second on one connection; None means no limit."""
     congestion_control: str = ""
-    """Algorithm of the kernel; empty leaves its default."""
+    """Congestion control algorithm; empty means the kernel's default."""
     send_buffer: int | None = None
-    """Octets that the kernel keeps for sending; None leaves its default."""
+    """Send buffer size in bytes; None means the kernel's default."""
     dscp: int | None = None
     """Differentiated services code point (RFC 2474) of all packets; None leaves the kernel's default."""
 
     def source_address(self, family: int) -> str | None:
-        """The address that connections of a family come from."""
+        """Return the source address for an address family, if one is configured."""
         return next((source for source in self.sources if (":" in source) == (family == socket.AF_INET6)), None)
 
 
 async def dial(host: str, port: int, settings: NetworkSettings) -> socket.socket:
-    """A connected socket to the first address of a host that takes the connection.
+    """Resolve a host and return a socket connected to the first of its addresses that accepts.
 
-    The name is looked up each time. Raises `OSError` of the first address, or `UnicodeError` for what is no host name.
+    Raises the first address's `OSError` if all fail, or `UnicodeError` for an invalid host name.
     """
     loop = asyncio.get_running_loop()
     found = await loop.getaddrinfo(host, port, family=settings.family, type=socket.SOCK_STREAM)
@@ -57,7 +57,7 @@ async def dial(host: str, port: int, settings: NetworkSettings) -> socket.socket
 
 
 def _normalize_error(error: OSError) -> OSError:
-    """The error in the system's words, whatever event loop it came from."""
+    """Return the error with the system's standard message, regardless of the event loop implementation."""
     return OSError(error.errno, os.strerror(error.errno)) if error.errno else error
 
 
@@ -78,7 +78,7 @@ def _prepare(connection: socket.socket, settings: NetworkSettings) -> None:
 
 
 def _set_dscp(connection: socket.socket, dscp: int) -> None:
-    """The two bits below the code point are the kernel's, for congestion notification (RFC 3168)."""
+    """Set the DSCP. The two low bits are reserved for congestion notification (RFC 3168)."""
     if connection.family == socket.AF_INET6:
         connection.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_TCLASS, dscp << 2)
     else:

@@ -1,37 +1,37 @@
-"""How a connection ended: a word for programs, a sentence for people."""
+"""Reasons for a connection closing: a machine-readable cause and a human-readable message."""
 
 from enum import StrEnum
 from typing import NamedTuple
 
 
 class Cause(StrEnum):
-    """Why a connection ended, or was never made."""
+    """The cause of a connection closing or failing to open."""
 
     WANTED = "WANTED"
-    """We had no more use for it."""
+    """Forebay closed it deliberately."""
     CONNECT_FAILED = "CONNECT_FAILED"
-    """Its host is not known, not there, or takes no connection."""
+    """The host is unknown or unreachable, or refused the connection."""
     CONNECTION_LOST = "CONNECTION_LOST"
-    """The peer closed it, or it broke."""
+    """The peer closed the connection, or it was reset."""
     TIMEOUT = "TIMEOUT"
-    """The peer said nothing for too long."""
+    """The peer did not respond in time."""
     TLS_FAILED = "TLS_FAILED"
-    """The connection could not be secured, or the peer's certificate is not believed."""
+    """The TLS handshake failed, or the peer's certificate is not trusted."""
     AUTH_FAILED = "AUTH_FAILED"
-    """The peer asks for a login, or does not accept ours."""
+    """The peer requires a login or rejected the credentials."""
     REFUSED = "REFUSED"
-    """The peer turned us away."""
+    """The peer refused service."""
     PROTOCOL_ERROR = "PROTOCOL_ERROR"
-    """The peer sent what no news server should."""
+    """The peer violated the NNTP protocol."""
     ARTICLES_FAILED = "ARTICLES_FAILED"
-    """The peer answered nothing but errors about articles."""
+    """The peer replied to every article with an error."""
     INTERNAL_ERROR = "INTERNAL_ERROR"
     """Forebay itself failed, for example to read a body. Neither the peer nor an article is at fault."""
 
 
 class Ending(NamedTuple):
-    """The end of a connection."""
+    """The reason that a connection closed."""
 
     cause: Cause
     reason: str
-    """What happened, with the peer's own words where it said something."""
+    """Human-readable message, including the peer's reply if there was one."""

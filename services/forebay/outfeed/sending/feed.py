@@ -1,4 +1,4 @@
-"""What a connection needs of the peerfeed it works for, and how it tells what became of each article."""
+"""The interface through which a connection takes articles from its peerfeed and reports their outcomes."""
 
 from collections.abc import Callable, Sequence
 from enum import Enum
@@ -13,7 +13,7 @@ OnLoaded = Callable[[Bodies | Exception], None]
 
 
 class Outcome(Enum):
-    """How one offer of an article to a peer ended."""
+    """The result of offering an article to a peer once."""
 
     ACCEPTED = "accepted"
     """239: the peer has the article."""
@@ -22,11 +22,11 @@ class Outcome(Enum):
     REJECTED = "rejected"
     """439, or a 431 that a server wrongly gives to TAKETHIS."""
     DEFERRED = "deferred"
-    """431 to CHECK, 436, or 403 (a fault of the peer that passes): to be offered again later."""
+    """431 to CHECK, 436, or 403 (a temporary server fault): offer it again later."""
     FAILED = "failed"
-    """5xx, or a code that does not belong to the command: the article may be one that this peer cannot take."""
+    """5xx, or a code that is invalid for the command. The peer may be unable to process this article."""
     MISSING = "missing"
-    """Its body is gone; nothing was sent."""
+    """The body is no longer stored; nothing was sent."""
 
 
 class FeedConnection(Protocol):
@@ -37,43 +37,42 @@ class FeedConnection(Protocol):
 
 
 class Feed(Protocol):
-    """The peerfeed as its connections see it. Every method is called from the event loop and returns at once.
+    """A connection's source of articles. Every method is called from the event loop and must not block.
 
-    Each token that `take` gave comes back exactly once, by `settle` or by `requeue`.
+    Each token returned by `take` comes back exactly once, through `settle` or `requeue`.
     """
 
     def take(self, limit: int) -> list[Token]:
-        """Up to `limit` tokens to be offered next, in order; none when there is nothing now.
+        """Return up to `limit` tokens to offer next, in order.
 
-        The feed calls `Connection.wake` when there is something again.
+        If there are none, the feed calls `FeedConnection.wake` when more arrive.
         """
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
-        """The bodies of `tokens`, in order, in wire form with their terminating dot; None for a body that is gone.
+        """Return the bodies in order, in wire form, with None for each missing body.
 
-        Returns None when some are not in memory: they are then being read, and `on_loaded` is called once, from the event
-        loop, with all of them or with the error that the read raised. Until then the connection asks for no other
-        bodies, but goes on with CHECK.
+        Returns None if a disk read is needed. `on_loaded` is then called once, from the event loop, with all the bodies
+        or the read error. Until then the connection requests no other bodies, but keeps sending CHECK.
         """
 
     def suspect(self, tokens: list[Token]) -> None:
-        """The peer failed at these between proper answers to others: it is they that are at fault.
+        """Report articles that failed between valid replies, which points to the articles rather than the peer.
 
-        Each was settled as FAILED, or will be in the same turn.
+        Each has been settled as FAILED, or will be in the same event loop iteration.
         """
 
     def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
-        """The peer is done with `tokens`; `reply` is its answer without the message-id, such as `439 Duplicate`."""
+        """Report an outcome. `reply` is the peer's reply without the message ID, such as `439 Duplicate`."""
 
     def requeue(self, tokens: list[Token]) -> None:
-        """The connection ended before these were sent or answered; they are in the order in which they were taken."""
+        """Return tokens that were unsent or unanswered when the connection closed, in the order they were taken."""
 
     def up(self, connection: FeedConnection) -> None:
-        """The peer takes articles from now on."""
+        """Report that the handshake is complete."""
 
     def down(self, connection: FeedConnection, ending: Ending) -> None:
-        """The connection ended, whether it was ever up or not. Called once, after `requeue`.
+        """Report that the connection closed, whether or not it was ever up. Called once, after `requeue`.
 
-        It is the last call, but when the feed closes the connection out of `settle`: the outcomes of the same read
-        follow then.
+        This is the last call, unless the feed closes the connection from within `settle`; the remaining outcomes of the
+        same read then follow.
         """

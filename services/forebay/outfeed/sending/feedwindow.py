@@ -1,4 +1,4 @@
-"""Sender and receiver of one streaming connection, apart from sockets and clocks: bytes in, bytes and outcomes out."""
+"""The window of a streaming NNTP connection: a state machine that builds commands and matches replies, without I/O."""
 
 from collections import deque
 from collections.abc import Callable
@@ -20,26 +20,26 @@ if TYPE_CHECKING:
     from forebay.outfeed.sending.ending import Ending
 
 BATCH_BYTES = 1 << 17
-"""Octets of bodies loaded at once; the last article may exceed it."""
+"""Bytes of bodies to load at once. The last article may exceed it."""
 
 log = structlog.get_logger(__name__)
 
 
 class FeedWindow:
-    """The articles that one connection has taken and not settled, by stage.
+    """The unsettled articles of one connection, by stage.
 
-    An article goes from the feed into the recv-queue as CHECK. A 238 moves it to the send-queue, from where its body is
-    loaded, and it goes into the recv-queue again as TAKETHIS. While CHECK is skipped, it begins in the send-queue. What
-    can be sent of the send-queue goes before new CHECKs. All stages together hold at most `size` articles.
+    An article enters the receive queue when its CHECK is sent. A 238 reply moves it to the send queue; once its body is
+    loaded and sent with TAKETHIS, it enters the receive queue again. In no-CHECK mode it starts in the send queue.
+    Bodies are sent before new CHECKs. All stages together hold at most `size` articles.
     """
 
     def __init__(self, feed: Feed, size: int, nocheck: NoCheckFilter, ready: Callable[[], None]) -> None:
-        """`ready` is called when `fill` has something again, because bodies were read."""
+        """`ready` is called when a disk read completes and `fill` has output again."""
         self.nocheck = nocheck
         self.taking = True
-        """Cleared to let the window run empty."""
+        """Set to False to drain the window."""
         self.error: Ending | None = None
-        """Why the connection has to end; set by `receive`."""
+        """The reason that the connection must close; set by `receive`."""
         self.unanswered = 0
         self._unsent = 0
         self._feed = feed
@@ -56,36 +56,36 @@ class FeedWindow:
 
     @property
     def capacity(self) -> int:
-        """How many more articles may be taken."""
+        """Number of additional articles that may be taken."""
         return self._size - self.unanswered - self._unsent if self.taking else 0
 
     @property
     def empty(self) -> bool:
-        """Every article that was taken is settled."""
+        """Whether every article is settled."""
         return not self.unanswered and not self._unsent
 
     @property
     def waiting_since(self) -> float | None:
-        """Since when the peer owes its next reply; None when it owes none."""
+        """The time since which a reply has been outstanding, or None."""
         return max(self._recv_queue[0].sent_at, self._last_reply_at) if self._recv_queue else None
 
     @property
     def next_unanswered(self) -> str:
-        """The command that the peer should answer next."""
+        """The oldest unanswered command, for error messages."""
         run = self._recv_queue[0]
         return f"{run.command.name} {run.message_ids[run.answered].decode('utf-8', 'replace')}"
 
     def fill(self, now: float) -> list[Buffer]:
-        """The sender: the next batch of commands to write; empty when there is nothing to send now."""
+        """Return the next batch of commands to write, which is empty if there is nothing to send."""
         while self._load():
             if batch := self._send_bodies(now):
                 return batch
         return [] if self.nocheck.skips else self._send_checks(now)
 
     def receive(self, data: bytes, now: float, send: Callable[[], None] = lambda: None) -> None:
-        """The receiver: settle what the replies in `data` are about.
+        """Parse the replies in `data` and settle their articles.
 
-        `send` is called as soon as there is room, before anything is settled: the peer should not wait for accounts.
+        `send` is called before anything is settled, so that the peer does not wait for the bookkeeping.
         """
         classifier = ReplyClassifier(self.nocheck, self._isolated)
         if chunk := self._lines.add(data):
@@ -96,7 +96,7 @@ class FeedWindow:
         self.error = classifier.error
         for run in classifier.wanted:
             self._put(run)
-        # The window is consistent again before the feed hears of anything: it may close the connection.
+        # The window must be consistent before the feed is called, because the feed may close the connection.
         if not self.error:
             send()
         if suspects := self._isolated.found():
@@ -105,7 +105,7 @@ class FeedWindow:
             self._settle(outcome, tokens, reply)
 
     def abandon(self) -> list[Token]:
-        """All articles that are not settled, in the order in which they were taken; the window is empty then."""
+        """Empty the window and return the unsettled tokens in the order they were taken."""
         sent = [(run.command, TokenRun(run.rank, run.unanswered())) for run in self._recv_queue]
         bodies = [run for command, run in sent if command is Command.TAKETHIS]
         offers = [run for command, run in sent if command is Command.CHECK]
@@ -128,7 +128,7 @@ class FeedWindow:
         self._unsent += len(run.tokens)
 
     def _load(self) -> bool:
-        """Whether there are bodies to be sent."""
+        """Start loading bodies if necessary, and return whether any are ready to send."""
         if self.nocheck.skips and not self._unsent and (run := self._next_run()):
             self._put(run)
         if self._send_queue and not self._loading:
@@ -161,7 +161,7 @@ class FeedWindow:
         return [checks(self._sent(run, Command.CHECK, now))] if run else []
 
     def _sent(self, run: TokenRun, command: Command, now: float) -> list[bytes]:
-        """Put the run into the recv-queue; returns its message-ids."""
+        """Add a run to the receive queue and return its message IDs."""
         if not run.tokens:
             return []
         sent = SentRun(run.rank, run.tokens, command, now)
@@ -170,7 +170,7 @@ class FeedWindow:
         return sent.message_ids
 
     def _answer(self, chunk: bytes, classifier: ReplyClassifier) -> None:
-        """A run of bare replies with one code is recognised as a whole; from the first other one on, line by line."""
+        """Match runs of identical bare replies with one comparison; fall back to line by line at the first mismatch."""
         position, left = 0, chunk.count(b"\n")
         while left and self._recv_queue:
             run = self._recv_queue[0]

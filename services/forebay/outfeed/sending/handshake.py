@@ -1,7 +1,7 @@
-"""The dialogue before the first article: the greeting, then STARTTLS, login, COMPRESS and MODE STREAM as wished.
+"""The NNTP handshake before the first article: greeting, STARTTLS, AUTHINFO, COMPRESS and MODE STREAM.
 
-What the peer can do is asked (CAPABILITIES, RFC 3977 section 5.2) only where the answer saves a command that could
-fail, so that a peer is fed after the fewest exchanges.
+CAPABILITIES (RFC 3977 section 5.2) is sent only if its reply can save a command that might fail. This minimizes round
+trips.
 """
 
 from collections.abc import Callable
@@ -22,23 +22,23 @@ LOGIN_REFUSALS = {
     b"501": "the peer reports a syntax error in the login",
     b"502": "the peer does not permit login, so remove spec.auth or ask its administrator",
 }
-"""What the answers to AUTHINFO mean (RFC 4643, section 2.3)."""
+"""Error messages for AUTHINFO reply codes (RFC 4643, section 2.3)."""
 MAX_CAPABILITIES = 100
-"""Lines that a list of capabilities may have."""
+"""Maximum number of entries in a capability list."""
 MAX_ARGUMENT_BYTES = 496
-"""Octets of an argument: RFC 3977 (section 3.1) gives a command 512 with its line end, and AUTHINFO PASS needs 16."""
+"""RFC 3977 (section 3.1) allows 512 bytes per command line, and AUTHINFO PASS uses 16 of them."""
 
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """Who we are to a peer (RFC 4643). Both texts have passed `argument_problem`."""
+    """AUTHINFO credentials (RFC 4643). Both values have passed `argument_problem`."""
 
     username: str
     password: Secret
 
 
 def argument_problem(text: str) -> str:
-    """Why a text cannot be an argument of AUTHINFO (RFC 4643, section 3.1), without quoting it; empty when it can."""
+    """Return why `text` is not a valid AUTHINFO argument (RFC 4643, 3.1), or "". Never quotes the text."""
     encoded = text.encode()
     if not encoded:
         return "is empty"
@@ -51,48 +51,47 @@ def argument_problem(text: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class HandshakeOptions:
-    """What is asked of the peer before the first article."""
+    """Features to negotiate before the first article."""
 
     starttls: bool = False
-    """The connection is to be secured by STARTTLS, or not to be used."""
+    """Require STARTTLS."""
     login: Login | None = None
-    """What the peer is told about us."""
     compress: bool = False
-    """COMPRESS DEFLATE is tried where the peer offers it; it does without where the peer declines."""
+    """Try COMPRESS DEFLATE, and continue without it if the peer declines."""
     streaming: bool = True
-    """MODE STREAM is tried; articles go by IHAVE where the peer declines."""
+    """Try MODE STREAM, and fall back to IHAVE if the peer declines."""
     headfeed: bool = False
-    """The peer has to agree to MODE HEADFEED."""
+    """Require MODE HEADFEED."""
 
 
 class Handshake:
-    """A script of steps, each of which judges one reply line and names the next command to send.
+    """A state machine in which each step handles one reply line and returns the next command.
 
-    `refusal` tells why the peer cannot be fed, if so; `done` is true once it can. A login comes before MODE STREAM,
-    since a server may allow streaming only to those it knows (RFC 4643, section 2.2).
+    It ends with either `done` or `refusal` set. The login precedes MODE STREAM, because a server may allow streaming
+    only to authenticated clients (RFC 4643, section 2.2).
     """
 
     def __init__(self, options: HandshakeOptions = HandshakeOptions()) -> None:
         self.done = False
         self.streams = False
-        """The peer takes CHECK and TAKETHIS; else only IHAVE."""
+        """Whether the peer supports CHECK and TAKETHIS, or only IHAVE."""
         self.refusal: Ending | None = None
         self.awaiting = "the greeting"
-        """What the peer owes an answer to, for messages."""
+        """The step that awaits a reply, for error messages."""
         self.securing = False
-        """The peer waits for TLS to begin; `secured` goes on."""
+        """Whether the caller must now start TLS and then call `secured`."""
         self.compresses = False
-        """All that follows is compressed."""
+        """Whether all further data is compressed."""
         self._capabilities: dict[bytes, list[bytes]] = {}
-        """Arguments by label; empty where the peer was not asked or did not say."""
+        """Arguments by capability label; empty if no list was received."""
         self._listing = False
-        """The lines that come are those of the list."""
+        """Whether the capability list is being received."""
         self._options = options
         self._login = options.login
         self._step: Step = self._greeting
 
     def answer(self, line: bytes) -> bytes:
-        """Judge a reply line; returns the command to send next, or nothing."""
+        """Handle a reply line and return the next command, which may be empty."""
         if self._listing:
             return self._listed(line)
         if is_reply(line):
@@ -115,7 +114,7 @@ class Handshake:
         return self._refuse(Cause.TLS_FAILED, "the peer declined TLS: STARTTLS was answered", line)
 
     def secured(self) -> bytes:
-        """TLS has begun; returns the command to send next, or nothing."""
+        """Continue after the TLS handshake and return the next command, which may be empty."""
         self.securing = False
         return self._authenticate()
 
@@ -145,7 +144,7 @@ class Handshake:
         if line[:3] in (b"400", b"480"):
             return self._end(line, "CAPABILITIES was answered")
         self._listing = line[:3] == b"101"
-        # A peer that does not know the command may know the other all the same.
+        # A peer without CAPABILITIES may still support COMPRESS.
         return b"" if self._listing else self._send("COMPRESS DEFLATE", self._compressed)
 
     def _listed(self, line: bytes) -> bytes:
@@ -206,6 +205,6 @@ class Handshake:
         return b""
 
     def _without_password(self, line: bytes) -> bytes:
-        """The reply, but of one that repeats the password (some servers quote what they do not know) only its code."""
+        """Reduce a reply to its code if it contains the password: some servers echo unknown commands."""
         echoed = self._login is not None and self._login.password.reveal().encode() in line
         return line[:3] if echoed else line

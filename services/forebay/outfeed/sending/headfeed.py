@@ -1,4 +1,4 @@
-"""Header feeds: articles without their bodies, which tell the size that they had."""
+"""Strips article bodies for header-only feeds (MODE HEADFEED)."""
 
 import re
 
@@ -9,7 +9,7 @@ _BYTES = re.compile(rb"(?i)(?:^|\r\n)bytes: ")
 
 
 def without_body(wire: Buffer) -> bytes:
-    """An article in wire form as its header alone, with a Bytes header where it has none."""
+    """Return an article's headers in wire form, adding a Bytes header with the original size if it has none."""
     content = bytes(wire)
     end = content.find(b"\r\n\r\n")
     head = content[: end if end >= 0 else 0]
@@ -18,5 +18,5 @@ def without_body(wire: Buffer) -> bytes:
 
 
 def without_bodies(articles: Bodies) -> Bodies:
-    """Articles, as far as there are any, as their headers alone."""
+    """Apply `without_body` to each article that is not missing."""
     return [None if wire is None else without_body(wire) for wire in articles]

@@ -1,4 +1,4 @@
-"""The window of a connection to a peer that does not stream: one article at a time, by IHAVE (RFC 3977, 6.3.2)."""
+"""The window of a non-streaming connection: one article at a time, sent with IHAVE (RFC 3977, 6.3.2)."""
 
 from collections.abc import Callable
 
@@ -13,15 +13,15 @@ from forebay.outfeed.token import Token
 
 
 class IhaveWindow:
-    """The one article that is on the connection: offered, then wanted, then sent. It has the face of `FeedWindow`."""
+    """Tracks one article as it is offered, requested and sent. Has the same interface as `FeedWindow`."""
 
     def __init__(self, feed: Feed, nocheck: NoCheckFilter, ready: Callable[[], None]) -> None:
-        """`ready` is called when `fill` has something again, because the body was read."""
+        """`ready` is called when a disk read completes and `fill` has output again."""
         self.nocheck = nocheck
         self.taking = True
-        """Cleared to let the window run empty."""
+        """Set to False to drain the window."""
         self.error: Ending | None = None
-        """Why the connection has to end; set by `receive` and `fill`."""
+        """The reason that the connection must close; set by `receive` and `fill`."""
         self._feed = feed
         self._ready = ready
         self._sent: SentRun | None = None
@@ -33,32 +33,32 @@ class IhaveWindow:
 
     @property
     def capacity(self) -> int:
-        """How many more articles may be taken."""
+        """Number of additional articles that may be taken."""
         return 1 if self.taking and self.empty else 0
 
     @property
     def empty(self) -> bool:
-        """The article that was taken is settled."""
+        """Whether no article is unsettled."""
         return self._sent is None and self._wanted is None
 
     @property
     def unanswered(self) -> int:
-        """Commands that were sent and not answered; an article that was asked for counts."""
+        """Number of unanswered commands, counting an article that the peer has requested."""
         return 0 if self.empty else 1
 
     @property
     def waiting_since(self) -> float | None:
-        """Since when the peer owes its next reply; None when it owes none."""
+        """The time since which a reply has been outstanding, or None."""
         return self._sent.sent_at if self._sent else None
 
     @property
     def next_unanswered(self) -> str:
-        """The command that the peer should answer next."""
+        """The unanswered command, for error messages."""
         name = self._sent.message_ids[0].decode("utf-8", "replace") if self._sent else ""
         return f"IHAVE {name}"
 
     def fill(self, now: float) -> list[Buffer]:
-        """The sender: the article that is wanted, or the next offer; empty when there is nothing to send now."""
+        """Return the requested body or the next IHAVE command; empty if there is nothing to send."""
         if self._wanted:
             return self._send_body(self._wanted, now)
         tokens = self._feed.take(1) if self.capacity else []
@@ -68,7 +68,7 @@ class IhaveWindow:
         return [b"IHAVE ", tokens[0].message_id, b"\r\n"]
 
     def receive(self, data: bytes, now: float, send: Callable[[], None] = lambda: None) -> None:
-        """The receiver: settle what the reply in `data` is about. `send` is called before anything is settled."""
+        """Parse the reply in `data` and settle its article. `send` is called before anything is settled."""
         classifier = ReplyClassifier(self.nocheck, self._isolated)
         for line in split(self._lines.add(data)):
             self._answer(line, classifier)
@@ -85,7 +85,7 @@ class IhaveWindow:
             self._feed.settle(outcome, tokens, reply)
 
     def abandon(self) -> list[Token]:
-        """The article that is not settled, if any; the window is empty then."""
+        """Empty the window and return the unsettled token, if any."""
         run = self._sent or self._wanted
         self._sent = self._wanted = self._bodies = None
         self.taking = False
@@ -111,7 +111,7 @@ class IhaveWindow:
         body, self._bodies = self._bodies[0], None
         if body is None:
             self._wanted = None
-            # The peer waits for an article that there is not: nothing else can be said to it.
+            # The peer now expects the body, and the protocol has no way to cancel.
             self.error = Ending(Cause.WANTED, "the body of the requested article is missing")
             self._feed.settle(Outcome.MISSING, run.tokens, "")
             return []

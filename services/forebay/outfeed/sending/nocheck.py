@@ -1,28 +1,28 @@
-"""When a peer takes nearly all that it is offered, CHECK is skipped: a low-pass filter over its answers decides."""
+"""No-CHECK mode: skips CHECK while a peer accepts nearly everything, based on a low-pass filter of its replies."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class NoCheckSettings:
-    """When a connection sends TAKETHIS without asking first."""
+    """Thresholds for sending TAKETHIS without a prior CHECK."""
 
     enabled: bool = True
     """Whether CHECK may be skipped at all."""
     on: float = 95.0
-    """Per cent of articles accepted, above which CHECK is skipped."""
+    """Acceptance percentage above which CHECK is skipped."""
     off: float = 90.0
-    """Per cent of articles accepted, below which CHECK comes back."""
+    """Acceptance percentage below which CHECK resumes."""
     filter: float = 50.0
-    """About how many answers the filter looks back; at least 1."""
+    """Approximate number of replies that the filter covers; at least 1."""
 
 
 class NoCheckFilter:
-    """The filter of innfeed(8).
+    """The no-CHECK filter of innfeed(8).
 
-    A 239 takes the value f to f(1-1/F)+1, any other verdict on an article to f(1-1/F), where F is the filter's length.
-    A 238 says nothing yet and does not count. Since f moves in one direction as long as the verdicts are alike, a run
-    of them is one power, and switches exactly where one by one would.
+    With filter length F, a 239 reply changes the value f to f(1-1/F)+1, and any other verdict to f(1-1/F). A 238 is not
+    a verdict. During a run of equal verdicts f moves in one direction, so one exponentiation per run switches mode
+    exactly as per-reply updates would.
     """
 
     def __init__(self, settings: NoCheckSettings) -> None:
@@ -33,16 +33,16 @@ class NoCheckFilter:
         self._low = settings.off * settings.filter / 100
         self._value = 0.0
         self.skips = False
-        """CHECK is skipped now."""
+        """Whether CHECK is currently skipped."""
 
     def accepted(self, count: int) -> None:
-        """The peer took `count` articles in a row."""
+        """Record `count` consecutive accepted articles."""
         self._value = self._length - (self._length - self._value) * self._decay**count
         if self._enabled and self._value > self._high:
             self.skips = True
 
     def declined(self, count: int) -> None:
-        """The peer refused, put off or rejected `count` articles in a row."""
+        """Record `count` consecutive refused, deferred or rejected articles."""
         self._value *= self._decay**count
         if self._value < self._low:
             self.skips = False

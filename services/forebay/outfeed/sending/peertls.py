@@ -1,4 +1,4 @@
-"""TLS towards a peer: from the first octet (RFC 8143), or after STARTTLS (RFC 4642)."""
+"""TLS settings for outgoing connections: implicit TLS (RFC 8143) or STARTTLS (RFC 4642)."""
 
 import ssl
 from dataclasses import dataclass
@@ -7,21 +7,21 @@ from functools import lru_cache
 
 @dataclass(frozen=True, slots=True)
 class TlsSettings:
-    """How the peer proves who it is."""
+    """TLS mode and certificate verification for a peer."""
 
     starttls: bool = False
-    """The connection begins in clear and is secured by STARTTLS; else TLS comes first."""
+    """Whether to upgrade with STARTTLS instead of starting with TLS."""
     server_name: str = ""
-    """Name in the peer's certificate; empty: that of the host."""
+    """Name expected in the peer's certificate; empty means the host name."""
     ca_bundle: str = ""
-    """PEM of those whose certificates are believed; empty: those that the system believes."""
+    """Trusted CA certificates in PEM format; empty means the system trust store."""
     verify: bool = True
-    """Without it any certificate will do, so that only listeners are kept out."""
+    """If false, any certificate is accepted, which protects only against passive eavesdropping."""
 
 
 @lru_cache(64)
 def ssl_context(settings: TlsSettings) -> ssl.SSLContext:
-    """What a connection is secured with. Raises `ValueError` where the authorities are no certificates."""
+    """Return a cached SSL context. Raises `ValueError` if the CA bundle is invalid."""
     try:
         context = ssl.create_default_context(cadata=settings.ca_bundle or None)
     except (ssl.SSLError, ValueError) as error:

@@ -1,4 +1,4 @@
-"""Reply lines of a news server (RFC 3977, section 3.1): cut out of what was read, and what their codes mean."""
+"""Splits NNTP replies into lines (RFC 3977, section 3.1) and maps their codes to outcomes."""
 
 from enum import Enum, auto
 
@@ -6,35 +6,35 @@ from forebay.outfeed.sending.ending import Cause, Ending
 from forebay.outfeed.sending.feed import Outcome
 
 MAX_LINE = 1024
-"""Octets of a reply line without its end and its message-id. RFC 3977 allows 512 with both; some servers exceed it."""
+"""Maximum reply length without line ending and message ID. Some servers exceed the 512 bytes of RFC 3977."""
 
 TOO_LONG = Ending(Cause.PROTOCOL_ERROR, "the peer sent a reply line that is too long")
 
 ACCEPTED = frozenset((b"235", b"239"))
 
 FATAL_CODES = frozenset((b"400", b"480", b"483", b"502", b"503"))
-"""Codes that speak of the connection, whatever the command: nothing more can be fed over it as it is."""
+"""Codes that make the connection unusable, regardless of the command."""
 
 MESSAGE_ID_CODES = frozenset((b"238", b"239", b"431", b"436", b"438", b"439"))
-"""Codes whose first argument is the message-id (RFC 4644, sections 2.4 and 2.5); after others, text is only text."""
+"""Codes whose first argument is the message ID (RFC 4644, sections 2.4 and 2.5)."""
 
 
 class Command(Enum):
-    """What a reply answers."""
+    """The command that a reply answers."""
 
     CHECK = auto()
     TAKETHIS = auto()
     IHAVE = auto()
     ARTICLE = auto()
-    """The article that an IHAVE was answered with 335 for."""
+    """The article sent after a 335 reply to IHAVE."""
 
 
 WANTED = {Command.CHECK: b"238", Command.IHAVE: b"335"}
-"""What asks for the article, by command."""
+"""The code that requests the article, by command."""
 
 OUTCOMES = {
-    # A 403 (RFC 3977, section 3.2.1) is a fault of the server, not of the article, and may pass: so it is put off, in
-    # either phase. A 431 to TAKETHIS is a server's mistake: it cannot say whether it kept the article.
+    # A 403 (RFC 3977, section 3.2.1) is a temporary server fault, so the article is deferred in either phase.
+    # A 431 to TAKETHIS is a server bug: it does not say whether the article was stored.
     Command.CHECK: {
         b"403": Outcome.DEFERRED,
         b"431": Outcome.DEFERRED,
@@ -64,13 +64,13 @@ OUTCOMES = {
 
 
 class ReplyBuffer:
-    """Keeps the beginning of a line until the rest of it was read."""
+    """Buffers an incomplete line until the rest arrives."""
 
     def __init__(self) -> None:
         self._tail = b""
 
     def add(self, data: bytes) -> bytes:
-        """All lines that are complete with `data`, as one piece that ends in a line end; maybe empty."""
+        """Append `data` and return all complete lines as one chunk, which may be empty."""
         data = self._tail + data
         end = data.rfind(b"\n") + 1
         self._tail = data[end:]
@@ -78,22 +78,22 @@ class ReplyBuffer:
 
     @property
     def overlong(self) -> bool:
-        """The unfinished line is longer than any line may be, with the longest message-id."""
+        """Whether the incomplete line is too long, even allowing for the longest message ID."""
         return len(self._tail) > 2 * MAX_LINE
 
 
 def split(piece: bytes) -> list[bytes]:
-    """The lines of what `ReplyBuffer.add` returned, without their ends. A bare LF ends a line too."""
+    """Split a chunk from `ReplyBuffer.add` into lines without endings. A bare LF also ends a line."""
     return piece.replace(b"\r\n", b"\n").split(b"\n")[:-1]
 
 
 def is_reply(line: bytes) -> bool:
-    """Whether the line begins with a three-digit code."""
+    """Return whether the line starts with a three-digit code."""
     return len(line) >= 3 and line[:3].isdigit() and line[3:4] in (b" ", b"")
 
 
 def names_other_article(line: bytes, message_id: bytes) -> bool:
-    """Whether the reply names another article than `message_id`."""
+    """Return whether the reply is for an article other than `message_id`."""
     if line[:3] not in MESSAGE_ID_CODES:
         return False
     name = line[4:].split(None, 1)[:1]
@@ -101,7 +101,7 @@ def names_other_article(line: bytes, message_id: bytes) -> bool:
 
 
 def without_id(line: bytes, message_id: bytes) -> bytes:
-    """The reply without the message-id after its code, so that replies for the same reason are equal."""
+    """Remove the message ID after the code, so that replies with the same cause are equal."""
     words = line.split(None, 2)
     if len(words) > 1 and words[1] == message_id:
         del words[1]
@@ -109,13 +109,13 @@ def without_id(line: bytes, message_id: bytes) -> bytes:
 
 
 def printable(line: bytes) -> str:
-    """A reply for logs and status: UTF-8, anything that is not printable replaced."""
+    """Decode a reply for logs and status, replacing unprintable characters."""
     text = line[:MAX_LINE].decode("utf-8", "replace")
     return "".join(letter if letter.isprintable() else "\N{REPLACEMENT CHARACTER}" for letter in text)
 
 
 def fatal_reply(line: bytes, prefix: str = "") -> Ending:
-    """What a reply means that ends the connection (one of `FATAL_CODES`, or a greeting), told in the peer's own words."""
+    """Return the close reason for one of `FATAL_CODES` or a negative greeting, quoting the reply."""
     text = f"{prefix}{printable(line)[:200]}"
     if line[:3] == b"480":
         return Ending(Cause.AUTH_FAILED, f"the peer requires a login, see spec.auth: {text}")

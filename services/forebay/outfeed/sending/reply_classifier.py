@@ -1,4 +1,4 @@
-"""What replies say of the articles: judged one by one only where they differ, and reported in bulk."""
+"""Classifies a peer's replies into outcomes, grouping articles that received the same reply."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -27,38 +27,39 @@ from forebay.outfeed.token import Token
 DECLINED = frozenset((b"431", b"438", b"439"))
 """Codes that count against skipping CHECK."""
 ANY_ID = b"<>"
-"""Stands for the message-id in the form that replies for the same reason have in common."""
+"""Placeholder for the message ID, so that replies with the same cause are equal."""
 
 
 class IsolatedFailureDetector:
-    """Finds the failures of one connection that were followed by a proper answer to the same command.
+    """Finds failures that are followed by a valid reply to the same command.
 
-    Another command tells nothing: a peer may want every article that it is asked about, and fail at all that it gets.
+    Such a failure points to the article, whereas a long run of failures points to the peer. Replies to other commands
+    prove nothing: a peer may request every article and then fail on each.
     """
 
     def __init__(self) -> None:
         self._streaks: dict[Command, list[Token]] = {}
-        """Failures since the last proper answer; at most what is on a connection whose peer does nothing but fail."""
+        """Failures since the last valid reply. Bounded, because a peer that only fails is disconnected."""
         self._found: list[Token] = []
 
     def note(self, command: Command, code: bytes, tokens: list[Token]) -> None:
-        """All of `tokens` got `code` as the answers to `command`, in the order of the replies."""
+        """Record that `tokens` received `code` in reply to `command`. Call in reply order."""
         if code not in OUTCOMES[command] and code != WANTED.get(command):
             self._streaks.setdefault(command, []).extend(tokens)
         elif streak := self._streaks.pop(command, None):
             self._found += streak
 
     def found(self) -> list[Token]:
-        """Failures that are known since the last call to stand between proper answers."""
+        """Return the isolated failures detected since the last call."""
         found, self._found = self._found, []
         return found
 
 
 class ReplyClassifier:
-    """The verdicts of one read, in the order of the replies.
+    """Collects the outcomes of one socket read, in reply order.
 
-    `wanted` holds the articles whose 238 or 335 came. `error`, once set, is why the connection has to end; the reply
-    that set it and those after it settle nothing.
+    `wanted` holds the articles that received 238 or 335. If `error` is set, the connection must close; the reply that
+    caused it and all later ones settle nothing.
     """
 
     def __init__(self, nocheck: NoCheckFilter, isolated: IsolatedFailureDetector) -> None:
@@ -71,20 +72,20 @@ class ReplyClassifier:
         self._groups: dict[Command, dict[bytes, list[Token]]] = {command: {} for command in Command}
 
     def settled(self) -> Iterator[tuple[Outcome, list[Token], str]]:
-        """Arguments for `Feed.settle`, one tuple for all articles with equal outcome and reply."""
+        """Yield the arguments for `Feed.settle`, once per distinct outcome and reply."""
         for (outcome, reply), tokens in self._settled.items():
             yield outcome, tokens, printable(reply)
 
     def classify_uniform(self, run: SentRun, tokens: list[Token], code: bytes) -> None:
-        """All of `tokens`, which are of `run`, got `code` with their message-ids and nothing else."""
+        """Classify tokens of `run` that all received the bare reply `code <message-id>`."""
         self._group(run.command, code).extend(tokens)
         self._keep_wanted(run)
         self._count(run.command, code, tokens)
 
     def classify(self, run: SentRun, tokens: list[Token], lines: Iterator[bytes]) -> int:
-        """Judge `tokens`, which are of `run`, by as many lines; returns how many came before a fault.
+        """Classify tokens of `run`, one line each, and return how many were classified before an error.
 
-        Replies that are equal but for the message-id are judged once.
+        Replies that differ only in the message ID are parsed once.
         """
         groups = self._groups[run.command]
         codes: list[bytes] = []
@@ -107,11 +108,11 @@ class ReplyClassifier:
         return len(codes)
 
     def unsolicited(self, line: bytes) -> None:
-        """A reply came while no command was unanswered."""
+        """Record a reply that arrived while no command was outstanding."""
         self.error = self._fatal_error(line, line, b"") or _protocol_error("unsolicited reply", line)
 
     def _fatal_error(self, line: bytes, form: bytes, message_id: bytes) -> Ending | None:
-        """Why the connection cannot go on after the reply, if so. `form` alone decides: it need not be asked twice."""
+        """Return the close reason if the reply is fatal. Depends only on `form`, so one check per form suffices."""
         if len(form) > MAX_LINE:
             return TOO_LONG
         if not is_reply(form):
@@ -123,11 +124,11 @@ class ReplyClassifier:
         return None
 
     def _group(self, command: Command, form: bytes) -> list[Token]:
-        """Where the articles go that get this reply."""
+        """Return the list that collects the articles with this reply."""
         code = form[:3]
         if WANTED.get(command) == code:
             return self._now_wanted
-        # What is said beside good news differs by article with some servers, and would break up the bulk.
+        # Some servers add per-article text to a success reply, which would defeat the grouping.
         reply = code if code in ACCEPTED else without_id(form, ANY_ID)
         return self._settled[OUTCOMES[command].get(code, Outcome.FAILED), reply]
 

@@ -1,4 +1,4 @@
-"""Runs: tokens that a connection handles together, so that no queue of it is walked token by token."""
+"""Runs of tokens that a connection handles as a unit, so that its queues need no per-token work."""
 
 from collections import deque
 from collections.abc import Iterable
@@ -16,7 +16,7 @@ _size = itemgetter(4)
 
 @dataclass(slots=True)
 class TokenRun:
-    """Tokens that came from the feed together and are at the same stage, in order. `rank` numbers what came."""
+    """Tokens that were taken together and are at the same stage. `rank` orders runs by when they were taken."""
 
     rank: int
     tokens: list[Token]
@@ -24,7 +24,7 @@ class TokenRun:
 
 @dataclass(slots=True)
 class SentRun(TokenRun):
-    """A run whose commands were sent. `sent_at` is when; `answered` counts those whose replies came, from the first on."""
+    """A run whose commands have been sent. Its first `answered` tokens have received replies."""
 
     command: Command
     sent_at: float
@@ -35,26 +35,26 @@ class SentRun(TokenRun):
         self.message_ids = list(map(_message_id, self.tokens))
 
     def __len__(self) -> int:
-        """How many are not answered."""
+        """Return the number of unanswered tokens."""
         return len(self.tokens) - self.answered
 
     def unanswered(self, limit: int | None = None) -> list[Token]:
-        """The tokens that are not answered, the first `limit` of them."""
+        """Return the unanswered tokens, up to `limit`."""
         return self.tokens[self.answered : None if limit is None else self.answered + limit]
 
 
 def flatten_tokens(runs: Iterable[TokenRun]) -> list[Token]:
-    """All tokens of the runs."""
+    """Return the tokens of all runs."""
     return list(chain.from_iterable(run.tokens for run in runs))
 
 
 def pop_bytes(queue: deque[TokenRun], limit: int) -> list[TokenRun]:
-    """Take articles from the head of the queue until they hold `limit` octets; at least one, if there is one."""
+    """Pop articles from the head of the queue until their size reaches `limit` bytes, splitting a run if needed."""
     popped: list[TokenRun] = []
     while queue and limit > 0:
         run = queue.popleft()
         count = size = 0
-        # No further than need be: of a long run every call would go through all that is left.
+        # Stop early: otherwise every call would scan the rest of a long run.
         for count, size in enumerate(accumulate(map(_size, run.tokens)), 1):  # noqa: B007
             if size >= limit:
                 break
@@ -67,7 +67,7 @@ def pop_bytes(queue: deque[TokenRun], limit: int) -> list[TokenRun]:
 
 
 def remove_missing(runs: Iterable[TokenRun], bodies: Bodies) -> list[Token]:
-    """Take the tokens out of `runs` whose bodies are None, and return them."""
+    """Remove the tokens whose body is None from `runs`, and return them."""
     missing: list[Token] = []
     remaining = iter(bodies)
     for run in runs:
@@ -78,5 +78,5 @@ def remove_missing(runs: Iterable[TokenRun], bodies: Bodies) -> list[Token]:
 
 
 def in_order(stages: Iterable[TokenRun]) -> list[Token]:
-    """The tokens as they came from the feed. Of runs with equal rank the more advanced stage comes first."""
+    """Return the tokens in the order they were taken. Runs of equal rank must be passed most advanced first."""
     return flatten_tokens(sorted(stages, key=lambda run: run.rank))

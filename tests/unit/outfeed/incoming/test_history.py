@@ -174,7 +174,7 @@ def test_a_full_disk_leaves_the_room_of_the_open_file(history, folder, monkeypat
     monkeypatch.setattr(os, "posix_fallocate", no_space)
     history.add_batch(keys(10_000, "more"), NOW)
     assert all(map(history.seen, keys(10_000, "more")))
-    with pytest.raises(HistoryFullError, match="free space or lower history.remember"):
+    with pytest.raises(HistoryFullError, match="free space or lower history"):
         history.add_batch(keys(10_000, "too many"), NOW)
     assert len(list(folder.iterdir())) == 1
 
