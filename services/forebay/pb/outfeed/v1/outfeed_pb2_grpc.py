@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class OutfeedServiceStub:
-    """Takes articles in once and shows and steers how they go out to the peers.
+    """Accepts news articles, and inspects and controls their delivery to peers.
     """
 
     def __init__(self, channel):
@@ -88,79 +88,79 @@ class OutfeedServiceStub:
 
 
 class OutfeedServiceServicer:
-    """Takes articles in once and shows and steers how they go out to the peers.
+    """Accepts news articles, and inspects and controls their delivery to peers.
     """
 
     def Offer(self, request_iterator, context):
-        """Takes articles in. Every article gets a verdict once that verdict is durable.
+        """Accepts articles. Each article's verdict is sent once it is durable.
 
-        The client sends batches and need not wait for verdicts in between; the server slows it down by flow control. Verdicts
-        of one stream come in the order of its articles. When the service is full (of disk, or of backlog), the stream ends
-        with RESOURCE_EXHAUSTED: articles without a verdict may or may not have been taken; to offer them again is safe.
+        The client sends batches without waiting for verdicts; flow control provides backpressure. Verdicts arrive in
+        article order. If the disk or the feed log is full, the stream ends with RESOURCE_EXHAUSTED. Articles without a
+        verdict may or may not have been accepted, and can safely be offered again.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Explain(self, request, context):
-        """Tells which peers would get an article and why the others would not. Stores and sends nothing.
+        """Reports which peers would receive an article, and why the others would not. Stores and sends nothing.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListPeers(self, request, context):
-        """Shows the peers as they are now.
+        """Returns the current status of peers.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def WatchPeers(self, request, context):
-        """Shows the peers at once and then at every interval, until the client ends the call.
+        """Streams the status of peers, immediately and then at each interval, until the client cancels.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Pause(self, request, context):
-        """Stops sending to a peer; its articles are kept in its backlog. Lasts until Resume or a restart of the service: to
-        pause for good, set `spec.pause` of the Peerfeed.
+        """Stops sending to a peer until Resume or a service restart. Its articles are kept in its backlog. To pause
+        permanently, set the Peerfeed's `spec.pause`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Resume(self, request, context):
-        """Ends what Pause began. FAILED_PRECONDITION when the Peerfeed's `spec.pause` is what pauses the peer.
+        """Undoes Pause. Fails with FAILED_PRECONDITION if the peer is paused by `spec.pause`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Flush(self, request, context):
-        """Moves what is queued for a peer in memory to its backlog and returns once that is durable. Articles in flight stay.
+        """Moves a peer's memory queue to its backlog, and returns once that is durable. Does not affect articles in flight.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListDeadLetters(self, request, context):
-        """Lists articles that were given up for a peer, the oldest first.
+        """Lists a peer's dead-lettered articles, oldest first.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListRefusals(self, request, context):
-        """Shows what peers say when they do not take articles, and how often they said it since the service started.
+        """Lists the replies with which peers declined articles since the service started, with counts.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ReplayDeadLetters(self, request, context):
-        """Queues given-up articles for their peer again, with no tries counted.
+        """Requeues a peer's dead-lettered articles, with their tries reset.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -228,7 +228,7 @@ def add_OutfeedServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class OutfeedService:
-    """Takes articles in once and shows and steers how they go out to the peers.
+    """Accepts news articles, and inspects and controls their delivery to peers.
     """
 
     @staticmethod
