@@ -1,5 +1,5 @@
-# `hub` takes articles in over gRPC and NNTP and feeds them to its peers. `east` and `west` play the peers: two more
-# outfeeds, each with an NNTP listener and nobody behind it.
+# `hub` accepts articles over gRPC and NNTP and feeds them to its peers. `east` and `west` act as the peers: they are
+# outfeeds with an NNTP listener and no peers of their own.
 apiVersion: forebay.dev/v1alpha1
 kind: Outfeed
 metadata:
@@ -14,7 +14,7 @@ spec:
     nntp: {port: 7120}
     health: {port: 7121}
   history:
-    rejectOld: false # the example articles are older than what a history remembers
+    rejectOld: false # the example articles are older than the duplicate history
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Outfeed

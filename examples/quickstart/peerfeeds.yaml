@@ -1,4 +1,4 @@
-# Who gets what from `hub`: east everything, west all that is not larger than 500 KB.
+# The peers of `hub`: east receives every article, and west those up to 500 KB.
 apiVersion: forebay.dev/v1alpha1
 kind: Peerfeed
 metadata:
@@ -22,7 +22,7 @@ spec:
   target:
     name: west
   maxSize: 500KB
-  # Far less than the defaults, so that a few example articles fill several streams, and a compaction has work to do.
+  # Far below the defaults, so that the example articles fill several streams for a compaction to merge.
   backlog:
     rotateBytes: 1KB
     rotateAge: 1s

@@ -1,4 +1,4 @@
-# The Redis behind the backlogs. `managed` means that Forebay runs a Valkey of its own.
+# The Redis that holds the backlogs. With `managed`, Forebay runs its own Valkey server.
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:

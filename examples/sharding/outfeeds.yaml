@@ -1,4 +1,4 @@
-# Three shards. Each is given every article, and has a disk, a history and connections of its own.
+# Three shards. Each is offered every article, and has its own disk, history and connections.
 apiVersion: forebay.dev/v1alpha1
 kind: Outfeed
 metadata:
@@ -13,7 +13,7 @@ spec:
     nntp: {port: 7210}
     health: {port: 7211}
   history:
-    rejectOld: false # the example articles are older than what a history remembers
+    rejectOld: false # the example articles are older than the duplicate history
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Outfeed
@@ -29,7 +29,7 @@ spec:
     nntp: {port: 7220}
     health: {port: 7221}
   history:
-    rejectOld: false # the example articles are older than what a history remembers
+    rejectOld: false # the example articles are older than the duplicate history
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Outfeed
@@ -45,9 +45,9 @@ spec:
     nntp: {port: 7230}
     health: {port: 7231}
   history:
-    rejectOld: false # the example articles are older than what a history remembers
+    rejectOld: false # the example articles are older than the duplicate history
 ---
-# `west` plays the peer: an Outfeed with an NNTP listener and nobody behind it.
+# `west` acts as the peer: an Outfeed with an NNTP listener and no peers of its own.
 apiVersion: forebay.dev/v1alpha1
 kind: Outfeed
 metadata:

@@ -1,4 +1,4 @@
-# One peer, `west`, fed by all three shards: each sends it the third of all articles that its hashfeed names.
+# One peer, `west`, fed by all three shards: each sends the third of the articles that its hashfeed selects.
 apiVersion: forebay.dev/v1alpha1
 kind: Peerfeed
 metadata:

@@ -1,4 +1,4 @@
-# The Redis behind the backlogs of all shards.
+# The Redis that holds the backlogs of all shards.
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:
