@@ -272,7 +272,7 @@ def test_a_time_zone_that_the_machine_does_not_know_is_a_fault_of_its_peer_alone
     assert names(selection) == ["good"]
     [(field, problem)] = faults(selection)["Peerfeed", "bad"]
     assert field == "spec.hours.zone"
-    assert "knows no time zone Moon/Crater" in problem
+    assert "unknown time zone Moon/Crater" in problem
 
 
 def test_peers_inherit_from_their_outfeed():

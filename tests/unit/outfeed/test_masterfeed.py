@@ -314,8 +314,8 @@ async def test_a_failed_disk_ends_the_intake(intake):
 
 
 async def test_a_closed_intake_says_why(intake):
-    intake.masterfeed.closed = "the service stops"
-    with pytest.raises(IntakeFullError, match="the service stops"):
+    intake.masterfeed.closed = "the service is shutting down"
+    with pytest.raises(IntakeFullError, match="the service is shutting down"):
         await offer(intake, content("a"))
 
 

@@ -30,7 +30,7 @@ async def test_peers_are_listed_by_name(house):
 
 
 async def test_a_peer_that_there_is_not_is_told_by_name(house):
-    with pytest.raises(NotFoundError, match="there is no peer nobody"):
+    with pytest.raises(NotFoundError, match="peer nobody not found"):
         house.peers["nobody"]
 
 
@@ -163,7 +163,7 @@ async def test_all_peers_are_stopped_at_once(house, made):
     await house.offer("one")
     await house.peers.stop(5.0)
     await settle(IDLE)
-    assert [connection.ended for connection in made.made] == ["the service stops"] * 2
+    assert [connection.ended for connection in made.made] == ["the service is shutting down"] * 2
     assert house.peers.checkpoints == {0: 0, 1: 0}
 
 

@@ -58,7 +58,7 @@ class FakeSpill(MemorySpill):
         self.closed = False
 
     def authenticate(self, url):
-        if parse_url(url).place != self.address.place:
+        if parse_url(url).location != self.address.location:
             raise SpillSettingsError("another place")
         self.address = parse_url(url)
 
@@ -263,7 +263,7 @@ async def test_who_may_call_what_comes_from_the_configuration(world, service):
 async def test_backlogs_that_cannot_be_used_are_a_degradation(world, service):
     await apply(world, service, spill(), outfeed(), peerfeed("a"), peerfeed("b"))
     await seconds(world, 2)
-    service._components.peers["a"].backlog.error = SpillUnavailableError("Redis is unavailable")
+    service._components.peers["a"].backlog.error = SpillUnavailableError("Redis is away")
     (degradation,) = service.degradations()
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "main")
     assert "1 peers cannot be used (a: Redis is away)" in degradation.message
@@ -275,7 +275,7 @@ async def test_without_peers_it_is_told_all_the_same_that_redis_is_away(world, s
     world.redis.away = True
     (degradation,) = service.degradations()
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "main")
-    assert "Redis is unavailable" in degradation.message
+    assert "Redis is away" in degradation.message
 
 
 async def test_bodies_that_are_held_are_a_degradation(world, service):
@@ -294,7 +294,7 @@ async def test_a_full_log_a_full_disk_and_damage_are_degradations(house, monkeyp
     monkeypatch.setattr(type(house.storeroom.feedlog), "damage", ["log/0 at 16"])
     found = {each.reason: each.message for each in disk_degradations(house.rooms)}
     assert {"FeedLogFull", "DiskFull", "Damage"} <= set(found)
-    assert "1 records" in found["Damage"]
+    assert "1 corrupt records" in found["Damage"]
     assert "spec.storage.logLimit" in found["FeedLogFull"]
 
 
@@ -347,7 +347,7 @@ async def test_backlogs_are_sampled_once_a_minute(world, service, monkeypatch):
 async def test_a_service_that_stops_takes_nothing_more(world, service):
     await apply(world, service, spill(), outfeed())
     service.quiesce()
-    assert service._components.masterfeed.closed == "the service stops"
+    assert service._components.masterfeed.closed == "the service is shutting down"
 
 
 async def test_it_ends_in_order_and_gives_the_folder_free(world, service):
@@ -355,7 +355,7 @@ async def test_it_ends_in_order_and_gives_the_folder_free(world, service):
     await service._components.masterfeed.offer([content("one")], wire=False)
     listener, rooms = service._listener, service._components
     await service.drain()
-    assert listener.drained == "the service stops"
+    assert listener.drained == "the service is shutting down"
     assert world.spills[0].closed
     assert rooms.peers.checkpoints == {0: 0}
     again = world.new()

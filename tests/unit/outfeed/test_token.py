@@ -26,7 +26,7 @@ def test_tries_beyond_what_an_entry_holds_stay_at_the_most():
 
 @pytest.mark.parametrize("entry", [b"", b"short", b"\0" * 22])
 def test_an_entry_that_is_no_token_says_so(entry):
-    with pytest.raises(ValueError, match="is no token"):
+    with pytest.raises(ValueError, match="too short for a token"):
         decode(entry)
 
 
@@ -41,5 +41,5 @@ def test_many_entries_are_read_as_each_of_them(parts):
 @pytest.mark.parametrize("entry", [b"", b"short", b"\0" * 22])
 def test_one_that_is_no_token_among_many_says_so(entry):
     good = Token(b"<a@b>", b"", 1, 2, 3, 4).encode()
-    with pytest.raises(ValueError, match="is no token"):
+    with pytest.raises(ValueError, match="too short for a token"):
         decode_all([good, entry, good])

@@ -37,7 +37,7 @@ def test_an_instruction_begins_with_an_exclamation_mark(line, instruction):
 
 
 @pytest.mark.parametrize(
-    ("line", "problem"), [("", "is empty"), ("<1@x> 1234", "give the flag Wn"), ("@12@", "names no article")]
+    ("line", "problem"), [("", "is empty"), ("<1@x> 1234", "add the flag Wn"), ("@12@", "no storage token or path")]
 )
 def test_a_line_that_names_no_article_is_told(line, problem):
     with pytest.raises(ValueError, match=problem):

@@ -30,7 +30,7 @@ def test_a_file_that_is_named_may_have_any_name(folder):
     ("name", "message"),
     [
         pytest.param("gone", "no such file or directory", id="missing"),
-        pytest.param("more.article", "holds no file that ends in .article", id="empty"),
+        pytest.param("more.article", "contains no .article files", id="empty"),
     ],
 )
 def test_a_path_without_articles_is_an_error(folder, name, message):

@@ -77,7 +77,7 @@ async def test_a_cancelled_take_loses_nothing():
 
 async def test_what_was_read_before_a_too_large_article_is_still_there():
     supply = ArticleBatcher([b"a", b"b" * 51], SMALL)
-    with pytest.raises(ArticleTooLargeError, match="article 1 has 51 bytes, and gRPC takes 50"):
+    with pytest.raises(ArticleTooLargeError, match="article 1 has 51 bytes, but gRPC allows 50"):
         await supply.fill()
     assert await supply.take() == [b"a"]
     assert await supply.take() == []

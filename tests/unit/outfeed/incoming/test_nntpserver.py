@@ -159,7 +159,7 @@ def test_tells_verdicts(server, judged, takethis, ihave):
         (b"TAKETHIS\r\n" + ARTICLE, b"501 TAKETHIS needs a message-id"),
         (b"TAKETHIS <" + b"x" * 600 + b"@b>\r\n" + ARTICLE, b"501 line is over"),
         (b"TAKETHIS <no-at>\r\n" + ARTICLE, b"439 <no-at> Message-ID has a syntax error"),
-        (b"TAKETHIS <c@d>\r\n" + ARTICLE, b"439 <c@d> header Message-ID is not the message-id"),
+        (b"TAKETHIS <c@d>\r\n" + ARTICLE, b"439 <c@d> header Message-ID does not match"),
         (b"TAKETHIS <a@b>\r\n" + b"x" * 1000 + b"\r\n.\r\n", b"439 <a@b> article of 1005 bytes is over the limit"),
     ],
 )

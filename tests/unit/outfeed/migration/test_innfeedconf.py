@@ -114,7 +114,7 @@ def test_an_include_of_itself_ends():
         pytest.param("peer p {}\npeer p {}", "2: peer p is given twice", id="peer twice"),
         pytest.param("peer p { group g { } }", "group g is nested in peer p", id="group in a peer"),
         pytest.param("}", "unmatched }", id="stray brace"),
-        pytest.param("a: 1\npeer p {", "2: the block of p has no end", id="open block"),
+        pytest.param("a: 1\npeer p {", "2: the block of p is not closed", id="open block"),
         pytest.param("peer p a: 1", "peer p has no block", id="no block"),
         pytest.param("a:", "unexpected end of file after ':'", id="ends early"),
         pytest.param("a: }", "a has no value", id="no value"),

@@ -218,10 +218,10 @@ def test_a_setting_that_means_the_default_becomes_nothing(setting):
         ("max-connections: many", "innfeed.conf:1: p: max-connections: 'many' is not a non-negative integer"),
         ("drop-deferred: 1", "innfeed.conf:1: p: drop-deferred: 1 is neither true nor false, so the default is used"),
         ("no-check-high: x", "innfeed.conf:1: p: no-check-high: 'x' is not a number, so the default is used"),
-        ("no-check-high: 50", "innfeed.conf:1: p: spec.noCheck.low: is above high"),
-        ("port-number: 70000", "innfeed.conf:1: p: spec.port: 70000 is above 65535"),
-        ("max-connections: 200", "innfeed.conf:1: p: max-connections: 200 became 100"),
-        ("log-file: x", "innfeed.conf:1: log-file: nowhere: logs go to standard error"),
+        ("no-check-high: 50", "innfeed.conf:1: p: spec.noCheck.low: must not exceed high"),
+        ("port-number: 70000", "innfeed.conf:1: p: spec.port: 70000 is too large"),
+        ("max-connections: 200", "innfeed.conf:1: p: max-connections: 200 was changed to the maximum, 100"),
+        ("log-file: x", "innfeed.conf:1: log-file: not used: logs go to standard error"),
         ("username: x", "innfeed.conf:1: p: username, password: one of them is missing"),
         ("mystery: 1", "innfeed.conf:1: mystery: not a known innfeed key"),
     ],
@@ -240,7 +240,7 @@ def test_a_setting_of_many_peers_is_told_once():
 def test_a_peer_without_a_host_is_left_out():
     found = migrated('peer p { ip-name: "no host" }')
     assert found.peers == []
-    assert any("spec.hosts[0]" in note and "left out" in note for note in notes(found))
+    assert any("spec.hosts[0]" in note and "skipped" in note for note in notes(found))
 
 
 @pytest.mark.parametrize(

@@ -97,10 +97,10 @@ def test_reads_all_fields():
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        pytest.param("s:a", "nf:1: 's:a' is no entry", id="fields missing"),
+        pytest.param("s:a", "nf:1: 's:a' is not a valid entry", id="fields missing"),
         pytest.param("\n$=a", "nf:2: .* is not a variable assignment", id="nameless variable"),
-        pytest.param("s:!$X:Tm:", r"s: !\$X names a variable that is not set", id="unknown variable"),
-        pytest.param("ME:::\n\nME:::", "nf:3: there is a second entry ME", id="two ME"),
+        pytest.param("s:!$X:Tm:", r"s: !\$X uses a variable that is not defined", id="unknown variable"),
+        pytest.param("ME:::\n\nME:::", "nf:3: duplicate ME entry", id="two ME"),
     ],
 )
 def test_tells_what_cannot_be_read(text, problem):

@@ -51,5 +51,5 @@ def test_times_are_those_of_the_zone():
 
 
 def test_a_zone_that_nobody_knows_is_told():
-    with pytest.raises(ValueError, match="knows no time zone Moon/Crater"):
+    with pytest.raises(ValueError, match="unknown time zone Moon/Crater"):
         feed_hours([((), "01:00", "02:00")], "Moon/Crater")

@@ -184,7 +184,7 @@ async def test_a_stop_waits_for_what_is_in_flight_and_leaves_the_rest_on_redis(h
     await settle(IDLE)
     assert not stop.done()
     made.last.feed.settle(Outcome.ACCEPTED, tokens, "239")
-    made.last.end("the service stops")
+    made.last.end("the service is shutting down")
     await stop
     assert spilled(house) == 3
     assert peer.feed.checkpoint == 4
@@ -276,8 +276,8 @@ async def test_a_peer_that_stops_stays_stopped_while_it_is_polled(house, made):
     stopping = house.tasks.spawn("stop", lambda: peer.stop(5))
     await settle()
     peer.poll()
-    assert peer.pool.held == "the service stops"
+    assert peer.pool.held == "the service is shutting down"
     made.last.unanswered = 0
-    made.last.end("the service stops")
+    made.last.end("the service is shutting down")
     await stopping
     assert len(made.made) == 1

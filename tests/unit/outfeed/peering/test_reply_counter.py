@@ -11,7 +11,7 @@ from forebay.outfeed.sending.feed import Outcome
     [
         pytest.param("438 Duplicate", "438 Duplicate", id="plain"),
         pytest.param("439", "439", id="code alone"),
-        pytest.param("439 too large (1234567 bytes)", "439 too large (# octets)", id="number"),
+        pytest.param("439 too large (1234567 octets)", "439 too large (# octets)", id="number"),
         pytest.param("438 <a.1@b.example> seen", "438 <id> seen", id="message-id"),
         pytest.param("438 <a.1@b", "438 <id>", id="message-id cut off"),
         pytest.param("431 news7.peer.example is busy", "431 host is busy", id="host name"),
@@ -36,9 +36,9 @@ def test_a_long_reply_is_cut():
 
 def test_equal_texts_are_counted_together_by_outcome_the_most_frequent_first():
     texts = ReplyCounter()
-    texts.add(Outcome.REJECTED, "439 5 bytes too many", 2)
+    texts.add(Outcome.REJECTED, "439 5 octets too many", 2)
     texts.add(Outcome.REFUSED, "438 seen", 9)
-    texts.add(Outcome.REJECTED, "439 17 bytes too many", 3)
+    texts.add(Outcome.REJECTED, "439 17 octets too many", 3)
     assert list(texts) == [(Outcome.REFUSED, "438 seen", 9), (Outcome.REJECTED, "439 # octets too many", 5)]
 
 

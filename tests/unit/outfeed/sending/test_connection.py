@@ -465,7 +465,7 @@ async def test_a_code_about_the_connection_ends_it(code):
 
 @pytest.mark.parametrize(
     ("error", "reason"),
-    [(None, "the peer closed the connection"), (ConnectionResetError("reset"), "the connection broke: reset")],
+    [(None, "the peer closed the connection"), (ConnectionResetError("reset"), "the connection was lost: reset")],
 )
 async def test_a_lost_socket_gives_all_back(error, reason):
     bench = Bench(2)

@@ -23,7 +23,7 @@ def test_what_repeats_over_batches_is_small():
 
 
 def test_what_is_not_compressed_is_told():
-    with pytest.raises(CompressionError, match="not compressed"):
+    with pytest.raises(CompressionError, match="invalid compressed data"):
         DeflateCodec().unpack(b"203 stream on\r\n" * 10)
 
 

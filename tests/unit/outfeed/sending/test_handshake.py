@@ -98,9 +98,9 @@ def test_a_user_may_need_no_password():
     ("line", "meaning"),
     [
         (b"481 wrong", "rejected the user name or password"),
-        (b"482 not now", "the order of the login"),
-        (b"483 not in plain", "without TLS"),
-        (b"480 use SASL", "another way to log in"),
+        (b"482 not now", "out of sequence"),
+        (b"483 not in plain", "requires TLS"),
+        (b"480 use SASL", "another authentication method"),
         (b"500 what?", "does not support AUTHINFO"),
         (b"502 no need", "remove spec.auth"),
         (b"599 hm", "the login failed"),
@@ -240,7 +240,7 @@ def test_a_peer_whose_list_names_no_way_to_feed_it_is_asked_to_stream():
 def test_a_list_without_end_is_a_refusal():
     handshake, _ = listing(*(b"X-%d" % number for number in range(200)))
     assert handshake.refusal.cause is Cause.PROTOCOL_ERROR
-    assert "has no end" in handshake.refusal.reason
+    assert "is too long" in handshake.refusal.reason
 
 
 # Headers alone
