@@ -18,7 +18,7 @@ from forebay.spill.resource import ManagedUrl, is_used, url_of
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class OutfeedEnvironment:
     """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: ManagedUrl | None
@@ -29,6 +29,10 @@ class Surroundings:
     """NNTP listen address to use if the Outfeed specifies none."""
     aliases: Mapping[str, str] = field(default_factory=dict)
     """Addresses of the services in this process, by the names of their Kubernetes Services."""
+
+
+Surroundings = OutfeedEnvironment
+"""Former name of `OutfeedEnvironment`, kept for compatibility."""
 
 
 @dataclass
@@ -55,7 +59,7 @@ class Selection(BaseSelection[Outfeed]):
 class Selector:
     """Selects the resources of one outfeed, and remembers its last valid Outfeed."""
 
-    def __init__(self, identity: NamespacedName, environment: Surroundings, last: Outfeed | None = None) -> None:
+    def __init__(self, identity: NamespacedName, environment: OutfeedEnvironment, last: Outfeed | None = None) -> None:
         self._identity = identity
         self._environment = environment
         self._last = last

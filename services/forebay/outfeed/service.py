@@ -17,7 +17,7 @@ from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
 from forebay.outfeed.catalogbackend import PeerBackend, PeerConfiguration
 from forebay.outfeed.components import OutfeedComponents
-from forebay.outfeed.configuration import Selection, Selector, Surroundings
+from forebay.outfeed.configuration import OutfeedEnvironment, Selection, Selector
 from forebay.outfeed.incoming.article import ArticleLimits
 from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
 from forebay.outfeed.masterfeed import Masterfeed
@@ -58,7 +58,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
     watched = (f"{SERVICE}/ListPeers",)
 
     def __init__(
-        self, identity: NamespacedName, folder: Path, surroundings: Surroundings, clock: Clock | None = None
+        self, identity: NamespacedName, folder: Path, surroundings: OutfeedEnvironment, clock: Clock | None = None
     ) -> None:
         """`identity` is the Outfeed's namespace and name, and `folder` is its data directory."""
         super().__init__(identity, folder, clock)

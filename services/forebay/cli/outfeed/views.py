@@ -33,10 +33,10 @@ async def show_peers(names: Sequence[str], address: str, tls: Path | None, outpu
 
 async def explain_article(file: str, address: str, tls: Path | None, output: Output) -> None:
     """Print which peers would receive an article, given as a file or as the message ID of a stored article."""
-    kept = file.startswith("<") and file.endswith(">")
-    article = b"" if kept else await asyncio.to_thread(read_article, Path(file))
+    stored = file.startswith("<") and file.endswith(">")
+    article = b"" if stored else await asyncio.to_thread(read_article, Path(file))
     async with OutfeedClient.connect(address, tls) as client:
-        response = await (client.explain_kept(file) if kept else client.explain(article))
+        response = await (client.explain_stored(file) if stored else client.explain(article))
     if output is Output.JSON:
         print_json(plain(response))
         return
@@ -81,12 +81,12 @@ async def flush_peer(peer: str, address: str, tls: Path | None, output: Output) 
 
 
 async def show_dead_letters(
-    peer: str, chosen: Chosen, limit: int, address: str, tls: Path | None, output: Output
+    peer: str, selection: Chosen, limit: int, address: str, tls: Path | None, output: Output
 ) -> None:
     """Print up to `limit` matching dead letters of a peer."""
     letters: list[pb.DeadLetter] = []
     async with OutfeedClient.connect(address, tls) as client:
-        async for letter in client.dead_letters(peer, *chosen.message_ids, reason=chosen.reason):
+        async for letter in client.dead_letters(peer, *selection.message_ids, reason=selection.reason):
             letters.append(letter)
             if len(letters) == limit:
                 break
@@ -100,10 +100,10 @@ async def show_dead_letters(
     print_table(f"{len(letters)} dead-lettered for {peer}", ("message-id", "time", ">tries", ">bytes", "reason"), rows)
 
 
-async def replay_dead_letters(peer: str, chosen: Chosen, address: str, tls: Path | None, output: Output) -> None:
+async def replay_dead_letters(peer: str, selection: Chosen, address: str, tls: Path | None, output: Output) -> None:
     """Requeue matching dead letters and print their number."""
     async with OutfeedClient.connect(address, tls) as client:
-        entries = await client.replay(peer, *chosen.message_ids, reason=chosen.reason)
+        entries = await client.replay(peer, *selection.message_ids, reason=selection.reason)
     _print_entries(entries, f"requeued for {peer}", output)
 
 

@@ -7,7 +7,7 @@ from google.protobuf.duration_pb2 import Duration
 
 from forebay.client.channels import service_errors
 from forebay.client.outfeed.article_batcher import Articles
-from forebay.client.outfeed.offer_stream import Offering
+from forebay.client.outfeed.offer_stream import OfferStream
 from forebay.client.serviceclient import ServiceClient
 from forebay.client.settings import OfferSettings
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -28,7 +28,7 @@ class OutfeedClient(ServiceClient):
                 ...
     """
 
-    def offer(self, articles: Articles, settings: OfferSettings | None = None) -> Offering:
+    def offer(self, articles: Articles, settings: OfferSettings | None = None) -> OfferStream:
         """Offer articles. Nothing is sent until the result is iterated.
 
         Args:
@@ -38,7 +38,7 @@ class OutfeedClient(ServiceClient):
         Returns:
             An async iterable of verdicts, in article order. Errors are raised during iteration.
         """
-        return Offering(self._stub, articles, settings)
+        return OfferStream(self._stub, articles, settings)
 
     async def explain(self, article: bytes) -> pb.ExplainResponse:
         """Report which peers would receive an article, and why the others would not. Nothing is stored or sent.
@@ -56,7 +56,7 @@ class OutfeedClient(ServiceClient):
             request = pb.ExplainRequest(article=pb.Article(content=article))
             return await self._stub().Explain(request, timeout=TIMEOUT)
 
-    async def explain_kept(self, message_id: str) -> pb.ExplainResponse:
+    async def explain_stored(self, message_id: str) -> pb.ExplainResponse:
         """Like `explain`, for an article that the outfeed has stored.
 
         Args:
@@ -70,6 +70,9 @@ class OutfeedClient(ServiceClient):
         """
         with service_errors():
             return await self._stub().Explain(pb.ExplainRequest(message_id=message_id), timeout=TIMEOUT)
+
+    explain_kept = explain_stored
+    """Former name of `explain_stored`, kept for compatibility."""
 
     async def refusals(self, *names: str) -> list[pb.PeerRefusals]:
         """List the replies with which peers declined articles since the service started.

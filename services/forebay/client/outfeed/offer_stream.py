@@ -16,7 +16,7 @@ from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.runtime import Clock, SystemClock
 
 
-class Offering:
+class OfferStream:
     """The verdicts on offered articles, in order. Iterate over it once with `async for`.
 
     The source is read only as fast as the service accepts articles. After a disconnect, articles without a verdict are
@@ -99,6 +99,10 @@ class Offering:
         self._window_open.set()
         self.tally.count(verdict)
         self._retrying.heard()
+
+
+Offering = OfferStream
+"""Former name of `OfferStream`, kept for compatibility."""
 
 
 def _request(batch: Batch) -> pb.OfferRequest:

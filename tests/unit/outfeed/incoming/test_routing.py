@@ -34,7 +34,12 @@ def article(
         ({"groups": "rec.*"}, article((b"test.feed", b"rec.a")), "", ""),
         ({"distributions": ("world",)}, article(), "", ""),
         ({"distributions": ("world",)}, article(distributions=(b"World",)), "", ""),
-        ({"distributions": ("world",)}, article(distributions=(b"local",)), "distributions", "local does not match world"),
+        (
+            {"distributions": ("world",)},
+            article(distributions=(b"local",)),
+            "distributions",
+            "local does not match world",
+        ),
         ({"distributions": ("world",)}, article(distributions=(b"local", b"world")), "", ""),
         ({"distributions": ("!local",)}, article(distributions=(b"local",)), "distributions", "local"),
         ({"distributions": ("!local",)}, article(distributions=(b"world",)), "", ""),
