@@ -1,4 +1,4 @@
-# A store that confirms a message when it is on disk. Publishers wait while messages take more than 0.4 of its memory.
+# A store that confirms messages after fsync, and blocks publishers while messages use over 40% of its memory limit.
 apiVersion: forebay.dev/v1alpha1
 kind: Store
 metadata:

@@ -1,4 +1,4 @@
-# `orders` gets what is published to orders.eu, orders.us.new and so on, and to no other address.
+# `orders` receives messages published to orders.eu, orders.us.new and any other address that matches orders.#.
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue
 metadata:
@@ -8,7 +8,7 @@ spec:
     name: main
   bindings: ["orders.#"]
 ---
-# `jobs` hands out urgent messages first. One that was delivered five times, or waited for an hour, goes to `rejects`.
+# `jobs` is a priority queue. A message is dead-lettered to `rejects` after five deliveries or one hour in the queue.
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue
 metadata:
@@ -22,7 +22,7 @@ spec:
   deadLetter:
     address: rejects
 ---
-# `rejects` keeps the newest 10,000 messages, and no more than 64 MiB of them.
+# `rejects` keeps the newest 10,000 messages, up to 64 MiB in total.
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue
 metadata:

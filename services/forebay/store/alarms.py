@@ -79,21 +79,21 @@ class PressureAlarms:
         if on and known is None:
             clock = self._clock
             self._raised[kind] = alarm = _ActiveAlarm(kind, message(), clock.wall(), clock.monotonic())
-            log.warning("alarm: publishers wait", kind=kind, problem=alarm.message)
+            log.warning("alarm raised; publishers are blocked", kind=kind, problem=alarm.message)
         elif known and not on:
             del self._raised[kind]
-            log.info("alarm is over", kind=kind, seconds=round(self._clock.monotonic() - known.monotonic, 3))
+            log.info("alarm cleared", kind=kind, seconds=round(self._clock.monotonic() - known.monotonic, 3))
 
     def _memory_message(self) -> str:
         return (
-            f"messages take {self._memory} octets of memory, above the limit of {self._memory_limit}: consume, or "
+            f"messages use {self._memory} bytes of memory, above the limit of {self._memory_limit}: consume them, or "
             "raise spec.memory.limit of the Store"
         )
 
     def _disk_message(self) -> str:
         return (
-            f"the disk has {self._disk_free} octets left, below the limit of {self._disk_limit}: consume, make the "
-            "volume larger, or lower spec.storage.freeLimit of the Store"
+            f"the disk has {self._disk_free} bytes free, below the limit of {self._disk_limit}: consume messages, "
+            "expand the volume, or lower spec.storage.freeLimit of the Store"
         )
 
 

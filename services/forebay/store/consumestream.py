@@ -47,7 +47,9 @@ class ConsumeStream:
                 else:
                     await self._wakeup.wait()
             if self._ended:
-                raise UnavailableError("the store stops: consume again", retry_after=RETRY_SECONDS)
+                raise UnavailableError(
+                    "the store is shutting down: reconnect to continue consuming", retry_after=RETRY_SECONDS
+                )
             await reading
         finally:
             reading.cancel()
@@ -62,7 +64,7 @@ class ConsumeStream:
         session = self._session
         async for request in requests:
             if request.HasField("start"):
-                problem = "is given in the first request alone: open another stream"
+                problem = "is allowed only in the first request: open a new stream for another consumer"
                 raise InvalidArgumentError(f"start {problem}", violations=[FieldViolation("start", problem)])
             if request.settlements:
                 session.settle(request.settlements)

@@ -18,7 +18,7 @@ class UnknownDeliveryError(StoreError):
     """A consumer settles deliveries that it never had, or has settled before; or none."""
 
     def __init__(self, first: int, count: int) -> None:
-        super().__init__(f"{count} deliveries from {first} on are not all outstanding: settle each delivery once")
+        super().__init__(f"{count} deliveries starting at {first} are not all outstanding: settle each exactly once")
 
 
 class DeposedError(StoreError):

@@ -75,7 +75,9 @@ class PublishStream:
                 else:
                     await self._wakeup.wait()
             if self._ended:
-                raise UnavailableError("the store stops: publish again what has no outcome", retry_after=RETRY_SECONDS)
+                raise UnavailableError(
+                    "the store is shutting down: republish the unconfirmed messages", retry_after=RETRY_SECONDS
+                )
             await reading
         finally:
             reading.cancel()

@@ -230,12 +230,12 @@ def exit_immediately(problem: str) -> NoReturn:
     What its clients wait for it may not confirm: the sooner their connections end, the sooner they find the next
     primary. What it has confirmed is on disk, here and wherever else it has to be.
     """
-    log.critical("primary no more: the process ends", problem=problem)
+    log.critical("no longer the primary; exiting", problem=problem)
     sys.stderr.flush()
     os._exit(1)
 
 
-_RESTORE = "check the disk, and restore a backup or publish them again"
+_RESTORE = "check the disk, and restore a backup or republish the messages"
 
 
 def degradations(hub: QueueHub) -> list[Degradation]:
@@ -245,11 +245,11 @@ def degradations(hub: QueueHub) -> list[Degradation]:
     for queue in hub.list():
         found += _problems(queue)
     if damaged := snapshot.persistent.damaged:
-        found.append(Degradation("Damage", f"{damaged} records on disk were damaged and set aside: see the log"))
+        found.append(Degradation("Damage", f"{damaged} damaged records on disk were skipped: see the log"))
     elif missing := snapshot.persistent.missing:
         found.append(Degradation("Damage", f"{missing} message bodies are missing on disk: {_RESTORE}"))
     if UNCOUNTED in snapshot.persistent.holds:
-        problem = "a queue was unreadable at the start, so no disk space is reclaimed: repair or purge it, then restart"
+        problem = "a queue was unreadable at startup, so no disk space is reclaimed: repair or purge it, then restart"
         found.append(Degradation("DeletionHeld", problem))
     return found
 
@@ -258,7 +258,7 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     """Yield each problem of a queue."""
     counters, subject = queue.counters, ("StoreQueue", queue.name)
     if queue.state == store_pb2.QUEUE_STATE_CRASHED:
-        yield Degradation("QueueCrashed", f"it crashed and is started again: {queue.reason}", *subject)
+        yield Degradation("QueueCrashed", f"the queue crashed and is restarting: {queue.reason}", *subject)
     if counters.lost or counters.index_damage:
         extent = f"{counters.lost} messages and {counters.index_damage} parts of the index"
         yield Degradation("MessagesLost", f"{extent} are missing or damaged on disk: {_RESTORE}", *subject)

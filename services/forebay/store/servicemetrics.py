@@ -12,28 +12,28 @@ PREFIX = "forebay_store"
 KINDS = ("MEMORY", "DISK")
 """Of alarms."""
 _GAUGES = {
-    "ready": "Messages that may be delivered.",
-    "unacked": "Messages that consumers hold.",
+    "ready": "Messages ready for delivery.",
+    "unacked": "Messages delivered but not yet acknowledged.",
     "delayed": "Messages that are waiting for their redelivery delay to pass.",
     "dead_letters_pending": "Messages that are retained until their dead letters are durable.",
-    "ready_bytes": "Octets of the ready messages.",
-    "unacked_bytes": "Octets of the messages that consumers hold.",
-    "consumers": "Consumers.",
-    "consumer_capacity": "Part of the last seconds in which a message could have been delivered at once.",
+    "ready_bytes": "Size of the ready messages in bytes.",
+    "unacked_bytes": "Size of the unacknowledged messages in bytes.",
+    "consumers": "Connected consumers.",
+    "consumer_capacity": "Fraction of recent time in which a consumer could accept a message immediately.",
 }
 _COUNTERS = {
-    "published": "Messages taken in.",
-    "delivered": "Messages handed to consumers, repeats counted.",
-    "redelivered": "Deliveries that were repeats.",
-    "acked": "Messages that consumers were done with.",
-    "requeued": "Messages that went back to their place.",
+    "published": "Messages published to the queue.",
+    "delivered": "Messages delivered to consumers, including redeliveries.",
+    "redelivered": "Deliveries of messages that had been delivered before.",
+    "acked": "Messages acknowledged by consumers.",
+    "requeued": "Messages returned to the queue.",
     "rejected": "Messages that consumers rejected.",
     "expired": "Messages that expired.",
-    "dropped": "Messages dropped since the queue was full.",
-    "refused": "Messages refused since the queue was full.",
-    "delivery_limited": "Messages that were delivered too often.",
-    "duplicates": "Messages passed over, which the queue had.",
-    "dead_lettered": "Messages that went on as dead letters.",
+    "dropped": "Messages dropped because the queue was full.",
+    "refused": "Messages refused because the queue was full.",
+    "delivery_limited": "Messages that reached the delivery limit.",
+    "duplicates": "Duplicate messages that were not stored again.",
+    "dead_lettered": "Messages that were dead-lettered.",
     "purged": "Messages that were purged.",
     "timed_out": "Deliveries that exceeded the acknowledgement timeout.",
     "lost": "Messages whose stored data is missing or damaged.",
@@ -62,7 +62,9 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
             gauge.add_metric([queue.name], getattr(queue, name))
         yield gauge
     yield _head_times(queues)
-    states = GaugeMetricFamily(f"{PREFIX}_queue_state", "1 for the state of the queue.", labels=["queue", "state"])
+    states = GaugeMetricFamily(
+        f"{PREFIX}_queue_state", "1 for the queue's current state, else 0.", labels=["queue", "state"]
+    )
     for queue in queues:
         for state, text in _STATES.items():
             states.add_metric([queue.name, text], float(queue.state == state))
@@ -78,7 +80,9 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
 def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:
     """Only of queues that have a message."""
     name = f"{PREFIX}_head_message_timestamp_seconds"
-    heads = GaugeMetricFamily(name, "When the message at the head was taken in.", labels=["queue"])
+    heads = GaugeMetricFamily(
+        name, "Unix time at which the message at the head of the queue was received.", labels=["queue"]
+    )
     for queue in queues:
         if queue.HasField("head_time"):
             heads.add_metric([queue.name], queue.head_time.ToMilliseconds() / 1000)
@@ -87,34 +91,36 @@ def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:
 
 def _alarms(snapshot: Figures) -> Iterable[Metric]:
     raised = {alarm.kind for alarm in snapshot.alarms}
-    alarms = GaugeMetricFamily(f"{PREFIX}_alarm", "1 while publishers wait for this.", labels=["kind"])
+    alarms = GaugeMetricFamily(f"{PREFIX}_alarm", "1 while this alarm blocks publishers, else 0.", labels=["kind"])
     for kind in KINDS:
         alarms.add_metric([kind.lower()], float(kind in raised))
     yield alarms
-    yield _gauge("messages_unconfirmed", "Messages whose outcome is not known yet.", snapshot.unconfirmed)
-    yield _gauge("memory_bytes", "Octets of messages in memory.", snapshot.memory)
-    yield _gauge("memory_limit_bytes", "Octets of them above which publishers wait.", snapshot.memory_limit)
-    yield _gauge("disk_free_bytes", "Octets that the disk has room for.", snapshot.disk_free)
-    yield _gauge("disk_limit_bytes", "Octets of it below which publishers wait.", snapshot.disk_limit)
+    yield _gauge("messages_unconfirmed", "Published messages that are not yet confirmed.", snapshot.unconfirmed)
+    yield _gauge("memory_bytes", "Memory used by messages.", snapshot.memory)
+    yield _gauge("memory_limit_bytes", "Message memory above which publishers are blocked.", snapshot.memory_limit)
+    yield _gauge("disk_free_bytes", "Free space on the data volume.", snapshot.disk_free)
+    yield _gauge("disk_limit_bytes", "Free space below which publishers are blocked.", snapshot.disk_limit)
 
 
 def _storage(snapshot: Figures) -> Iterable[Metric]:
     stats = snapshot.persistent
-    yield _gauge("kept_messages", "Messages in files of their own.", stats.messages)
-    yield _gauge("live_bytes", "Octets of them.", stats.live_bytes)
-    yield _gauge("garbage_bytes", "Octets of messages that nobody needs any more.", stats.garbage_bytes)
+    yield _gauge(
+        "kept_messages", "Message bodies in the message store, excluding those embedded in indexes.", stats.messages
+    )
+    yield _gauge("live_bytes", "Size of the referenced bodies in the message store.", stats.live_bytes)
+    yield _gauge("garbage_bytes", "Size of the unreferenced bodies that await garbage collection.", stats.garbage_bytes)
     yield _gauge("files", "Message files.", stats.files)
     yield _counter("reads", "Messages read from files.", stats.reads)
-    yield _counter("cold_reads", "Messages read that the page cache did not hold.", stats.cold_reads)
+    yield _counter("cold_reads", "Message reads that missed the page cache.", stats.cold_reads)
     yield _counter("writes", "Messages written to files.", stats.writes)
-    yield _counter("written_bytes", "Octets of them.", stats.written_bytes)
+    yield _counter("written_bytes", "Bytes written to message files.", stats.written_bytes)
     yield _counter("index_writes", "Writes of queue indexes.", snapshot.index_writes)
     yield _counter("io_sync_ops", "Syncs of message files and indexes.", stats.syncs + snapshot.index_syncs)
     seconds = stats.sync_seconds + snapshot.index_sync_seconds
-    yield _counter("io_sync_time_seconds", "Seconds spent in them.", seconds)
-    yield _counter("gc_bytes", "Octets copied to give back those of messages that nobody needs.", stats.gc_bytes)
-    yield _counter("damaged", "Records that were set aside.", stats.damaged)
-    yield _gauge("missing_bodies", "Message bodies that were missing at the start, of any queue.", stats.missing)
+    yield _counter("io_sync_time_seconds", "Time spent syncing message files and indexes.", seconds)
+    yield _counter("gc_bytes", "Bytes copied by garbage collection.", stats.gc_bytes)
+    yield _counter("damaged", "Damaged records that were skipped.", stats.damaged)
+    yield _gauge("missing_bodies", "Message bodies that were missing at startup, across all queues.", stats.missing)
 
 
 def _gauge(name: str, documentation: str, value: float) -> Metric:

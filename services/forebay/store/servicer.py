@@ -128,7 +128,7 @@ class StoreServicer(GeneratedServicer):
 
 
 def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
-    """Have a server take the calls; what Publish brings and what Consume hands out stays octets."""
+    """Have a server take the calls; what Publish brings and what Consume hands out stays serialised."""
     add_StoreServiceServicer_to_server(servicer, server)
     handlers: dict[str, Handler] = {
         "Publish": grpc.stream_stream_rpc_method_handler(
@@ -136,7 +136,7 @@ def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
         ),
         "Consume": grpc.stream_stream_rpc_method_handler(servicer.Consume, pb.ConsumeRequest.FromString, None),
     }
-    # What is registered last counts.
+    # These override the generated handlers, because the last registration wins.
     server.add_registered_method_handlers(SERVICE, handlers)
 
 
@@ -157,27 +157,27 @@ def store_status(snapshot: Figures, members: Sequence[str] = ()) -> pb.GetStoreR
 def checked_count(field: str, value: int, default: int) -> int:
     """A number of messages within its bounds; 0 is the default. Raises `InvalidArgumentError`."""
     if value > MAX_COUNT:
-        raise invalid_field(field, f"{value} is above {MAX_COUNT}: ask several times")
+        raise invalid_field(field, f"{value} exceeds the maximum of {MAX_COUNT}: make several calls")
     return value or default
 
 
 def check_name(field: str, name: str) -> None:
     """See that a name is not too long. Raises `InvalidArgumentError`."""
     if len(name) > MAX_NAME_LENGTH:
-        raise invalid_field(field, f"has {len(name)} characters: at most {MAX_NAME_LENGTH}")
+        raise invalid_field(field, f"has {len(name)} characters: use at most {MAX_NAME_LENGTH}")
 
 
 def check_start(first_request: pb.ConsumeRequest) -> None:
     """See that a consumption begins as it has to. Raises `InvalidArgumentError`."""
     if not first_request.HasField("start"):
-        raise invalid_field("start", "is missing: the first request says what to consume")
+        raise invalid_field("start", "is missing: the first request must name the queue in start.queue")
     if first_request.settlements or first_request.credit or first_request.HasField("last_seen"):
         raise invalid_field(
-            "start", "goes alone: credit to begin with is a field of it, and there is nothing to settle yet"
+            "start", "must be the only field in the first request: set the initial credit in start.credit"
         )
     check_name("start.consumer", first_request.start.consumer)
     if first_request.start.prefetch > MAX_PREFETCH:
-        raise invalid_field("start.prefetch", f"{first_request.start.prefetch} is above {MAX_PREFETCH}")
+        raise invalid_field("start.prefetch", f"{first_request.start.prefetch} exceeds the maximum of {MAX_PREFETCH}")
 
 
 def invalid_field(field: str, problem: str) -> InvalidArgumentError:
@@ -209,4 +209,4 @@ async def _chained(first: PublishBatch, others: AsyncIterator[PublishBatch]) -> 
 
 def shutdown_error() -> UnavailableError:
     """The service ends."""
-    return UnavailableError("the service stops", retry_after=RETRY_SECONDS)
+    return UnavailableError("the service is shutting down", retry_after=RETRY_SECONDS)

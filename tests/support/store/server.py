@@ -25,7 +25,7 @@ from forebay.store.standby.cluster import Cluster
 from support.common.harness import Factory, ServiceHarness, Spec
 
 IDENTITY = ("default", "main")
-DEPOSED = "primary no more: the process ends"
+DEPOSED = "no longer the primary; exiting"
 """What the log says then."""
 
 

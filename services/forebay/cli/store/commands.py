@@ -10,7 +10,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, StoreAddressOption, TlsOption
 from forebay.cli.store.settle_action import SettleAction
 
-group = typer.Typer(no_args_is_help=True, help="Publish to a store and consume from it; see and empty its queues.")
+group = typer.Typer(no_args_is_help=True, help="Publish and consume messages, and inspect or purge a store's queues.")
 QueueArgument = Annotated[str, typer.Argument(metavar="QUEUE", help="Name of the StoreQueue.")]
 AcceptDataLossOption = Annotated[
     bool, typer.Option("--accept-data-loss", help="Promote the pod, although confirmed messages may be lost.")
@@ -19,53 +19,58 @@ AcceptDataLossOption = Annotated[
 
 @group.callback()
 def store() -> None:
-    """Publish to a store and consume from it; see and empty its queues."""
+    """Publish and consume messages, and inspect or purge a store's queues."""
 
 
 @group.command(epilog="Example: `forebay store publish orders.eu.new --body 'one boat hook'`")
 def publish(
-    to: Annotated[str, typer.Argument(metavar="TO", help="Address of the messages, as orders.eu.new.")],
+    to: Annotated[str, typer.Argument(metavar="TO", help="Address to publish to, e.g. orders.eu.new.")],
     paths: Annotated[
         list[Path] | None,
-        typer.Argument(metavar="[PATH]...", allow_dash=True, help="Files, each one message; - is standard input."),
+        typer.Argument(metavar="[PATH]...", allow_dash=True, help="Files to publish, one message each; - for stdin."),
     ] = None,
     body: Annotated[
-        list[str] | None, typer.Option("--body", metavar="TEXT", help="A message. May be repeated.")
+        list[str] | None, typer.Option("--body", metavar="TEXT", help="Message body. May be repeated.")
     ] = None,
-    lines: Annotated[bool, typer.Option("--lines", help="Each line of the files is a message.")] = False,
+    lines: Annotated[bool, typer.Option("--lines", help="Publish each line of the files as a message.")] = False,
     header: Annotated[
         list[str] | None,
-        typer.Option("--header", metavar="NAME=VALUE", help="Goes with each message. May be repeated."),
+        typer.Option("--header", metavar="NAME=VALUE", help="Header to add to each message. May be repeated."),
     ] = None,
-    ttl: Annotated[
-        str, typer.Option("--ttl", metavar="DURATION", help="How long they may wait in a queue, as 30s.")
-    ] = "",
+    ttl: Annotated[str, typer.Option("--ttl", metavar="DURATION", help="Time to live of each message, e.g. 30s.")] = "",
     priority: Annotated[
-        int, typer.Option("--priority", metavar="NUMBER", min=0, max=255, help="The higher, the sooner.")
+        int,
+        typer.Option(
+            "--priority", metavar="NUMBER", min=0, max=255, help="Message priority; higher is delivered first."
+        ),
     ] = 0,
     transient: Annotated[
-        bool, typer.Option("--transient", help="They need not survive a restart of the store.")
+        bool, typer.Option("--transient", help="Do not persist the messages; a store restart loses them.")
     ] = False,
     publisher: Annotated[
         str,
         typer.Option(
             "--publisher",
             metavar="NAME",
-            help="Number the messages under this name: the store passes over those it has had from it, so that a "
-            "command that failed can be given again.",
+            help="Publisher name for deduplication. The store skips messages whose numbers it has already received "
+            "under this name, so a failed command can safely be rerun.",
         ),
     ] = "",
     first: Annotated[
-        int, typer.Option("--first", metavar="NUMBER", min=1, help="With --publisher: number of the first message.")
+        int,
+        typer.Option(
+            "--first", metavar="NUMBER", min=1, help="Sequence number of the first message, for use with --publisher."
+        ),
     ] = 1,
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     patience: Annotated[
-        float, typer.Option("--patience", metavar="SECONDS", min=0, help="How long to try while the store is away.")
+        float,
+        typer.Option("--patience", metavar="SECONDS", min=0, help="How long to retry while the store is unavailable."),
     ] = 30.0,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Publish messages, wait until they are kept, and tell what became of them. Exit status 1 if one is not kept."""
+    """Publish messages, wait for confirms and print the outcomes. Exit with status 1 if any was not stored."""
     from forebay.cli.store.publish import (
         MessageTemplate,
         PublisherIdentity,
@@ -76,7 +81,7 @@ def publish(
     )
 
     if not body and not paths:
-        raise InputError("there is nothing to publish", "Give files, or - for standard input, or --body.")
+        raise InputError("there is nothing to publish", "Specify files, - for standard input, or --body.")
     template = MessageTemplate(to, parse_headers(header or []), parse_seconds("--ttl", ttl), priority, transient)
     bodies = bodies_of(body or [], paths or [], lines)
     _run(publish_messages(template, bodies, PublisherIdentity(publisher, first), address, tls, patience, output))
@@ -86,26 +91,30 @@ def publish(
 def consume(
     queue: QueueArgument,
     count: Annotated[
-        int | None, typer.Option("--count", metavar="NUMBER", min=1, help="End after so many messages.")
+        int | None, typer.Option("--count", metavar="NUMBER", min=1, help="Exit after this many messages.")
     ] = None,
     idle: Annotated[
-        float | None, typer.Option("--idle", metavar="SECONDS", min=0.01, help="End when none has come for so long.")
+        float | None,
+        typer.Option("--idle", metavar="SECONDS", min=0.01, help="Exit after this long without a message."),
     ] = None,
     then: Annotated[
-        SettleAction, typer.Option("--then", help="What becomes of a message once it is printed.")
+        SettleAction, typer.Option("--then", help="How to settle each message after printing it.")
     ] = SettleAction.ACK,
     prefetch: Annotated[
-        int, typer.Option("--prefetch", metavar="NUMBER", min=1, max=65535, help="Most messages to hold at once.")
+        int,
+        typer.Option(
+            "--prefetch", metavar="NUMBER", min=1, max=65535, help="Maximum number of unacknowledged messages."
+        ),
     ] = 256,
-    exclusive: Annotated[bool, typer.Option("--exclusive", help="Nobody else may consume meanwhile.")] = False,
+    exclusive: Annotated[bool, typer.Option("--exclusive", help="Require exclusive access to the queue.")] = False,
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Print the messages of a queue as they come, each body on a line, until Ctrl-C.
+    """Print messages from a queue as they arrive, one body per line, until Ctrl-C.
 
-    A message is acknowledged once it was printed. With --then requeue all are held and go back at the end, so that no
-    more come than --prefetch. With --output json: an object a line, with headers and history.
+    Each message is acknowledged after it is printed. With --then requeue, messages are held and requeued on exit, so at
+    most --prefetch are printed. With --output json, each line is an object with headers and dead-letter history.
     """
     from forebay.cli.store.consume import ConsumeLimits, consume_messages
 
@@ -115,12 +124,14 @@ def consume(
 @group.command(epilog="Example: `forebay store get orders --count 10`")
 def get(
     queue: QueueArgument,
-    count: Annotated[int, typer.Option("--count", metavar="NUMBER", min=1, max=1000, help="Most to take.")] = 1,
+    count: Annotated[
+        int, typer.Option("--count", metavar="NUMBER", min=1, max=1000, help="Maximum number of messages.")
+    ] = 1,
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Take messages from the head of a queue, and show them. They count as acknowledged."""
+    """Remove messages from the head of a queue and print them. They are acknowledged automatically."""
     from forebay.cli.store.views import get_messages
 
     _run(get_messages(queue, count, address, tls, output))
@@ -130,14 +141,14 @@ def get(
 def browse(
     queue: QueueArgument,
     position: Annotated[
-        int, typer.Option("--position", metavar="NUMBER", min=0, help="Where to begin. 0: at the head.")
+        int, typer.Option("--position", metavar="NUMBER", min=0, help="Queue position to start at; 0 is the head.")
     ] = 0,
-    limit: Annotated[int, typer.Option("--limit", metavar="NUMBER", min=1, help="Most to show.")] = 100,
+    limit: Annotated[int, typer.Option("--limit", metavar="NUMBER", min=1, help="Maximum number of messages.")] = 100,
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show messages of a queue, those that consumers hold among them. Nothing is taken."""
+    """Print a queue's messages, including unacknowledged ones, without removing them."""
     from forebay.cli.store.views import browse_messages
 
     _run(browse_messages(queue, position, limit, address, tls, output))
@@ -150,7 +161,7 @@ def purge(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Remove all messages of a queue that no consumer holds, for good, and tell how many that were."""
+    """Permanently delete a queue's messages, except unacknowledged ones, and print how many were deleted."""
     from forebay.cli.store.views import purge_queue
 
     _run(purge_queue(queue, address, tls, output))
@@ -160,7 +171,7 @@ def purge(
 def queues(
     address: StoreAddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """Show all queues as they are now."""
+    """List all queues with their state and message counts."""
     from forebay.cli.store.views import show_queues
 
     _run(show_queues(address, tls, output))
@@ -173,7 +184,7 @@ def queue(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Show one queue: its figures, its consumers, and what goes on inside."""
+    """Show a queue's statistics, consumers and internal state."""
     from forebay.cli.store.views import show_queue
 
     _run(show_queue(queue, address, tls, output))
@@ -183,7 +194,7 @@ def queue(
 def status(
     address: StoreAddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """Show how the store is: what makes publishers wait, its disk and its memory."""
+    """Show the store's alarms, disk and memory usage, and replicas."""
     from forebay.cli.store.views import show_store
 
     _run(show_store(address, tls, output))
@@ -196,7 +207,7 @@ def promote(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Make the pod at an address the primary of a Store that cannot elect one. By default, show what that may lose."""
+    """Force a pod to become the primary when none can be elected. By default, only show what could be lost."""
     from forebay.cli.store import promote as promoting
 
     _run(promoting.promote(accept_data_loss, address, tls, output))

@@ -10,7 +10,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 PREVIEW_LENGTH = 60
 """Characters of a body in a table."""
-COLUMNS = (">position", "address", "taken", ">priority", ">deliveries", ">octets", "body")
+COLUMNS = (">position", "address", "taken", ">priority", ">deliveries", ">bytes", "body")
 _REASON = pb.Death.DESCRIPTOR.fields_by_name["reason"]
 
 

@@ -56,7 +56,7 @@ def parse_headers(texts: Sequence[str]) -> dict[str, str]:
 def _header(text: str) -> tuple[str, str]:
     name, equals, value = text.partition("=")
     if not name or not equals:
-        raise InputError(f"--header {text}: give NAME=VALUE, as kind=order")
+        raise InputError(f"--header {text}: expected NAME=VALUE, e.g. kind=order")
     return name, value
 
 

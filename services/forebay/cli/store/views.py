@@ -23,7 +23,7 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     if output is Output.JSON:
         print_json([plain(queue) for queue in queues])
         return
-    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "octets", *_COUNTS)))
+    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "bytes", *_COUNTS)))
     print_table("", columns, map(queue_row, queues))
     for queue in queues:
         if queue.reason:
@@ -59,7 +59,9 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
     print()
     names = [field.name for field in pb.QueueInsides.DESCRIPTOR.fields]
     headings = [f">{name.replace('_', ' ')}" for name in names]
-    print_table("Inside", headings, ([_rounded(plain(inside)[name]) for name in names] for inside in queue.insides))
+    print_table(
+        "Internal state", headings, ([_rounded(plain(inside)[name]) for name in names] for inside in queue.insides)
+    )
 
 
 def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
@@ -91,7 +93,7 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
     names = [field.name for field in pb.GetStoreResponse.DESCRIPTOR.fields if not field.is_repeated]
     print_table("", [f">{name.replace('_', ' ')}" for name in names], [[getattr(status, name) for name in names]])
     if status.members:
-        print(f"{status.members[0]} is primary; have everything: {', '.join(status.members)}")
+        print(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
     for alarm in status.alarms:
         print(f"{alarm.kind} since {alarm.since.ToJsonString()}: {alarm.message}")
 

@@ -203,7 +203,7 @@ class Consumer(Closing):
             await asyncio.gather(writing, return_exceptions=True)
             call.cancel()
         if not self._ending:
-            raise ProtocolError("the store ended the consumption and does not say why")
+            raise ProtocolError("the store closed the Consume stream without an error status")
 
     def _send_soon(self) -> None:
         self._timer = asyncio.get_running_loop().call_later(self._settings.settle_seconds, self._due.set)

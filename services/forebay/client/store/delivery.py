@@ -197,5 +197,7 @@ class Delivery:
     def _settled(self) -> SettlementBuffer:
         settlements, self._settlements = self._settlements, None
         if settlements is None:
-            raise SettledError(f"delivery {self._delivery.number} is settled already: settle each once")
+            raise SettledError(
+                f"delivery {self._delivery.number} is already settled: settle each delivery exactly once"
+            )
         return settlements

@@ -56,8 +56,8 @@ class PrimaryRoute:
     async def failed(self, error: AioRpcError, endpoint: Endpoint) -> Redirect:
         """Learn from a call that went that way and has failed. Raises `ClosedError` once the route is closed."""
         if self._closed:
-            raise ClosedError("the client of the store was closed") from error
-        if endpoint.address != self._address:  # another call has found out before
+            raise ClosedError("the store client is closed") from error
+        if endpoint.address != self._address:  # another call has already changed the route
             return Redirect.PRIMARY if self._address else Redirect.BOOTSTRAP
         failure = from_rpc_error(error)
         if failure.reason == NOT_PRIMARY and (address := failure.facts.get(ADDRESS)):
@@ -99,4 +99,4 @@ def cut_off() -> AbstractContextManager[None]:
 
 
 def _demoted() -> AioRpcError:
-    return cancellation.failed("the connection was closed: the pod is not primary any more", grpc.StatusCode.CANCELLED)
+    return cancellation.failed("the connection was closed: the pod is no longer the primary", grpc.StatusCode.CANCELLED)

@@ -154,7 +154,7 @@ class PublishWindow:
         for at, content in enumerate(contents if size > MAX_MESSAGE_BYTES else ()):
             if len(content) > MAX_MESSAGE_BYTES:
                 self.add(messages[:at])
-                reason = f"it has {len(content)} bytes, and no store takes more than {MAX_MESSAGE_BYTES}: split it"
+                reason = f"its {len(content)} bytes exceed the limit of any store, {MAX_MESSAGE_BYTES}: split it"
                 refusal = pb.Confirm(
                     first=self.next, count=1, outcome=pb.OUTCOME_REFUSED, reason=reason, too_large=True
                 )
@@ -190,11 +190,11 @@ class PublishWindow:
         Raises `ProtocolError` when it is not about the messages whose turn it is.
         """
         if confirm.outcome not in _OUTCOMES:
-            raise ProtocolError(f"the store gave outcome {confirm.outcome}, which this client does not know")
+            raise ProtocolError(f"the store returned unknown outcome {confirm.outcome}: upgrade the client")
         if confirm.first != self.settled or not 0 < confirm.count <= self._end - self.settled:
             raise ProtocolError(
-                f"the store told the outcome of {confirm.count} messages from {confirm.first}, but the turn was on "
-                f"those from {self.settled} to {self._end - 1}"
+                f"the store confirmed {confirm.count} messages starting at {confirm.first} out of order: expected "
+                f"messages {self.settled} to {self._end - 1}"
             )
         self.settled += confirm.count
         while self._requests and self._requests[0].end <= self.settled:
@@ -242,7 +242,7 @@ class Publisher:
         self._has_work = asyncio.Event()
         self._has_capacity = asyncio.Event()
         self._ending = False
-        self._error: Exception = ClosedError("the publisher is used before it is entered: use `async with`")
+        self._error: Exception = ClosedError("the publisher has not been started: use `async with`")
         self._running: asyncio.Task[None] | None = None
 
     async def __aenter__(self) -> Self:
@@ -337,7 +337,7 @@ class Publisher:
     def _ended(self, running: "asyncio.Task[None]") -> None:
         """Nothing more comes: tell those who wait."""
         error = None if running.cancelled() else running.exception()
-        self._error = error if isinstance(error, Exception) else ClosedError("the publisher has ended")
+        self._error = error if isinstance(error, Exception) else ClosedError("the publisher is closed")
         self._confirmations.fail(self._error)
         self._has_capacity.set()
 
@@ -382,7 +382,7 @@ class Publisher:
         self._retrying.heard()
         if response.HasField("blocked"):
             self.blocked = response.blocked
-            log.warning("publishing is blocked" if self.blocked else "publishing goes on", reason=self.blocked)
+            log.warning("publishing is blocked" if self.blocked else "publishing resumed", reason=self.blocked)
         for confirm in response.confirms:
             self._window.settle(confirm)
             self.tally.count(confirm)

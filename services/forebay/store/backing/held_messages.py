@@ -107,7 +107,7 @@ class HeldMessages:
             at += 1
             if seq >= stop:
                 return start, at
-        raise UnknownSpanError(f"messages {span.first} to {stop - 1} are settled, but {seq} is not held")
+        raise UnknownSpanError(f"cannot settle messages {span.first} to {stop - 1}: {seq} is not held")
 
     def _count(self, run: Run, sign: int) -> None:
         self.count += sign * len(run.ids)

@@ -42,7 +42,9 @@ def opener(name: str) -> Opener:
     known = entry_points(group=GROUP)
     if name not in known.names:
         names = ", ".join(sorted(known.names))
-        raise FieldError("spec.implementation", f"{name!r} is no implementation of a queue here: give one of {names}")
+        raise FieldError(
+            "spec.implementation", f"{name!r} is not an installed queue implementation: use one of {names}"
+        )
     found: Opener = known[name].load()
     return found
 

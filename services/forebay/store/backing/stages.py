@@ -181,16 +181,16 @@ class QueueStages:
             "q1 without q3": self.q1.count and not self.q3.count,
             "q2 without delta": self.q2.count and not self.delta.count,
             "delta without q3": self.delta.count and not self.q3.count,
-            "an alpha in q2 or q3": any(run.contents is not None for run in (*self.q2, *self.q3)),
-            "no alpha in q1 or q4": any(run.contents is None for run in (*self.q1, *self.q4)),
-            "a count below zero": min(self.delta.count, self.delta.size_bytes) < 0,
-            "an order that is none": not self._ascending(),
+            "an in-memory message in q2 or q3": any(run.contents is not None for run in (*self.q2, *self.q3)),
+            "a paged-out message in q1 or q4": any(run.contents is None for run in (*self.q1, *self.q4)),
+            "a negative count": min(self.delta.count, self.delta.size_bytes) < 0,
+            "messages out of order": not self._ascending(),
         }
         for queue in (self.q1, self.q2, self.q3, self.q4):
             rules["a wrong count"] = queue.count != sum(map(len, queue))
-            rules["wrong octets"] = queue.size_bytes != sum(sum(run.sizes) for run in queue)
+            rules["a wrong size"] = queue.size_bytes != sum(sum(run.sizes) for run in queue)
         if broken := [rule for rule, holds in rules.items() if holds]:
-            raise BrokenQueueError(f"a queue has {', '.join(broken)}: {self}")
+            raise BrokenQueueError(f"queue invariant violated: {', '.join(broken)}: {self}")
 
     def __repr__(self) -> str:
         delta = f"{self.delta.start}..{self.delta.stop}:{self.delta.count}"

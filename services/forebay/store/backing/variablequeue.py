@@ -345,7 +345,7 @@ class VariableQueue:
 
     def _drop_unreadable(self, run: Run) -> None:
         """Messages whose contents cannot be read are set aside."""
-        log.error("%d messages from %d on are damaged and set aside", len(run), run.first)
+        log.error("skipping %d damaged messages starting at sequence number %d", len(run), run.first)
         self.lost += len(run)
         if run.filed:
             self._lost_entries += len(run) - sum(map(len, self._index.holding(run.seqs)))
@@ -388,7 +388,7 @@ def _check_invariants(stages: QueueStages, pending: HeldMessages, reader: QueueR
     stages.check()
     sums = {
         "ready messages in memory": 0 <= stages.ram_count <= len(stages),
-        "octets in memory": 0 <= stages.ram_bytes + pending.ram_bytes <= stages.size_bytes + pending.size_bytes,
+        "bytes in memory": 0 <= stages.ram_bytes + pending.ram_bytes <= stages.size_bytes + pending.size_bytes,
         "held messages": pending.count == total(list(pending)) and pending.size_bytes >= 0,
         "messages on disk": stages.delta.count == reader.count(stages.delta.seqs),
     }

@@ -121,8 +121,8 @@ class ConsumerSet:
         """Raise `FailedPreconditionError` when one more may not take messages. exclusive: it would be the only one."""
         if self._all and (exclusive or self.exclusive):
             holder = next((each for each in self._all if each.exclusive), next(iter(self._all)))
-            kind = "an exclusive consumer" if holder.exclusive else "a consumer, and this one is to be exclusive"
-            problem = f"the queue has {kind} ({holder.name or 'without a name'}, {holder.peer}): end that one first"
+            kind = "an exclusive consumer" if holder.exclusive else "a consumer, so exclusive access is not possible"
+            problem = f"the queue has {kind} ({holder.name or 'unnamed'}, {holder.peer}): stop that consumer first"
             raise FailedPreconditionError(problem, reason="EXCLUSIVE")
 
     def add(self, consumer: Consumer) -> None:

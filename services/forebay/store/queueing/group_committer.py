@@ -219,7 +219,7 @@ class GroupCommitter:
         await self._sync_all()
         self._pool.shutdown()
 
-    # One round
+    # One commit
     async def _commit(self) -> None:
         if self._lazy_timer:
             self._lazy_timer.cancel()
@@ -230,7 +230,7 @@ class GroupCommitter:
         for participant in participants:
             self._dirty.pop(participant, None)
         if self._followers:
-            # A queue that is being checkpointed skips this round, but its messages are shipped, and need their numbers.
+            # A queue that is being checkpointed skips this commit, but its messages are shipped, and need their numbers.
             for participant in list(self._dirty):
                 participant.mark_sequences()
             self._followers.ship(self._puts[0])
@@ -272,7 +272,7 @@ class GroupCommitter:
                 return
 
     def _report_full(self, error: DiskFullError) -> None:
-        log.warning("the disk is full, publishers wait", problem=str(error))
+        log.warning("disk full; publishers are blocked", problem=str(error))
         self.on_full(str(error))
 
     async def _write(self, batches: Sequence[tuple[CommitParticipant, Batch]]) -> list[_WriteResult]:
@@ -320,10 +320,10 @@ class GroupCommitter:
         try:
             await asyncio.get_running_loop().run_in_executor(self._pool, participant.checkpoint)
         except DiskFullError as error:
-            # The journal stays and grows; what does not fit into it raises the alarm.
-            log.warning("no room for a checkpoint, it is tried again", problem=str(error))
+            # The journal keeps growing. The disk alarm is raised if a journal write does not fit.
+            log.warning("not enough disk space for a checkpoint; retrying", problem=str(error))
             await self._clock.sleep(RETRY_SECONDS)
-        except Exception as error:  # noqa: BLE001 - the queue tells of it
+        except Exception as error:  # noqa: BLE001 - the queue reports it
             participant.crash(error)
         finally:
             del self._checkpoints[participant]
@@ -347,7 +347,7 @@ def _write_part(batches: Sequence[tuple[CommitParticipant, Batch]], sync: bool) 
         error: Exception | None = None
         try:
             participant.write(batch, sync=sync)
-        except Exception as failure:  # noqa: BLE001 - it belongs to that queue alone
+        except Exception as failure:  # noqa: BLE001 - it affects only that queue
             error = failure
         written.append(_WriteResult(participant, error, perf_counter() - started))
     return written

@@ -104,9 +104,9 @@ class QueueHub:
         await hub._recount()
         start_gate.set()
         hub._running = [
-            tasks.spawn("rounds", hub._committer.run),
+            tasks.spawn("group commit", hub._committer.run),
             tasks.spawn("syncs", hub._committer.run_syncs),
-            tasks.spawn("watch over memory and disk", hub._watch),
+            tasks.spawn("memory and disk monitor", hub._watch),
         ]
         await hub._bind_when_ready()
         return hub
@@ -118,7 +118,7 @@ class QueueHub:
         if not self._storage.recount_needed:
             return
         if len(opened) < len(self._queues):
-            log.error("not all queues could be read: no space is given back before the next start of the service")
+            log.error("some queues are unreadable: no disk space is reclaimed until the next start")
             return
         try:
             missing = await self._storage.recount(opened, [uid for uid in self.stored() if uid not in self._queues])
@@ -359,7 +359,7 @@ class QueueHub:
         try:
             await self._committer.close()
         except MessageStoreError as error:
-            log.error("the disk failed at the end", problem=str(error))
+            log.error("disk error during shutdown", problem=str(error))
         await self._storage.close()
 
 
@@ -371,7 +371,7 @@ def fsync_policy(spec: StoreSpec) -> FsyncPolicy:
 def _change(process: QueueProcess, queue: QueueSpec) -> dict[str, FieldViolation]:
     for name, field in IMMUTABLE.items():
         if getattr(queue, name) != getattr(process.spec, name):
-            problem = "cannot be changed: make another StoreQueue, and remove this one when it is empty"
+            problem = "cannot be changed: create a new StoreQueue, and delete this one when it is empty"
             return {queue.uid: FieldViolation(field, problem)}
     if queue != process.spec:
         process.change(queue)
@@ -379,12 +379,12 @@ def _change(process: QueueProcess, queue: QueueSpec) -> dict[str, FieldViolation
 
 
 def _malformed() -> InvalidArgumentError:
-    problem = "holds octets that are no Message: send what the generated classes make"
+    problem = "contains bytes that are not a valid Message: serialise with the generated classes"
     return InvalidArgumentError(f"messages {problem}", violations=[FieldViolation("messages", problem)])
 
 
 def _too_large(size: int, limit: int) -> str:
-    return f"it has {size} bytes, the store takes {limit}: split it, or raise spec.messages.maxSize of the Store"
+    return f"its {size} bytes exceed the limit of {limit}: split it, or raise spec.messages.maxSize of the Store"
 
 
 async def open_hub(

@@ -70,7 +70,7 @@ class HubConsumer:
 
     def _settle(self, live: LiveQueue, index: int, each: pb.Settlement) -> None:
         if each.disposition not in _DISPOSITIONS:
-            raise _invalid_settlement(index, "disposition", "is missing: tell whether it is ack, requeue or reject")
+            raise _invalid_settlement(index, "disposition", "is missing: set it to ack, requeue or reject")
         try:
             if each.count > self._consumer.outstanding.count:
                 raise UnknownDeliveryError(each.first, each.count)

@@ -78,10 +78,12 @@ class HubPublisher:
     def _check(self, first: int, count: int) -> None:
         if self._next is not None and first != self._next:
             raise _invalid_first(
-                f"{first} is not the next number: {self._next} is, numbers of a stream grow without gaps"
+                f"{first} is not the next number: expected {self._next}, as a stream's numbers must be consecutive"
             )
         if first + count - 1 > MAX_SEQUENCE_NUMBER:
-            raise _invalid_first(f"{first} is too high: numbers end at {MAX_SEQUENCE_NUMBER}")
+            raise _invalid_first(
+                f"{first} is too high: the last number of a batch must not exceed {MAX_SEQUENCE_NUMBER}"
+            )
 
     def _done(self, confirm: PendingConfirm) -> None:
         self.unconfirmed_bytes -= confirm.size_bytes

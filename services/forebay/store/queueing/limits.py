@@ -52,10 +52,10 @@ def refusal_reason(spec: QueueSpec) -> str:
     """Why a message is refused, with the remedy."""
     limits = [
         f"{limit} {unit}"
-        for limit, unit in ((spec.max_length, "messages"), (spec.max_bytes, "octets"))
+        for limit, unit in ((spec.max_length, "messages"), (spec.max_bytes, "bytes"))
         if limit is not None
     ]
-    return f"queue {spec.name} is full ({' and '.join(limits)}): consume from it, or raise its limit, and publish again"
+    return f"queue {spec.name} is full ({' and '.join(limits)}): consume from it or raise its limit, then republish"
 
 
 def _counted(spec: QueueSpec, depth: QueueDepth) -> tuple[int, int]:

@@ -363,7 +363,7 @@ class LiveQueue:
             core.counters.expired += await core.backing.purge()
             core.request_commit()
             self.use()
-            log.info("queue was not used and is emptied", queue=core.spec.name)
+            log.info("unused queue expired and was emptied", queue=core.spec.name)
 
     def _unused_for(self) -> float:
         """Seconds since it is to be emptied; below 0: it is not yet."""

@@ -100,7 +100,7 @@ class QueueProcess:
     async def _open(self) -> None:
         exists = await in_thread(lambda: self._site.disk.exists(queuefolder.queue_path(self.spec.uid)))
         role = prequeue.decide(self.spec, exists=exists)
-        log.info("queue starts", queue=self.spec.name, role=role.value)
+        log.info("starting queue", queue=self.spec.name, role=role.value)
         self.backing = await prequeue.open_backing(role, self.spec, self._site, self._followers)
 
     async def _work(self) -> None:
@@ -129,7 +129,7 @@ class QueueProcess:
         error = UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
         for consumer in live.dispatcher.consumers.all():
             consumer.fail(error)
-        live.end(f"queue {self.spec.name} crashed meanwhile: publish again")
+        live.end(f"queue {self.spec.name} crashed before the message was confirmed: publish it again")
         if self.reason:
             async with self._restarting:
                 await self._flush_and_close(live)
@@ -148,7 +148,7 @@ class QueueProcess:
                 backing.settle(batch)
         except Exception as error:  # noqa: BLE001 - it has crashed already; what counts is on disk
             log.warning(
-                "what a crashed queue did last may be lost", queue=self.spec.name, problem=describe_error(error)
+                "the last changes of a crashed queue may be lost", queue=self.spec.name, problem=describe_error(error)
             )
         await self._close()
 
@@ -311,9 +311,9 @@ class QueueProcess:
 
     def _unavailable(self) -> UnavailableError:
         if self.reason:
-            problem = f"queue {self.spec.name} crashed ({self.reason}) and is started again: try again"
+            problem = f"queue {self.spec.name} crashed ({self.reason}) and is restarting: try again"
             return UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
-        problem = f"queue {self.spec.name} is reading what is on disk: try again"
+        problem = f"queue {self.spec.name} is recovering from disk: try again"
         return UnavailableError(problem, reason="QUEUE_RECOVERING", retry_after=RETRY_SECONDS)
 
     # Looking
@@ -359,7 +359,7 @@ class QueueProcess:
 
 def not_found(queue: str) -> NotFoundError:
     """There is no such queue."""
-    problem = f"there is no queue {queue}: apply a StoreQueue of that name, or see `forebay store queues`"
+    problem = f"queue {queue} does not exist: create a StoreQueue with that name, or see `forebay store queues`"
     return NotFoundError(problem, resource=Resource("StoreQueue", queue))
 
 

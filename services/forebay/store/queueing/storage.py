@@ -133,7 +133,7 @@ class Storage:
             references = chain.from_iterable(queue.references() for queue in (*queues, *others))
             missing = set(await in_thread(lambda: self.persistent.recount(references)))
         self.bodies.counted, self.bodies.complete = True, not missing
-        log.info("references are counted", queues=len(queues), missing=len(missing))
+        log.info("message references recounted", queues=len(queues), missing=len(missing))
         if not missing:
             return [0] * len(queues)
         return await in_thread(lambda: [sum(id in missing for id, _ in queue.references()) for queue in queues])
@@ -164,7 +164,7 @@ class Storage:
                 queue = await open_queue("variable", site)
                 await in_thread(queue.erase)
         except MessageStoreError as error:
-            log.warning("a queue cannot be read; it is deleted", uid=uid, problem=str(error))
+            log.warning("deleting an unreadable queue", uid=uid, problem=str(error))
         await in_thread(lambda: queuefolder.erase(self.disk, queuefolder.queue_path(uid)))
         log.info("detached queue erased", uid=uid)
 

@@ -66,7 +66,7 @@ class Candidate:
                     raise _has_primary()
                 risks = election.risks(replicas[0], replicas, {*self.peers, *self._lease.record.members})
                 if accept_data_loss:
-                    log.warning("promotion by command", problem=decision.problem, risks=risks)
+                    log.warning("forced promotion", problem=decision.problem, risks=risks)
                     if not await self._take_over(decision, replicas, forced=True):
                         raise UnavailableError("another pod is standing for election: try again", retry_after=1.0)
                     self._mirror.stream_ended.set()
@@ -164,7 +164,7 @@ class Candidate:
         members = (name, *(each for each in decision.eligible if each != name))
         if not await self._lease.write(LeaseState(name, epoch, volume.state.cluster, members, decision.floor)):
             return False
-        log.info("primary now", epoch=epoch, cluster=volume.state.cluster, members=members)
+        log.info("elected primary", epoch=epoch, cluster=volume.state.cluster, members=members)
         return True
 
 

@@ -214,7 +214,7 @@ class Mirror:
                 raise self._ended()
             self.following, self._heard_at = begin.primary, self._clock.monotonic()
             self._on_primary(begin.primary)
-            log.info("following", primary=begin.primary, epoch=begin.epoch)
+            log.info("following the primary", primary=begin.primary, epoch=begin.epoch)
             try:
                 async with asyncio.timeout(None) as self._stream:
                     await finished(self.volume.reopen_if_needed())
@@ -235,7 +235,7 @@ class Mirror:
                 self.stream_ended.set()
 
     def _ended(self) -> UnavailableError:
-        return UnavailableError(f"{self._name} is stopping, or has turned to another primary")
+        return UnavailableError(f"{self._name} is stopping, or now follows another primary")
 
     def _disk_full(self, cause: str) -> ResourceExhaustedError:
         self.disk_problem = f"{self._name} cannot be replicated to, because {cause}: raise spec.storage.size"

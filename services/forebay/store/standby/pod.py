@@ -77,7 +77,7 @@ class Pod:
         primary = self.forwarder.primary
         if primary and primary != self._cluster.name:
             facts = {"primary": primary, "address": self._cluster.address(primary)}
-            problem = f"this pod is a mirror: ask {primary}, which is the primary"
+            problem = f"this pod is a mirror: connect to the primary, {primary}"
             return UnavailableError(problem, reason="NOT_PRIMARY", retry_after=0.0, facts=facts)
         problem = f"the Store has no primary: {self._candidate.problem or 'one is being elected'}"
         return UnavailableError(problem, reason="NO_PRIMARY", retry_after=RETRY_SECONDS)
@@ -95,7 +95,7 @@ class Pod:
         """Return the problems of replication that this pod knows of."""
         found = list(self._as_primary(self.primary) if self.primary else self._as_mirror())
         if retained := self.volume.retained():
-            problem = f"{self._cluster.name} has set aside data of another cluster in {', '.join(retained)}"
+            problem = f"{self._cluster.name} has retained data of another cluster in {', '.join(retained)}"
             found.append(Degradation("DivergedDataRetained", f"{problem}: recover what you need, then delete it"))
         return found
 

@@ -271,7 +271,7 @@ def _manifest(kind, name, spec):
 def _captured(loop, log):
     def record(_, level, event):
         process = PROCESS.get()
-        if process and process.alive and event["event"] != "queue starts":
+        if process and process.alive and event["event"] != "starting queue":
             log.append(f"{loop.now:8.3f}   {process.name}: {event}")
         raise structlog.DropEvent
 

@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class StoreServiceStub:
-    """Takes messages in, keeps them in queues, and hands them out until they are acknowledged.
+    """Routes published messages to queues, persists them, and delivers them until they are acknowledged.
     """
 
     def __init__(self, channel):
@@ -78,66 +78,67 @@ class StoreServiceStub:
 
 
 class StoreServiceServicer:
-    """Takes messages in, keeps them in queues, and hands them out until they are acknowledged.
+    """Routes published messages to queues, persists them, and delivers them until they are acknowledged.
     """
 
     def Publish(self, request_iterator, context):
-        """Publishes messages. The first request opens the stream and may be empty; every message gets an outcome once that is
-        durable in each queue that it went to.
+        """Publishes messages. The first request opens the stream and may be empty. Each message gets an outcome once it is
+        durable in every queue that it was routed to.
 
-        The client need not wait for outcomes in between: the server slows it down by flow control when too much is
-        unconfirmed, or while an alarm is raised. Outcomes come as ranges, in the order of the messages. A message without an
-        outcome when the stream ends may or may not have been kept: publish it again, with a publisher's name and the same
-        number to be sure that it is kept once.
+        Clients may pipeline requests. The server applies flow control while too much is unconfirmed or an alarm is active.
+        Outcomes are returned as ranges, in publish order. A message that has no outcome when the stream ends may or may
+        not have been stored: republish it with the same publisher name and number, and it is deduplicated.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Consume(self, request_iterator, context):
-        """Consumes from a queue. The first request names the queue; the others give credit and settle deliveries.
+        """Consumes from a queue. The first request names the queue; later ones grant credit and settle deliveries. Nothing is
+        delivered without credit, whatever the prefetch.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Get(self, request, context):
-        """Takes messages from the head of a queue at once, as many as there are up to a number. They count as acknowledged.
+        """Removes and returns up to `count` messages from the head of a queue, without waiting. They are acknowledged
+        automatically.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Browse(self, request, context):
-        """Shows messages of a queue without taking them.
+        """Returns messages of a queue without removing them.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Purge(self, request, context):
-        """Removes all messages of a queue that nobody holds.
+        """Deletes all messages of a queue except unacknowledged ones.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListQueues(self, request, context):
-        """Lists the queues, by name.
+        """Lists all queues, sorted by name.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetQueue(self, request, context):
-        """Shows one queue, with what goes on inside.
+        """Returns a queue's status, consumers and internal state.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetStore(self, request, context):
-        """Tells how the store is: its alarms and its disk.
+        """Returns the store's alarms, disk and memory usage, and replicas.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -195,7 +196,7 @@ def add_StoreServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class StoreService:
-    """Takes messages in, keeps them in queues, and hands them out until they are acknowledged.
+    """Routes published messages to queues, persists them, and delivers them until they are acknowledged.
     """
 
     @staticmethod
