@@ -1,1 +1,1 @@
-"""Durable queues over one message store."""
+"""The store service: durable message queues backed by a shared message store."""

@@ -1,4 +1,4 @@
-"""Alarms: too much memory taken by messages, or too little room on the disk. Publishers wait while there is one."""
+"""Memory and disk alarms, which block publishers while a limit is exceeded."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -14,12 +14,12 @@ log = structlog.stdlib.get_logger(__name__)
 Kind = Literal["MEMORY", "DISK"]
 
 HYSTERESIS = 0.1
-"""Part of a limit by which a figure must be better than the limit before its alarm ends, so that none flickers."""
+"""Fraction of the limit by which a value must recover before its alarm clears, to prevent flapping."""
 
 
 @dataclass(frozen=True)
 class _ActiveAlarm:
-    """One alarm from its start on."""
+    """An alarm and the time at which it was raised."""
 
     kind: Kind
     message: str
@@ -28,7 +28,7 @@ class _ActiveAlarm:
 
 
 class PressureAlarms:
-    """`Alarms` of memory and disk. Figures and limits are in octets."""
+    """Raises and clears `Alarms` by comparing memory use and free disk space, in bytes, with their limits."""
 
     def __init__(self, clock: Clock) -> None:
         self.on_change: Callable[[], None] = lambda: None
@@ -41,11 +41,11 @@ class PressureAlarms:
 
     @property
     def blocked(self) -> str:
-        """Why publishers have to wait; empty: they need not."""
+        """See `Alarms`."""
         return "; ".join(f"{alarm.kind}: {alarm.message}" for alarm in self._raised.values())
 
     def raised(self) -> Sequence[pb.Alarm]:
-        """The alarms of this moment."""
+        """See `Alarms`."""
         return [self._to_proto(alarm) for alarm in self._raised.values()]
 
     def _to_proto(self, alarm: _ActiveAlarm) -> pb.Alarm:
@@ -55,13 +55,13 @@ class PressureAlarms:
         return proto
 
     def set_limits(self, memory: int, disk_free: int) -> None:
-        """Octets of messages in memory above which, and octets left on disk below which there is an alarm."""
+        """See `Alarms`."""
         self._memory_limit, self._disk_limit = memory, disk_free
         if self._sampled:
             self._evaluate()
 
     def check(self, memory: int, disk_free: int) -> None:
-        """How much messages take of the memory now, and how much the disk has left."""
+        """See `Alarms`."""
         self._memory, self._disk_free, self._sampled = memory, disk_free, True
         self._evaluate()
 
@@ -98,42 +98,42 @@ class PressureAlarms:
 
 
 class Alarms(Protocol):
-    """Watches memory and disk."""
+    """The interface through which the hub monitors memory and disk."""
 
     on_change: Callable[[], None]
     """Called after each change of `blocked`."""
 
     @property
     def blocked(self) -> str:
-        """Why publishers have to wait; empty: they need not."""
+        """The reason why publishers are blocked; empty if they are not."""
         ...
 
     def check(self, memory: int, disk_free: int) -> None:
-        """How much messages take of the memory now, and how much the disk has left, in octets."""
+        """Evaluate the current message memory and free disk space, in bytes."""
         ...
 
     def raised(self) -> Sequence[pb.Alarm]:
-        """The alarms of this moment."""
+        """Return the active alarms."""
         ...
 
     def set_limits(self, memory: int, disk_free: int) -> None:
-        """Octets of messages in memory above which, and octets left on disk below which there is an alarm."""
+        """Set the maximum message memory and the minimum free disk space, in bytes."""
         ...
 
 
 class NullAlarms:
-    """`Alarms` that never are raised."""
+    """`Alarms` that are never raised."""
 
     def __init__(self) -> None:
         self.blocked = ""
         self.on_change: Callable[[], None] = lambda: None
 
     def check(self, memory: int, disk_free: int) -> None:
-        """Nothing comes of it."""
+        """Do nothing."""
 
     def raised(self) -> Sequence[pb.Alarm]:
-        """None."""
+        """Return no alarms."""
         return ()
 
     def set_limits(self, memory: int, disk_free: int) -> None:
-        """Nothing comes of it."""
+        """Do nothing."""

@@ -1,4 +1,4 @@
-"""A Store's queues as the lifecycle manager sees them."""
+"""Adapts a Store's queues to the lifecycle manager's `Backend` interface."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -24,7 +24,7 @@ KIND = "StoreQueue"
 
 
 def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[QueueSpec]) -> Desired:
-    """Return the queues that a document gives a Store."""
+    """Return the queues that a configuration document declares for a Store."""
     immutable: dict[str, Settings] = {
         queue.name: {
             "durable": queue.durable,
@@ -42,7 +42,7 @@ def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[Queue
 
 
 class QueueBackend(Backend):
-    """Opens the hub with the first queues that it is given."""
+    """Lifecycle backend for queues. It opens the hub on the first call to `serve`."""
 
     kind = KIND
 

@@ -1,4 +1,4 @@
-"""What one store reads out of a configuration document: itself and its queues."""
+"""Selects a store's resources from a configuration document: the Store and its StoreQueues."""
 
 from dataclasses import dataclass, field
 from datetime import timedelta
@@ -46,7 +46,7 @@ def select(document: ConfigDocument, identity: NamespacedName) -> Selection:
 
 
 def implementations() -> list[str]:
-    """Names of what can keep the messages of a queue."""
+    """Return the names of the installed backing queue implementations."""
     return sorted(entry_points(group=GROUP).names)
 
 
@@ -59,7 +59,7 @@ def _check_implementation(name: str) -> None:
 
 
 def queue_spec(queue: StoreQueue) -> QueueSpec:
-    """What a queue process has to know of a resource."""
+    """Convert a StoreQueue resource to the settings of a queue process."""
     wanted = queue.spec
     return QueueSpec(
         name=queue.metadata.name,

@@ -1,4 +1,4 @@
-"""One Consume stream: deliveries out, settlements in."""
+"""Server side of a Consume stream: sends deliveries and receives settlements."""
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -12,28 +12,28 @@ RETRY_SECONDS = 0.1
 
 
 class ConsumeStream:
-    """Takes from its session only when what it took last has gone out: who does not read makes nothing grow."""
+    """Takes the next response from its session only after sending the last, so a slow client builds no backlog."""
 
     def __init__(self, session: ConsumerSession) -> None:
         self._session = session
         self._wakeup = asyncio.Event()
-        """Something to write, or the end of the reading."""
+        """Set when there is a response to send or the reader has finished."""
         self._ended = False
         self._reading: asyncio.Task[None] | None = None
         session.wake = self._wakeup.set
 
     def end(self) -> None:
-        """Deliver no more; the stream ends once what was settled is durable."""
+        """Stop delivering. The stream ends once all settlements are durable."""
         self._ended = True
         self._session.leave()
         if self._reading:
             self._reading.cancel()
 
     async def run(self, requests: AsyncIterator[pb.ConsumeRequest]) -> AsyncGenerator[bytes, None]:
-        """Serialised responses to requests, of which the first has opened the session; till the client ends its side.
+        """Yield serialised responses until the client half-closes. The first request has already been consumed.
 
-        Raises `InvalidArgumentError` for what cannot be settled, `UnavailableError` after `end`, and what ended the
-        session.
+        Raises `InvalidArgumentError` for an invalid settlement, `UnavailableError` after `end`, or the session's
+        failure.
         """
         self._reading = reading = asyncio.ensure_future(self._read(requests))
         reading.add_done_callback(self._leave)
@@ -56,7 +56,7 @@ class ConsumeStream:
             self._session.close()
 
     def _leave(self, _: "asyncio.Task[None]") -> None:
-        """Nothing more comes from the client: what it holds goes back, and what it has settled is seen to the end."""
+        """Requeue the client's unsettled deliveries. Pending settlements are still committed and reported."""
         self._session.leave()
         self._wakeup.set()
 

@@ -1,40 +1,40 @@
-"""What can go wrong in store.
+"""Errors of the store service.
 
 StoreError
 ├── UnknownDeliveryError   a consumer settles deliveries that are not outstanding
 ├── StoredQueueConflictError   the settings of a queue do not match its stored messages
-├── DeposedError           this pod is primary no more
-└── BackingError           a backing queue was asked for what it cannot do; the queue above it has a fault
-    ├── UnknownSpanError   messages were settled that nobody holds
+├── DeposedError           this pod is no longer the primary
+└── BackingError           invalid use of a backing queue; a bug in its caller
+    ├── UnknownSpanError   messages were settled that are not held
     └── BrokenQueueError   an invariant of a queue does not hold
 """
 
 
 class StoreError(Exception):
-    """Base of all errors of store."""
+    """Base class of the store's errors."""
 
 
 class UnknownDeliveryError(StoreError):
-    """A consumer settles deliveries that it never had, or has settled before; or none."""
+    """A settlement is empty, or names deliveries that the consumer never received or has already settled."""
 
     def __init__(self, first: int, count: int) -> None:
         super().__init__(f"{count} deliveries starting at {first} are not all outstanding: settle each exactly once")
 
 
 class DeposedError(StoreError):
-    """This pod is primary no more, or cannot be sure of it: it must confirm nothing."""
+    """This pod is no longer the primary, or cannot prove that it is. It must not confirm anything."""
 
 
 class BackingError(StoreError):
-    """A backing queue was asked for what it cannot do; its queue process starts again from what is on disk."""
+    """Invalid use of a backing queue. The queue process restarts from disk."""
 
 
 class UnknownSpanError(BackingError):
-    """Messages were settled that nobody holds: they never were, or were settled before."""
+    """Messages were settled that are not held: they were never fetched, or are already settled."""
 
 
 class BrokenQueueError(BackingError):
-    """An invariant of a queue does not hold: this is a fault of the program, the message says which it is."""
+    """A queue invariant is violated, which indicates a bug."""
 
 
 class StoredQueueConflictError(StoreError):

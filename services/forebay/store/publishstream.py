@@ -1,4 +1,4 @@
-"""One Publish stream: batches in, outcomes out, no faster than both sides can."""
+"""Server side of a Publish stream: receives batches and sends confirms, with flow control."""
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -14,39 +14,38 @@ from forebay.store.sessions import PublisherSession
 RETRY_SECONDS = 0.1
 """Short, because a mirror takes over at once when a primary stops."""
 MAX_UNCONFIRMED = 65_536
-"""Messages whose outcome has not gone out, beyond which no more are read."""
+"""Reading pauses while this many messages await their confirm."""
 MAX_UNCONFIRMED_BYTES = 64 * 1024 * 1024
-"""Octets of messages without an outcome, beyond which no more are read; a batch that crosses it is taken whole."""
+"""Reading pauses while this many bytes are unconfirmed. A batch that crosses the limit is accepted whole."""
 
 
 class PublishStream:
-    """Reads while there is room, and writes what has gathered meanwhile."""
+    """Reads batches while the unconfirmed window has capacity, and sends the confirms that have accumulated."""
 
     def __init__(self, session: PublisherSession, blocked: str) -> None:
-        """`blocked` is why nothing may be taken at the moment; empty: it may."""
+        """`blocked` is the reason why publishing is currently blocked, or empty."""
         self._session = session
         session.wake = self._wake
         self._blocked = blocked
         self._reported_blocked = ""
-        """What the client was told last of why it is blocked."""
         self._wakeup = asyncio.Event()
-        """Something to write, or the end of the reading."""
+        """Set when there is a response to send or the reader has finished."""
         self._has_capacity = asyncio.Event()
         self._submitted = 0
-        """Messages that the session was given."""
+        """Number of messages passed to the session."""
         self._written = 0
-        """Messages whose outcome has gone out."""
+        """Number of messages whose outcome has been sent."""
         self._ended = False
         self._reading: asyncio.Task[None] | None = None
 
     def end(self) -> None:
-        """Read no more; the stream ends once what was read has its outcomes."""
+        """Stop reading. The stream ends once every message read has its outcome."""
         self._ended = True
         if self._reading:
             self._reading.cancel()
 
     def block(self, reason: str) -> None:
-        """Why nothing may be taken from now on; empty: it may."""
+        """Block publishing for a reason, or unblock it if the reason is empty."""
         self._blocked = reason
         self._wake()
 
@@ -55,9 +54,9 @@ class PublishStream:
         self._has_capacity.set()
 
     async def run(self, requests: AsyncIterator[PublishBatch]) -> AsyncGenerator[pb.PublishResponse, None]:
-        """Responses to requests, of which the first has opened the session.
+        """Yield the responses to a stream of batches.
 
-        Raises `InvalidArgumentError` for a batch that cannot be taken, when those before it have their outcomes, and
+        Raises `InvalidArgumentError` for an invalid batch, after the outcomes of the earlier ones, and
         `UnavailableError` after `end`.
         """
         self._reading = reading = asyncio.ensure_future(self._read(requests))
@@ -84,7 +83,6 @@ class PublishStream:
             self._session.close()
 
     def _next_response(self) -> pb.PublishResponse:
-        """What there is to tell."""
         response = pb.PublishResponse(confirms=self._session.take())
         if self._blocked != self._reported_blocked:
             self._reported_blocked = response.blocked = self._blocked

@@ -1,4 +1,4 @@
-"""The store service: what the runtime hosts, put together from a configuration."""
+"""The store service: applies configuration, opens the queues, and coordinates replication and shutdown."""
 
 import asyncio
 import os
@@ -52,7 +52,7 @@ FLUSH_SECONDS = 5.0
 
 
 class StoreService(BaseService[Store, Selection]):
-    """One Store of a configuration, with its data in a folder of its own."""
+    """Runs one Store resource in its own data directory."""
 
     name = "store"
     kind = "Store"
@@ -66,7 +66,7 @@ class StoreService(BaseService[Store, Selection]):
         clock: Clock | None = None,
         cluster: Cluster | None = None,
     ) -> None:
-        """`identity` is the namespace and name of the Store; `open_hub` opens its queues. cluster: where it has pods."""
+        """`identity` is the Store's namespace and name. `cluster` is required for a Store with mirrors."""
         super().__init__(identity, directory, clock)
         self._open_hub = open_hub
         self._servicer = StoreServicer()
@@ -93,7 +93,7 @@ class StoreService(BaseService[Store, Selection]):
         return names
 
     async def start(self, tasks: Supervisor) -> None:
-        """Lock the folder. Raises `SettingsError` when another process uses it."""
+        """Lock the data directory. Raises `SettingsError` if another process is using it."""
         await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
@@ -164,7 +164,7 @@ class StoreService(BaseService[Store, Selection]):
         return backup_source(self._applied) if self._hub and self._applied else None
 
     def quiesce(self) -> None:
-        """Take nothing in any more, and let streams end once what is due has gone out."""
+        """Stop accepting work, and end streams once their pending responses have been sent."""
         self._servicer.end()
         self._backups.end()
         if self._pod and self._election and not self._handover:
@@ -183,7 +183,7 @@ class StoreService(BaseService[Store, Selection]):
             await pod.primary.hand_over()
 
     async def drain(self) -> None:
-        """Write everything and close it."""
+        """Flush and close all queues, and unlock the data directory."""
         if self._pod and self._election and self._handover:
             await self._handover
             if self._pod.primary:
@@ -197,19 +197,19 @@ class StoreService(BaseService[Store, Selection]):
         await super().drain()
 
     def collect(self) -> Iterable[Metric]:
-        """All figures of this moment."""
+        """Return the current metrics."""
         metrics = service_metrics(self._hub.snapshot(), self._hub.list()) if self._hub else ()
         return chain(metrics, self._lifecycle.report.collect(), self._pod.collect() if self._pod else ())
 
     def degradations(self) -> Sequence[Degradation]:
-        """What the service does without."""
+        """Return the problems that currently degrade the service."""
         if self._hub:
             mirrors = self._pod.degradations() if self._pod and self._election else ()
             return [*degradations(self._hub), *mirrors, *self._lifecycle.report.degradations()]
         return self._pod.degradations() if self._pod and self._election else [NOT_CONFIGURED]
 
     def access(self) -> Sequence[AccessRule]:
-        """Who may call what. Rules that the store has leave out its own pods."""
+        """Return the Store's access rules, extended so that its pods may call each other."""
         rules = super().access()
         return (*rules, *self._pod.access()) if rules and self._pod else rules
 
@@ -225,10 +225,10 @@ async def _replicate(primary: Primary) -> None:
 
 
 def exit_immediately(problem: str) -> NoReturn:
-    """End the process of a pod that is primary no more, without a drain.
+    """Exit without draining, because this pod is no longer the primary.
 
-    What its clients wait for it may not confirm: the sooner their connections end, the sooner they find the next
-    primary. What it has confirmed is on disk, here and wherever else it has to be.
+    It may not confirm anything that clients are waiting for, and the sooner their connections close, the sooner they
+    find the new primary. Everything that it has confirmed is already on disk on all in-sync replicas.
     """
     log.critical("no longer the primary; exiting", problem=problem)
     sys.stderr.flush()
@@ -239,7 +239,7 @@ _RESTORE = "check the disk, and restore a backup or republish the messages"
 
 
 def degradations(hub: QueueHub) -> list[Degradation]:
-    """What a configured store does without now."""
+    """Return the alarms and the queue and storage problems of an open hub."""
     snapshot = hub.snapshot()
     found = [Degradation(f"{alarm.kind.capitalize()}Alarm", alarm.message) for alarm in snapshot.alarms]
     for queue in hub.list():
@@ -269,7 +269,7 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
 
 
 EXCLUDED = (f"{DATA}/{TRANSIENT}", f"{DATA}/{INDEXES}", statefile.NAME, RETAINED)
-"""What each start discards, and what belongs to one replica: a restored Store is a new cluster."""
+"""Paths omitted from backups: data that startup discards, and replica state (a restored Store is a new cluster)."""
 
 
 def backup_source(store: Store) -> BackupSource:

@@ -1,4 +1,4 @@
-"""The metrics of a store and of its queues."""
+"""Prometheus metrics of a store and its queues."""
 
 from collections.abc import Iterable, Sequence
 from itertools import chain
@@ -10,7 +10,7 @@ from forebay.store.queueing.figures import Figures
 
 PREFIX = "forebay_store"
 KINDS = ("MEMORY", "DISK")
-"""Of alarms."""
+"""Alarm kinds."""
 _GAUGES = {
     "ready": "Messages ready for delivery.",
     "unacked": "Messages delivered but not yet acknowledged.",
@@ -50,7 +50,7 @@ _STATES = {
 
 
 def service_metrics(snapshot: Figures, queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
-    """Everything, all of one moment."""
+    """Return all metrics for a snapshot of the store and its queues."""
     return chain(_queues(queues), _alarms(snapshot), _storage(snapshot))
 
 
@@ -78,7 +78,7 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
 
 
 def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:
-    """Only of queues that have a message."""
+    """Return the head timestamps, omitting queues that have none."""
     name = f"{PREFIX}_head_message_timestamp_seconds"
     heads = GaugeMetricFamily(
         name, "Unix time at which the message at the head of the queue was received.", labels=["queue"]

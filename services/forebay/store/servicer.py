@@ -1,4 +1,4 @@
-"""StoreService over gRPC: requests in, the queues' answers out."""
+"""gRPC handlers of StoreService."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
@@ -27,30 +27,30 @@ Context = grpc.aio.ServicerContext[Any, Any]
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
 RETRY_SECONDS = 5.0
 MAX_COUNT = 1000
-"""Messages of a response to Get or Browse."""
+"""Maximum number of messages in a Get or Browse response."""
 DEFAULT_BROWSE_COUNT = 100
 MAX_NAME_LENGTH = 255
-"""Characters of the name of a publisher or a consumer."""
+"""Maximum length of a publisher or consumer name."""
 MAX_PREFETCH = 65_535
 
 
 class StoreServicer(GeneratedServicer):
-    """Thin: checks requests, and leads streams to the queues."""
+    """Validates requests and passes them to the queue hub."""
 
     def __init__(self) -> None:
         self.hub: QueueHub | None = None
         """None until the service is configured."""
         self.standby: Callable[[], UnavailableError] | None = None
-        """Where the store has several pods: what this one answers while it is not primary."""
+        """With mirrors: builds the error to return while this pod is not the primary."""
         self.members: Callable[[], Sequence[str]] = tuple
-        """Where it has: pods that have all that was confirmed, the primary first."""
+        """With mirrors: returns the in-sync replicas, the primary first."""
         self._publishing: set[PublishStream] = set()
         self._consuming: set[ConsumeStream] = set()
         self._blocked = ""
         self._ending = asyncio.Event()
 
     def end(self) -> None:
-        """Let long streams end, once what is due has gone out."""
+        """End all streams once their pending responses have been sent."""
         self._ending.set()
         for publishing in self._publishing:
             publishing.end()
@@ -58,7 +58,7 @@ class StoreServicer(GeneratedServicer):
             consuming.end()
 
     def block(self, reason: str) -> None:
-        """Why publishers have to wait from now on; empty: they may go on."""
+        """Block all publishers for a reason, or unblock them if the reason is empty."""
         if reason != self._blocked:
             self._blocked = reason
             for stream in self._publishing:
@@ -67,7 +67,7 @@ class StoreServicer(GeneratedServicer):
     async def Publish(  # type: ignore[override]  # see `add_to_server`
         self, requests: AsyncIterator[PublishBatch], context: Context
     ) -> AsyncIterator[pb.PublishResponse]:
-        """Take messages in; see the proto. Requests are read as batches."""
+        """Serve a Publish stream. Requests arrive as `PublishBatch` values."""
         hub = self._require_hub()
         if (first_request := await opening_of(requests, self._ending, shutdown_error)) is None:
             return
@@ -81,7 +81,7 @@ class StoreServicer(GeneratedServicer):
     async def Consume(  # type: ignore[override]  # see `add_to_server`
         self, requests: AsyncIterator[pb.ConsumeRequest], context: Context
     ) -> AsyncIterator[bytes]:
-        """Hand messages out; see the proto. Responses are serialised."""
+        """Serve a Consume stream. Responses are already serialised."""
         hub = self._require_hub()
         if (first_request := await opening_of(requests, self._ending, shutdown_error)) is None:
             return
@@ -93,13 +93,13 @@ class StoreServicer(GeneratedServicer):
                     yield response
 
     async def Get(self, request: pb.GetRequest, context: Context) -> pb.GetResponse:
-        """Take messages at once."""
+        """Remove and return messages."""
         return await self._require_hub().get(
             request.queue, checked_count("count", request.count, 1), request.max_response_bytes
         )
 
     async def Browse(self, request: pb.BrowseRequest, context: Context) -> pb.BrowseResponse:
-        """Show messages."""
+        """Return messages without removing them."""
         count = checked_count("count", request.count, DEFAULT_BROWSE_COUNT)
         return await self._require_hub().browse(request.queue, request.position, count)
 
@@ -108,15 +108,15 @@ class StoreServicer(GeneratedServicer):
         return pb.PurgeResponse(removed=await self._require_hub().purge(request.queue))
 
     async def ListQueues(self, request: pb.ListQueuesRequest, context: Context) -> pb.ListQueuesResponse:
-        """Show all queues."""
+        """List all queues."""
         return pb.ListQueuesResponse(queues=self._require_hub().list())
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
-        """Show one queue."""
+        """Return the details of a queue."""
         return self._require_hub().describe(request.queue)
 
     async def GetStore(self, request: pb.GetStoreRequest, context: Context) -> pb.GetStoreResponse:
-        """Tell how the store is."""
+        """Return the status of the store."""
         return store_status(self._require_hub().snapshot(), self.members())
 
     def _require_hub(self) -> QueueHub:
@@ -128,7 +128,7 @@ class StoreServicer(GeneratedServicer):
 
 
 def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
-    """Have a server take the calls; what Publish brings and what Consume hands out stays serialised."""
+    """Register the servicer, with handlers for Publish and Consume that leave messages serialised."""
     add_StoreServiceServicer_to_server(servicer, server)
     handlers: dict[str, Handler] = {
         "Publish": grpc.stream_stream_rpc_method_handler(
@@ -141,7 +141,7 @@ def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
 
 
 def store_status(snapshot: Figures, members: Sequence[str] = ()) -> pb.GetStoreResponse:
-    """How the store is."""
+    """Build a GetStore response."""
     stats = snapshot.persistent, snapshot.transient
     return pb.GetStoreResponse(
         alarms=snapshot.alarms,
@@ -155,20 +155,20 @@ def store_status(snapshot: Figures, members: Sequence[str] = ()) -> pb.GetStoreR
 
 
 def checked_count(field: str, value: int, default: int) -> int:
-    """A number of messages within its bounds; 0 is the default. Raises `InvalidArgumentError`."""
+    """Return a message count, or the default for 0. Raises `InvalidArgumentError` above `MAX_COUNT`."""
     if value > MAX_COUNT:
         raise invalid_field(field, f"{value} exceeds the maximum of {MAX_COUNT}: make several calls")
     return value or default
 
 
 def check_name(field: str, name: str) -> None:
-    """See that a name is not too long. Raises `InvalidArgumentError`."""
+    """Raise `InvalidArgumentError` if a name is too long."""
     if len(name) > MAX_NAME_LENGTH:
         raise invalid_field(field, f"has {len(name)} characters: use at most {MAX_NAME_LENGTH}")
 
 
 def check_start(first_request: pb.ConsumeRequest) -> None:
-    """See that a consumption begins as it has to. Raises `InvalidArgumentError`."""
+    """Raise `InvalidArgumentError` unless this is a valid first request of a Consume stream."""
     if not first_request.HasField("start"):
         raise invalid_field("start", "is missing: the first request must name the queue in start.queue")
     if first_request.settlements or first_request.credit or first_request.HasField("last_seen"):
@@ -181,12 +181,12 @@ def check_start(first_request: pb.ConsumeRequest) -> None:
 
 
 def invalid_field(field: str, problem: str) -> InvalidArgumentError:
-    """What is wrong with one field."""
+    """Return the error for an invalid request field."""
     return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
 
 
 def peer_name(context: Context) -> str:
-    """Who calls, for people: the name in the certificate, else the address."""
+    """Return the caller's display name: the name in its certificate, or else its address."""
     auth = context.auth_context()
     names = auth.get("peer_dns", ()) or auth.get("x509_common_name", ())
     return next((name.decode(errors="replace") for name in names if name), "") or context.peer()
@@ -208,5 +208,5 @@ async def _chained(first: PublishBatch, others: AsyncIterator[PublishBatch]) -> 
 
 
 def shutdown_error() -> UnavailableError:
-    """The service ends."""
+    """Return the error for a stream that is interrupted by shutdown."""
     return UnavailableError("the service is shutting down", retry_after=RETRY_SECONDS)

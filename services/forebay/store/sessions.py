@@ -1,4 +1,4 @@
-"""What the service needs of the queues: sessions of publishers and consumers, calls, figures, and an opener of all."""
+"""Interfaces between the gRPC layer and the queues: the hub, and publisher and consumer sessions."""
 
 import builtins
 from collections.abc import Callable, Coroutine, Sequence
@@ -18,67 +18,66 @@ from forebay.store.queueing.storage import Storage, StoredQueue
 
 
 class PublisherSession(Protocol):
-    """One publisher; all of it on the event loop, nothing of it waits."""
+    """The queue side of one Publish stream. Methods run on the event loop and never block."""
 
     wake: Callable[[], None]
-    """Called when `take` has something to give, or `octets` fell. Set by the stream before anything else."""
+    """Called when `take` has outcomes or `unconfirmed_bytes` decreases. The stream sets it first."""
     unconfirmed_bytes: int
-    """Octets of the messages without an outcome."""
 
     def publish(self, first: int, messages: Messages) -> None:
-        """Take messages in, of which the first has that number.
+        """Publish a batch whose first message has sequence number `first`.
 
-        Raises `InvalidArgumentError` for a number that is not the next, and for a message that is malformed; then none
-        of them was taken.
+        Raises `InvalidArgumentError`, and accepts none of the batch, if the number is out of sequence or a message is
+        malformed.
         """
         ...
 
     def take(self) -> Sequence[pb.Confirm]:
-        """Outcomes since the last time, in the order of the messages."""
+        """Return the outcomes since the last call, in publish order."""
         ...
 
     def close(self) -> None:
-        """The stream is gone: nobody asks for outcomes any more."""
+        """Release the session after its stream has ended."""
         ...
 
 
 class ConsumerSession(Protocol):
-    """One consumer; all of it on the event loop, nothing of it waits."""
+    """The queue side of one Consume stream. Methods run on the event loop and never block."""
 
     wake: Callable[[], None]
-    """Called when `take` has something to give, when it failed, or when it became idle. Set by the stream."""
+    """Called when `take` has a response, or the session fails or becomes idle. The stream sets it."""
 
     @property
     def failure(self) -> ServiceError | None:
-        """Why it has ended: its queue crashed or was removed."""
+        """The error that ended the session, e.g. because its queue crashed or was removed."""
         ...
 
     def allow(self, credit: int) -> None:
-        """So many more deliveries."""
+        """Grant credit for more deliveries."""
         ...
 
     def settle(self, settlements: Sequence[pb.Settlement]) -> None:
-        """What became of deliveries. Raises `InvalidArgumentError` for one that is not outstanding."""
+        """Apply settlements. Raises `InvalidArgumentError` for a delivery that is not outstanding."""
         ...
 
     def take(self) -> bytes | None:
-        """The next response, serialised: deliveries of a turn, settlements that are durable, a change of `active`.
+        """Return the next serialised response: deliveries, durable settlements, or a change of `active`.
 
-        Called when the last one has gone out, so what is handed out and not yet sent is bounded by one turn.
+        Call it only after sending the previous response, so that at most one batch is buffered.
         """
         ...
 
     def leave(self, last_seen: int | None = None) -> None:
-        """No more deliveries: what is outstanding goes back to the queue. What was settled is still reported."""
+        """Stop deliveries and requeue the outstanding ones. Earlier settlements are still reported."""
         ...
 
     @property
     def idle(self) -> bool:
-        """It has left, and all that was settled is durable and was taken."""
+        """Whether the consumer has left and all its settlements are durable and reported."""
         ...
 
     def close(self) -> None:
-        """The stream is gone; leaves if it has not."""
+        """Release the session after its stream has ended, calling `leave` if necessary."""
         ...
 
 
@@ -90,43 +89,43 @@ class QueueHub(Protocol):
 
     @property
     def blocked(self) -> str:
-        """Why publishers have to wait: the alarms; empty: they need not."""
+        """The reason why publishers are blocked; empty if they are not."""
         ...
 
     def publisher(self, name: str) -> PublisherSession:
-        """Begin to publish under a name; empty: without one."""
+        """Open a publisher session. An empty name disables deduplication."""
         ...
 
     def attach(self, start: pb.ConsumeStart, peer: str) -> ConsumerSession:
-        """Begin to consume.
+        """Open a consumer session.
 
-        Raises `NotFoundError`, `FailedPreconditionError` beside an exclusive consumer, `UnavailableError` while the
-        queue is not at work.
+        Raises `NotFoundError`, `FailedPreconditionError` on a conflict over exclusive access, or `UnavailableError`
+        while the queue is not running.
         """
         ...
 
     async def get(self, queue: str, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
-        """Take messages. Raises `NotFoundError` or `UnavailableError`, as the others."""
+        """Remove and return messages. Raises `NotFoundError` or `UnavailableError`, as do `browse` and `purge`."""
         ...
 
     async def browse(self, queue: str, position: int, count: int) -> pb.BrowseResponse:
-        """Look at messages from a position on; 0: from the head."""
+        """Return messages from a position (0 for the head) without removing them."""
         ...
 
     async def purge(self, queue: str) -> int:
-        """Remove what is ready; how many messages."""
+        """Delete the messages that no consumer holds, and return their number."""
         ...
 
     def list(self) -> Sequence[pb.QueueStatus]:
-        """All queues, by name."""
+        """Return the status of all queues, sorted by name."""
         ...
 
     def describe(self, queue: str) -> pb.GetQueueResponse:
-        """One queue."""
+        """Return the details of a queue. Raises `NotFoundError`."""
         ...
 
     def snapshot(self) -> Figures:
-        """The figures of this moment."""
+        """Return the current store-wide statistics."""
         ...
 
     async def apply(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> dict[str, FieldViolation]:
@@ -154,7 +153,7 @@ class QueueHub(Protocol):
         ...
 
     async def close(self) -> None:
-        """Write everything and close it. No session is left."""
+        """Flush and close all queues. All sessions must have been closed."""
         ...
 
 
@@ -162,4 +161,4 @@ HubOpener = Callable[
     [Path, StoreSpec, Sequence[QueueSpec], Supervisor, Clock, Followers | None, Storage | None],
     Coroutine[Any, Any, QueueHub],
 ]
-"""Opens the queues in a folder and recovers them; long-lived tasks belong to the supervisor."""
+"""Opens and recovers the queues in a directory. Background tasks run under the supervisor."""

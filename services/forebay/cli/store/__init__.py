@@ -1,1 +1,1 @@
-"""`forebay store`."""
+"""The `forebay store` commands."""

@@ -1,4 +1,4 @@
-"""`forebay store`: using a running store."""
+"""Defines the `forebay store` commands. Implementations are imported lazily to keep startup fast."""
 
 from collections.abc import Coroutine
 from pathlib import Path

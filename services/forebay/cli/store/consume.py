@@ -1,4 +1,4 @@
-"""Consuming from a queue of a running store: each message is printed, then settled."""
+"""Implements `forebay store consume`: prints each message, then settles it."""
 
 import asyncio
 import sys
@@ -17,23 +17,23 @@ from forebay.client.store.consumer import Consumer
 _SETTLE: dict[SettleAction, Callable[[Delivery], None]] = {
     SettleAction.ACK: Delivery.ack,
     SettleAction.REJECT: Delivery.reject,
-    # What is held goes back at the end: given back at once, it would come again and again.
+    # Held messages are requeued on exit. Requeuing them immediately would redeliver them in a loop.
     SettleAction.REQUEUE: lambda _: None,
 }
 
 
 @dataclass(frozen=True)
 class ConsumeLimits:
-    """How much to consume."""
+    """Stop conditions and prefetch count."""
 
     count: int | None = None
-    """Messages after which it ends; None: never."""
+    """Stop after this many messages; None for no limit."""
     idle: float | None = None
-    """Seconds without a message after which it ends; None: never."""
+    """Stop after this many seconds without a message; None to wait indefinitely."""
     prefetch: int = 256
 
     def capped_at_prefetch(self) -> "ConsumeLimits":
-        """The same where everything is held to the end, so that there cannot be more."""
+        """Return the limits for a consumer that never settles, and so receives at most `prefetch` messages."""
         return replace(self, count=min(self.count or self.prefetch, self.prefetch))
 
 
@@ -46,7 +46,7 @@ async def consume_messages(
     tls: Path | None,
     output: Output,
 ) -> None:
-    """Print messages as they come. Raises `UndoneError` if some that were printed may come again."""
+    """Print messages as they arrive. Raises `UndoneError` if printed messages may be redelivered."""
     if action is SettleAction.REQUEUE:
         limits = limits.capped_at_prefetch()
     prefetch = min(limits.prefetch, limits.count or limits.prefetch)
@@ -62,7 +62,7 @@ async def consume_messages(
 
 
 async def iter_deliveries(consumer: Consumer, limits: ConsumeLimits) -> AsyncIterator[Delivery]:
-    """Deliveries until there are enough, or none has come for long."""
+    """Yield deliveries until the count or the idle timeout is reached."""
     deliveries = aiter(consumer)
     taken = 0
     while taken != limits.count:
@@ -76,7 +76,7 @@ async def iter_deliveries(consumer: Consumer, limits: ConsumeLimits) -> AsyncIte
 
 
 def print_delivery(delivery: Delivery, output: Output) -> None:
-    """Print a message: its body on a line, or all of it as JSON."""
+    """Print a message's body, or the whole delivery as JSON, on one line."""
     if output is Output.JSON:
         print_json_line(plain_delivery(delivery.raw))
     else:

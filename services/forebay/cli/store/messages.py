@@ -1,4 +1,4 @@
-"""Messages of a store as people and programs see them."""
+"""Formats store messages as table rows and JSON."""
 
 import base64
 from collections.abc import Iterator, Sequence
@@ -9,13 +9,13 @@ from forebay.cli.plainmessage import short_name
 from forebay.pb.store.v1 import store_pb2 as pb
 
 PREVIEW_LENGTH = 60
-"""Characters of a body in a table."""
+"""Maximum number of body characters in a table."""
 COLUMNS = (">position", "address", "taken", ">priority", ">deliveries", ">bytes", "body")
 _REASON = pb.Death.DESCRIPTOR.fields_by_name["reason"]
 
 
 def plain_delivery(delivery: pb.Delivery) -> dict[str, Any]:
-    """A delivery and its message, for JSON: a body that is no UTF-8 is in base64, under a name of its own."""
+    """Convert a delivery to a JSON object. A body that is not UTF-8 goes in `body_base64`."""
     message = delivery.message
     return {
         "position": delivery.position,
@@ -53,7 +53,7 @@ def _plain_death(death: pb.Death) -> dict[str, Any]:
 
 
 def delivery_row(delivery: pb.Delivery) -> tuple[object, ...]:
-    """A delivery as a row of a table with `COLUMNS`."""
+    """Return a table row for `COLUMNS`."""
     message = delivery.message
     return (
         delivery.position,
@@ -67,7 +67,7 @@ def delivery_row(delivery: pb.Delivery) -> tuple[object, ...]:
 
 
 def body_preview(body: bytes) -> str:
-    """The beginning of a body as one line of text; what cannot be printed is escaped."""
+    """Return the start of a body as one line, with unprintable characters escaped."""
     text = _printable(body[: 4 * PREVIEW_LENGTH])
     return text if len(text) <= PREVIEW_LENGTH and len(body) <= 4 * PREVIEW_LENGTH else f"{text[: PREVIEW_LENGTH - 1]}…"
 
@@ -93,7 +93,7 @@ def _printable(body: bytes) -> str:
 
 
 def format_time(milliseconds: int) -> str:
-    """A time in UTC; empty for none."""
+    """Format Unix milliseconds as an ISO 8601 UTC time, or as an empty string for 0."""
     if not milliseconds:
         return ""
     return datetime.fromtimestamp(milliseconds / 1000, UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"

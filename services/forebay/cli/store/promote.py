@@ -1,4 +1,4 @@
-"""What `forebay store promote` and `kubectl forebay promote` do and print."""
+"""Implements `forebay store promote` and `kubectl forebay promote`."""
 
 from pathlib import Path
 

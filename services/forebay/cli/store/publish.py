@@ -1,4 +1,4 @@
-"""Publishing to a running store what files, lines or the command line hold."""
+"""Implements `forebay store publish`: reads bodies from arguments, files or standard input and publishes them."""
 
 import asyncio
 import sys
@@ -18,17 +18,17 @@ STANDARD_INPUT = Path("-")
 
 @dataclass(frozen=True)
 class MessageTemplate:
-    """What all messages of one command have beside their bodies."""
+    """The attributes shared by all messages of one command."""
 
     address: str
     headers: Mapping[str, str] = field(default_factory=dict)
     ttl: float | None = None
-    """Seconds; None: as the queues say."""
+    """Time to live in seconds; if None, only the queue's TTL applies."""
     priority: int = 0
     transient: bool = False
 
     def build(self, body: bytes) -> Message:
-        """A message with that body."""
+        """Return a message with this body."""
         return make_message(
             self.address,
             body,
@@ -41,15 +41,15 @@ class MessageTemplate:
 
 @dataclass(frozen=True)
 class PublisherIdentity:
-    """Who numbers the messages, from which number on."""
+    """The publisher name and first sequence number, for deduplication."""
 
     publisher: str = ""
-    """Empty: a name that nobody has."""
+    """Empty for a random name."""
     first: int = 1
 
 
 def parse_headers(texts: Sequence[str]) -> dict[str, str]:
-    """Headers from texts such as `kind=order`. Raises `InputError`."""
+    """Parse `NAME=VALUE` arguments. Raises `InputError`."""
     return dict(_header(text) for text in texts)
 
 
@@ -61,7 +61,7 @@ def _header(text: str) -> tuple[str, str]:
 
 
 def parse_seconds(option: str, text: str) -> float | None:
-    """Seconds from a text such as `30s`; None for none. Raises `InputError`."""
+    """Parse a duration such as `30s`; return None if it is empty. Raises `InputError`."""
     if not text:
         return None
     try:
@@ -71,7 +71,7 @@ def parse_seconds(option: str, text: str) -> float | None:
 
 
 async def bodies_of(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -> AsyncIterator[bytes]:
-    """The bodies given in the command line, and those in files: each file is one, or each line. Raises `OSError`."""
+    """Yield the literal bodies, then one body per file or per line. Raises `OSError`."""
     for body in bodies:
         yield body.encode()
     for path in paths:
@@ -83,7 +83,7 @@ async def bodies_of(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -
 
 
 async def read_lines(path: Path) -> AsyncIterator[bytes]:
-    """The lines of a file, without their ends, as they come. Raises `OSError`."""
+    """Yield a file's lines as they arrive, without line endings. Raises `OSError`."""
     file = sys.stdin.buffer if path == STANDARD_INPUT else await asyncio.to_thread(path.open, "rb")
     try:
         while line := await asyncio.to_thread(file.readline):
@@ -106,7 +106,7 @@ async def publish_messages(
     patience: float,
     output: Output,
 ) -> None:
-    """Publish messages, and print what became of them. Raises `UndoneError` when one is not kept."""
+    """Publish messages and print the outcome counts. Raises `UndoneError` if any was not stored."""
     settings = PublishSettings(patience=patience)
     problem = ""
     async with Store.connect(address, tls) as store:
@@ -127,7 +127,7 @@ async def publish_messages(
 
 
 def outcome_counts(tally: PublishTally) -> dict[str, Any]:
-    """Messages by outcome."""
+    """Return the number of messages for each outcome."""
     return {
         "confirmed": tally.confirmed,
         "duplicate": tally.duplicate,

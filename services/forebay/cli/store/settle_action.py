@@ -1,10 +1,10 @@
-"""What can become of a message that `forebay store consume` has printed."""
+"""The values of `forebay store consume --then`, in a module that is cheap to import."""
 
 from enum import StrEnum
 
 
 class SettleAction(StrEnum):
-    """What becomes of it."""
+    """The way to settle a printed message."""
 
     ACK = "ack"
     REJECT = "reject"

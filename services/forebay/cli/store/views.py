@@ -1,4 +1,4 @@
-"""Showing and emptying the queues of a running store, and how it is."""
+"""Implements the `forebay store` commands that inspect, read and purge queues."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -17,7 +17,7 @@ _COUNTS = ("published", "delivered", "acked", "dead_lettered")
 
 
 async def show_queues(address: str, tls: Path | None, output: Output) -> None:
-    """Print all queues as they are now."""
+    """Print the status of all queues."""
     async with Store.connect(address, tls) as store:
         queues = await store.queues()
     if output is Output.JSON:
@@ -37,7 +37,7 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
 
 
 def queue_row(queue: QueueStatus) -> tuple[object, ...]:
-    """A queue as a row of a table."""
+    """Return a queue's table row."""
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
     size = queue.ready_bytes + queue.unacked_bytes
@@ -45,7 +45,7 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:
-    """Print one queue with its consumers and what goes on inside."""
+    """Print a queue's statistics, consumers and internal state."""
     async with Store.connect(address, tls) as store:
         queue = await store.queue(name)
     if output is Output.JSON:
@@ -65,7 +65,7 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
 
 
 def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
-    """The figures of a queue by name; counts that are 0 are left out."""
+    """Yield a queue's statistics as name-value rows, omitting zero counters."""
     values = plain(status)
     counters: dict[str, int] = values.pop("counters")
     for name, value in (values | {name: count for name, count in counters.items() if count}).items():
@@ -73,7 +73,7 @@ def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
 
 
 def consumer_row(consumer: pb.ConsumerStatus) -> tuple[object, ...]:
-    """A consumer as a row of a table."""
+    """Return a consumer's table row."""
     flags = ("yes" if flag else "no" for flag in (consumer.active, consumer.exclusive))
     numbers = (consumer.unacked, consumer.prefetch, consumer.credit, consumer.priority)
     return (consumer.name, consumer.peer, *numbers, *flags)
@@ -84,7 +84,7 @@ def _rounded(value: Any) -> Any:
 
 
 async def show_store(address: str, tls: Path | None, output: Output) -> None:
-    """Print how the store is."""
+    """Print the status of the store."""
     async with Store.connect(address, tls) as store:
         status = await store.status()
     if output is Output.JSON:
@@ -99,7 +99,7 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
 
 
 async def get_messages(queue: str, count: int, address: str, tls: Path | None, output: Output) -> None:
-    """Take messages from a queue, and print them."""
+    """Remove messages from a queue and print them."""
     async with Store.connect(address, tls) as store:
         deliveries = await store.get(queue, count)
     if output is Output.JSON:
@@ -111,7 +111,7 @@ async def get_messages(queue: str, count: int, address: str, tls: Path | None, o
 async def browse_messages(
     queue: str, position: int, limit: int, address: str, tls: Path | None, output: Output
 ) -> None:
-    """Print messages of a queue, which stay there."""
+    """Print a queue's messages without removing them."""
     deliveries: list[pb.Delivery] = []
     async with Store.connect(address, tls) as store:
         async for delivery in store.browse(queue, position):
@@ -122,7 +122,7 @@ async def browse_messages(
 
 
 def print_deliveries(deliveries: Sequence[pb.Delivery], output: Output) -> None:
-    """Print messages."""
+    """Print deliveries as a table or as JSON."""
     if output is Output.JSON:
         print_json([plain_delivery(delivery) for delivery in deliveries])
     else:
@@ -130,7 +130,7 @@ def print_deliveries(deliveries: Sequence[pb.Delivery], output: Output) -> None:
 
 
 async def purge_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:
-    """Empty a queue, and print how many messages that were."""
+    """Purge a queue and print the number of messages removed."""
     async with Store.connect(address, tls) as store:
         removed = await store.purge(queue)
     if output is Output.JSON:

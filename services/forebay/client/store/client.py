@@ -1,4 +1,4 @@
-"""A client of StoreService."""
+"""The client for the store service."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
@@ -20,9 +20,9 @@ from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
 R = TypeVar("R")
 
 TIMEOUT = 30.0
-"""Seconds that a call may take; streams have no end."""
+"""Timeout of unary calls, in seconds. Streams have none."""
 MAX_REDIRECTS = 3
-"""Times that a call is led to another pod."""
+"""Maximum number of times that a call is redirected to another pod."""
 DEFAULT_PREFETCH = 256
 BROWSE_PAGE_SIZE = 100
 
@@ -36,7 +36,19 @@ def make_message(
     priority: int = 0,
     transient: bool = False,
 ) -> pb.Message:
-    """A message to publish; `ttl` is in seconds, None: as its queues say."""
+    """Build a message for `Publisher.send` or `Publisher.publish`.
+
+    Args:
+        address: Routing address, e.g. `orders.eu.new`.
+        body: The payload.
+        headers: Application headers, which the store does not interpret.
+        ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
+        priority: Priority; 0 is the lowest.
+        transient: If true, the message is lost when the store restarts.
+
+    Returns:
+        The message.
+    """
     message = pb.Message(address=address, body=body)
     if headers:
         message.headers.update(headers)
@@ -50,9 +62,9 @@ def make_message(
 
 
 class Store(Closing):
-    """Publishes to a store, consumes from its queues, and shows them. All methods raise `ServiceError`.
+    """A store client: publishes and consumes messages, and inspects queues.
 
-    Made within a running event loop:
+    Every call can raise `ServiceError`. Create the client inside a running event loop:
 
         async with Store.connect("127.0.0.1:7672") as store:
             await store.publish("orders.eu.new", b"one boat hook")
@@ -63,15 +75,24 @@ class Store(Closing):
     """
 
     def __init__(self, route: PrimaryRoute) -> None:
-        """The route is the client's from now on, and closed with it."""
+        """Take ownership of `route`. Applications use `connect`."""
         self._route = route
         self._publisher: Publisher | None = None
 
     @classmethod
     def connect(cls, address: str, tls: Path | None = None) -> Self:
-        """A client for `host:port` or `unix:/path`; `tls` is a folder with tls.crt, tls.key and ca.crt.
+        """Create a client. It connects on first use.
 
-        A connection is made when it is needed. Raises `AddressError` or `CertificateError`.
+        Args:
+            address: `host:port` or `unix:/path`.
+            tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+
+        Returns:
+            The client, which is an async context manager.
+
+        Raises:
+            AddressError: The address is malformed.
+            CertificateError: The TLS files are missing or invalid.
         """
 
         def connect(target: str) -> ClientChannel:
@@ -80,7 +101,7 @@ class Store(Closing):
         return cls(PrimaryRoute(connect(address), connect))
 
     async def close(self) -> None:
-        """End all calls and connections; what `publish` still waits for may or may not be kept."""
+        """Close all calls and connections. Messages that `publish` is still waiting for may or may not be stored."""
         if self._publisher:
             await self._publisher.close()
         await self._route.close()
@@ -95,10 +116,21 @@ class Store(Closing):
         priority: int = 0,
         transient: bool = False,
     ) -> None:
-        """Publish one message, and wait until it is kept in every queue that is bound to its address.
+        """Publish one message, and wait until every queue bound to its address has stored it.
 
-        `ttl` is in seconds. Calls that go on at the same time share requests and syncs; a `publisher` is for many
-        messages from one place. Raises `NotKeptError` when no queue is bound to the address, or one refuses.
+        Concurrent calls share requests and syncs. To send many messages from one task, use `publisher`.
+
+        Args:
+            address: Routing address, e.g. `orders.eu.new`.
+            body: The payload.
+            headers: Application headers, which the store does not interpret.
+            ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
+            priority: Priority; 0 is the lowest.
+            transient: If true, the message is lost when the store restarts.
+
+        Raises:
+            NotKeptError: No queue is bound to the address, or the message was refused.
+            UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
         message = make_message(address, body, headers=headers, ttl=ttl, priority=priority, transient=transient)
         if self._publisher is None or self._publisher.over:
@@ -107,10 +139,16 @@ class Store(Closing):
         await self._publisher.publish(message)
 
     def publisher(self, name: str = "", first: int = 1, settings: PublishSettings | None = None) -> Publisher:
-        """A stream of messages, to be used within `async with`.
+        """Create a publisher, which pipelines many messages over one stream.
 
-        With a name of your own, and `first` as the number of the first message, the store passes over what it has had
-        from this name before: messages whose number is not above the highest. Left out: a name that nobody has.
+        Args:
+            name: Publisher name for deduplication. A queue skips messages whose number is not above the highest that it
+                has accepted under this name. Defaults to a random name.
+            first: Sequence number of the first message.
+            settings: Batch, window and retry settings.
+
+        Returns:
+            The publisher, to be used with `async with`.
         """
         return Publisher(self._route, name, first, settings)
 
@@ -125,11 +163,19 @@ class Store(Closing):
         priority: int = 0,
         settings: ConsumeSettings | None = None,
     ) -> Consumer:
-        """The messages of a queue, to iterate over by `async for` within `async with`.
+        """Create a consumer for a queue.
 
-        `prefetch`, 1 to 65535, is how many may be unsettled at once. `consumer` is a name for people; of consumers the
-        one with the highest `priority` gets messages first. `exclusive`: nobody else may consume. `no_ack`: deliveries
-        count as acknowledged when the store sends them.
+        Args:
+            queue: Name of the queue.
+            prefetch: Maximum number of unsettled deliveries, 1 to 65535.
+            consumer: Display name of the consumer.
+            exclusive: Require exclusive access to the queue.
+            no_ack: Acknowledge deliveries automatically when the store sends them (at-most-once delivery).
+            priority: Consumer priority. Higher priorities are served first.
+            settings: Settlement batching and retry settings.
+
+        Returns:
+            The consumer, to be iterated with `async for` inside `async with`.
         """
         start = pb.ConsumeStart(
             queue=queue,
@@ -143,13 +189,36 @@ class Store(Closing):
         return Consumer(self._route, start, settings)
 
     async def get(self, queue: str, count: int = 1) -> list[pb.Delivery]:
-        """Take up to `count` messages, 1 to 1000, from the head of a queue; they count as acknowledged."""
+        """Remove messages from the head of a queue, without waiting. They are acknowledged automatically.
+
+        Args:
+            queue: Name of the queue.
+            count: Maximum number of messages, 1 to 1000.
+
+        Returns:
+            The deliveries; empty if no message is ready.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+            FailedPreconditionError: The queue has an exclusive consumer.
+        """
         request = pb.GetRequest(queue=queue, count=count, max_response_bytes=LARGE_MESSAGE_LIMIT)
         response = await self._call(lambda stub: stub.Get(request, timeout=TIMEOUT))
         return list(response.deliveries)
 
     async def browse(self, queue: str, position: int = 0) -> AsyncIterator[pb.Delivery]:
-        """Messages of a queue from a position on, those that consumers hold too; nothing is taken. Read by pages."""
+        """Iterate over a queue's messages, including unacknowledged ones, without removing them.
+
+        Args:
+            queue: Name of the queue.
+            position: Position to start at; 0 for the head.
+
+        Yields:
+            The messages in queue order, fetched page by page.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+        """
         request = pb.BrowseRequest(queue=queue, position=position, count=BROWSE_PAGE_SIZE)
         while True:
             response = await self._call(lambda stub: stub.Browse(request, timeout=TIMEOUT))
@@ -160,23 +229,43 @@ class Store(Closing):
             request.position = response.next
 
     async def purge(self, queue: str) -> int:
-        """Remove all messages of a queue that no consumer holds; how many that were."""
+        """Delete all messages of a queue except unacknowledged ones.
+
+        Args:
+            queue: Name of the queue.
+
+        Returns:
+            The number of messages deleted.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+        """
         return (await self._call(lambda stub: stub.Purge(pb.PurgeRequest(queue=queue), timeout=TIMEOUT))).removed
 
     async def queues(self) -> list[pb.QueueStatus]:
-        """All queues as they are now, by name."""
+        """Return the status of all queues, sorted by name."""
         return list((await self._call(lambda stub: stub.ListQueues(pb.ListQueuesRequest(), timeout=TIMEOUT))).queues)
 
     async def queue(self, name: str) -> pb.GetQueueResponse:
-        """One queue, its consumers, and what goes on inside."""
+        """Describe a queue.
+
+        Args:
+            name: Name of the queue.
+
+        Returns:
+            Its status, consumers and internal state.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+        """
         return await self._call(lambda stub: stub.GetQueue(pb.GetQueueRequest(queue=name), timeout=TIMEOUT))
 
     async def status(self) -> pb.GetStoreResponse:
-        """How the store is: alarms, disk and memory."""
+        """Return the store's alarms, disk and memory usage, and replicas."""
         return await self._call(lambda stub: stub.GetStore(pb.GetStoreRequest(), timeout=TIMEOUT))
 
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
-        """Make a call, at another pod when the first one asked only keeps a copy."""
+        """Make a unary call, following redirects from a mirror to the primary."""
         with service_errors():
             for _ in range(MAX_REDIRECTS):
                 endpoint = self._route.endpoint()

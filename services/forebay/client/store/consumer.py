@@ -1,4 +1,4 @@
-"""Consuming from a queue: deliveries in, settlements out, over as many connections as it takes."""
+"""Consumes from a queue over a stream that reconnects automatically."""
 
 import asyncio
 from collections import deque
@@ -23,15 +23,14 @@ from forebay.runtime.closing import Closing
 Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
 
 CLOSE_SECONDS = 5.0
-"""How long the store may take to make settlements durable, and then to end a stream that we have ended."""
+"""How long `close` waits for the store to commit the settlements and end the stream."""
 
 
 class Consumer(Closing):
-    """The messages of a queue: iterate over it by `async for`, within `async with`; made by `Store.consume`.
+    """An async iterator over a queue's deliveries. Create it with `Store.consume` and use it with `async with`.
 
-    When a connection is lost, it goes on over the next: what was not settled by then is delivered again. Memory holds
-    up to twice the prefetch of messages. Leaving the context sends what is settled, and gives the rest back to the
-    queue.
+    After a lost connection it reconnects, and unsettled messages are redelivered. It buffers up to twice the prefetch
+    count. Leaving the context sends the pending settlements and requeues the other messages.
     """
 
     def __init__(
@@ -41,23 +40,23 @@ class Consumer(Closing):
         settings: ConsumeSettings | None = None,
         clock: Clock | None = None,
     ) -> None:
-        """`route` is asked for anew for every connection; `start` has a prefetch above 0, and no credit."""
+        """`start` must have a prefetch above 0. The consumer manages credit itself."""
         self.active: bool | None = None
-        """False while another is the single active consumer of the queue; None while that is not known."""
+        """False while another consumer is the queue's single active consumer; None until the store reports it."""
         self._route = route
         self._start = start
         self._settings = settings or ConsumeSettings()
         self._retrying = Retrying("consuming", self._settings.backoff, self._settings.patience, clock or SystemClock())
         self._ready: deque[Delivery] = deque()
         self._available = asyncio.Event()
-        """Something to be handed out, or the end of the consumption."""
+        """Set when deliveries arrive or the consumer ends."""
         self._due = asyncio.Event()
-        """Something to be sent."""
+        """Set when there is a request to send."""
         self._durable = asyncio.Event()
-        """News of what is durable."""
+        """Set when the store answers settlements or the stream ends."""
         self._timer: asyncio.TimerHandle | None = None
         self._missed = False
-        """The store may not have what was settled since the last flush."""
+        """Whether a settlement since the last flush may have been lost."""
         self._missed_by: WeakSet[object] = WeakSet()
         """Tasks whose settlements may be lost. Each learns it from its own next flush, whoever flushes first."""
         self._wanted = asyncio.Event()
@@ -74,7 +73,15 @@ class Consumer(Closing):
         return self
 
     async def __aiter__(self) -> AsyncIterator[Delivery]:
-        """Deliveries as they come, until the consumption is closed. Raises `ServiceError` or `ClientError`."""
+        """Iterate until the consumer is closed.
+
+        Yields:
+            Each delivery as it arrives.
+
+        Raises:
+            ServiceError: The queue does not exist, exclusive access conflicts, or the store stayed unavailable.
+            ProtocolError: The store ended the stream unexpectedly.
+        """
         if self._running is None:
             async with self:
                 async for delivery in self:
@@ -90,8 +97,8 @@ class Consumer(Closing):
                 settlements.grant(yielded)
 
     async def _wait_for_deliveries(self) -> bool:
-        """Wait for deliveries; False at the end."""
-        assert self._running is not None  # noqa: S101 as `__aiter__` sees to
+        """Wait for deliveries. Return False once the consumer has ended."""
+        assert self._running is not None  # noqa: S101 - ensured by `__aiter__`
         while not self._ready:
             if self._running.done():
                 if not self._running.cancelled():
@@ -106,10 +113,11 @@ class Consumer(Closing):
         return True
 
     def flush(self) -> Coroutine[Any, Any, bool]:
-        """Wait until all that was settled is durable; then it is never delivered again, but for what was requeued.
+        """Wait until all settlements so far are durable, so that only requeued messages can be delivered again.
 
-        Returns False if a settlement is not known to be durable, so that its message may be delivered again: the
-        connection was lost since the last flush, or the dead letter of a rejected message is waiting for its target.
+        Returns:
+            An awaitable that gives True, or False if a settled message may be redelivered: the connection was lost
+                since the last flush, or a rejected message's dead letter is waiting for its target.
         """
         # The caller is looked up here because `wait_for` and `gather` run the coroutine in another task.
         try:
@@ -136,7 +144,7 @@ class Consumer(Closing):
         self._missed_by.update(tasks)
 
     async def close(self) -> None:
-        """Send what is settled, wait until it is durable, and end the stream."""
+        """Send the pending settlements, wait until they are durable, and end the stream."""
         running = self._running
         if running is None:
             return
@@ -179,14 +187,14 @@ class Consumer(Closing):
                     await self._wanted.wait()
 
     def _on_connection_lost(self) -> None:
-        """The connection is gone: what it has brought comes again, but for what counts as acknowledged."""
+        """Discard the buffered deliveries, which will be redelivered, unless they were auto-acknowledged."""
         self._settlements.mark_lost()
         if not self._start.no_ack:
             self._ready.clear()
         self._wake()
 
     async def _stream(self, stub: StoreServiceStub) -> None:
-        """One connection, to its end."""
+        """Run one Consume stream until it ends."""
         call: Call = stub.Consume()
         batch_size = max(1, min(self._start.prefetch // 4, 256))
         current_task = partial(asyncio.current_task, asyncio.get_running_loop())

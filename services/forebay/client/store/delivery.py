@@ -1,4 +1,4 @@
-"""A message that came from a queue, and what is to become of it."""
+"""Deliveries from a queue, and the buffer that batches their settlements."""
 
 from collections.abc import Callable, Iterable, Iterator
 from weakref import WeakSet
@@ -8,7 +8,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 
 class SettlementBuffer:
-    """Numbers of deliveries by what became of them, until they are taken for a request."""
+    """Buffers one stream's settlements and credit for the next request, and tracks which are durable."""
 
     def __init__(
         self,
@@ -18,9 +18,9 @@ class SettlementBuffer:
         on_missed: Callable[[Iterable[object]], None],
         current_task: Callable[[], object] = lambda: None,
     ) -> None:
-        """`first` is called when the first is given after a request, `on_batch` when `batch_size` have gathered.
+        """`on_first` is called for the first settlement after a request, and `on_batch` at `batch_size`.
 
-        `on_missed` is called when it is known that the store may not have some of them, with the tasks that gave them.
+        `on_missed` is called when settlements may have been lost, with the tasks that made them.
         """
         self._batch_size = batch_size
         self._on_first = on_first
@@ -38,29 +38,29 @@ class SettlementBuffer:
         self._buffered = 0
         self._credit = 0
         self.submitted = 0
-        """Deliveries that were settled."""
+        """Number of deliveries that the application has settled."""
         self.durable = 0
-        """Deliveries whose settlement the store has on disk."""
+        """Number of settlements that the store has confirmed."""
         self.lost = False
-        """The stream is gone: the store delivers again what it has not."""
+        """Whether the stream has ended. Messages with unconfirmed settlements may be redelivered."""
 
     def ack(self, number: int) -> None:
-        """Done with."""
+        """Buffer an acknowledgement."""
         self._acked.append(number)
         self._count()
 
     def requeue(self, number: int) -> None:
-        """To be delivered again."""
+        """Buffer a requeue."""
         self._requeued.append(number)
         self._count()
 
     def reject(self, number: int) -> None:
-        """Not wanted."""
+        """Buffer a rejection."""
         self._rejected.append(number)
         self._count()
 
     def mark_lost(self) -> None:
-        """The stream is gone."""
+        """Record that the stream has ended."""
         if not self.lost and self.durable < self.submitted:
             self._report_missed()
         self.lost = True
@@ -103,13 +103,13 @@ class SettlementBuffer:
             self._on_batch()
 
     def grant(self, credit: int) -> None:
-        """Allow so many more deliveries."""
+        """Buffer credit for more deliveries."""
         self._credit += credit
         if self._credit >= self._batch_size:
             self._on_batch()
 
     def take(self) -> pb.ConsumeRequest | None:
-        """All that has gathered; None when that is nothing."""
+        """Return a request with everything buffered, or None if there is nothing to send."""
         if not self._buffered and not self._credit:
             return None
         request = pb.ConsumeRequest(credit=self._credit)
@@ -126,7 +126,7 @@ class SettlementBuffer:
 
 
 def consecutive_runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
-    """First number and length of each run of consecutive ones; sorts the list."""
+    """Yield the first number and length of each run of consecutive numbers. Sorts the list in place."""
     if not numbers:
         return
     numbers.sort()
@@ -143,55 +143,67 @@ def consecutive_runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
 
 
 class Delivery:
-    """One message of a consumption. Settle each once: until then it counts against the prefetch.
+    """A message received by a `Consumer`. It counts against the prefetch limit until it is settled.
 
-    What is settled after its connection was lost, or never, is delivered again. All three ways return at once and are
-    gathered; `Consumer.flush` waits until they are durable. They raise `SettledError` the second time, and where
-    deliveries count as acknowledged when they are sent.
+    Call exactly one of `ack`, `requeue` and `reject`. They return immediately and are sent in batches; `Consumer.flush`
+    waits until they are durable. A message that is never settled, or is settled after its connection was lost, is
+    redelivered.
     """
 
     __slots__ = ("_delivery", "_settlements")
 
     def __init__(self, delivery: pb.Delivery, settlements: SettlementBuffer | None) -> None:
-        """`settlements` of its stream; None: it is settled already."""
+        """`settlements` is the stream's buffer, or None for an auto-acknowledged delivery."""
         self._delivery = delivery
         self._settlements = settlements
 
     @property
     def raw(self) -> pb.Delivery:
-        """As it came over the wire."""
+        """The underlying protobuf delivery."""
         return self._delivery
 
     @property
     def message(self) -> pb.Message:
-        """What was published."""
+        """The published message, with its address and headers."""
         return self._delivery.message
 
     @property
     def body(self) -> bytes:
-        """What it says."""
+        """The payload."""
         return self._delivery.message.body
 
     @property
     def deliveries(self) -> int:
-        """How often it was delivered before."""
+        """Number of previous deliveries of the message."""
         return self._delivery.deliveries
 
     @property
     def position(self) -> int:
-        """Its place in the queue; grows, not without gaps."""
+        """Position in the queue. Positions increase, but may have gaps."""
         return self._delivery.position
 
     def ack(self) -> None:
-        """Done with it: it is removed from the queue."""
+        """Acknowledge the message, which removes it from the queue.
+
+        Raises:
+            SettledError: It is already settled, or the consumer uses `no_ack`.
+        """
         self._settled().ack(self._delivery.number)
 
     def requeue(self) -> None:
-        """Not done with it: it goes back to its place, which counts as a delivery."""
+        """Return the message to its original position. The delivery counts toward the delivery limit.
+
+        Raises:
+            SettledError: It is already settled, or the consumer uses `no_ack`.
+        """
         self._settled().requeue(self._delivery.number)
 
     def reject(self) -> None:
-        """Not wanted: it is dead-lettered, or removed where the queue has no dead letters."""
+        """Dead-letter the message, or drop it if the queue has no dead-letter address.
+
+        Raises:
+            SettledError: It is already settled, or the consumer uses `no_ack`.
+        """
         self._settled().reject(self._delivery.number)
 
     def _settled(self) -> SettlementBuffer:

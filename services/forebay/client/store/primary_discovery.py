@@ -1,4 +1,4 @@
-"""The way to the pod of a store that is primary: every pod answers, and those that are not primary name it."""
+"""Finds a Store's primary by following the NOT_PRIMARY redirects of its mirrors."""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -15,34 +15,34 @@ from forebay.runtime import ClientChannel, cancellation, from_rpc_error
 
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['StoreService'].full_name}/Publish"
 NOT_PRIMARY = "NOT_PRIMARY"
-"""Reason of a pod that only keeps a copy."""
+"""Error reason with which a mirror redirects a call."""
 ADDRESS = "address"
-"""Fact beside it: where the primary is."""
+"""Key of the primary's address in that error's metadata."""
 
 
 class Endpoint(NamedTuple):
-    """To one pod, for one call or stream."""
+    """The pod to use for one call or stream."""
 
     stub: StoreServiceStub
     address: str
-    """Where the pod is, as another has told; empty: where the client was sent first."""
+    """The address from a redirect; empty for the bootstrap address."""
 
 
 class Redirect(IntEnum):
-    """Where a call that has failed may be made instead, at once."""
+    """The target at which a failed call can be retried immediately."""
 
     NONE = 0
     BOOTSTRAP = 1
-    """Where the client was sent first: whoever answers there knows the primary, or will soon."""
+    """The address that the client was created with. Any pod there knows the primary, or soon will."""
     PRIMARY = 2
-    """At the pod that was named as primary."""
+    """The pod that a redirect named."""
 
 
 class PrimaryRoute:
-    """Calls go to where the client was sent first, or to the primary once that has been named."""
+    """Sends calls to the bootstrap address, or to the primary once a redirect has named it."""
 
     def __init__(self, channel: ClientChannel, connect: Callable[[str], ClientChannel]) -> None:
-        """The channel is the route's from now on, and closed with it. connect: a channel to an address."""
+        """Take ownership of the bootstrap `channel`. `connect` opens a channel to another address."""
         self._bootstrap = channel
         self._connect = connect
         self._primary: ClientChannel | None = None
@@ -50,11 +50,11 @@ class PrimaryRoute:
         self._closed = False
 
     def endpoint(self) -> Endpoint:
-        """For the next call or stream, which has to be within `cut_off`: when one fails, others may be ended too."""
+        """Return the endpoint for the next call. Make it inside `cut_off`: another failure may close the channel."""
         return Endpoint(_stub((self._primary or self._bootstrap).get()), self._address)
 
     async def failed(self, error: AioRpcError, endpoint: Endpoint) -> Redirect:
-        """Learn from a call that went that way and has failed. Raises `ClosedError` once the route is closed."""
+        """Update the route after a failed call, and return where to retry. Raises `ClosedError` after `close`."""
         if self._closed:
             raise ClosedError("the store client is closed") from error
         if endpoint.address != self._address:  # another call has already changed the route
@@ -68,7 +68,7 @@ class PrimaryRoute:
         return Redirect.NONE
 
     async def close(self) -> None:
-        """End all calls and connections."""
+        """Close all calls and connections."""
         self._closed = True
         await self._forget_primary()
         await self._bootstrap.close()
@@ -87,14 +87,14 @@ class PrimaryRoute:
 
 
 def _stub(channel: grpc.aio.Channel) -> StoreServiceStub:
-    """One whose Publish takes requests that are serialised already."""
+    """Create a stub whose Publish accepts serialised requests."""
     stub = StoreServiceStub(channel)
     stub.Publish = channel.stream_stream(PUBLISH, response_deserializer=pb.PublishResponse.FromString)
     return stub
 
 
 def cut_off() -> AbstractContextManager[None]:
-    """For a call whose channel may be closed meanwhile: see `cancellation.cut_off`."""
+    """Guard a call whose channel may be closed concurrently; see `cancellation.cut_off`."""
     return cancellation.cut_off(_demoted)
 
 

@@ -1,4 +1,4 @@
-"""Publishing messages: requests out, confirms in, over as many connections as it takes."""
+"""Publishes messages with confirms over a stream that reconnects and retransmits automatically."""
 
 import asyncio
 import heapq
@@ -25,7 +25,7 @@ from forebay.runtime import Clock, SystemClock, protowire
 Call = grpc.aio.StreamStreamCall[Any, pb.PublishResponse]
 
 CLOSE_SECONDS = 5.0
-"""How long the store may take to end a stream that we have ended."""
+"""How long `close` waits for the store to end the stream."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -36,23 +36,23 @@ Waiter = asyncio.Future[pb.Confirm | None]
 
 
 class ConfirmWaiters:
-    """Futures by the number of the last message that they wait for; confirms have to come in order."""
+    """Futures that wait for outcomes, ordered by sequence number. Confirms must arrive in order."""
 
     def __init__(self) -> None:
         self._waiting: list[tuple[int, int, bool, Waiter]] = []
-        """A heap: number, order of coming, whether it takes care of that message's outcome."""
+        """A heap of sequence number, arrival order, whether the waiter claims the outcome, and the future."""
         self._order = count()
         self._failed = 0
-        """Messages that are not kept, and that nobody took care of."""
+        """Number of messages that were not stored and whose outcome no waiter claimed."""
         self._first: pb.Confirm | None = None
-        """What became of the first of them."""
+        """The confirm of the first such message."""
 
     def wait_for_outcome(self, number: int) -> Waiter:
-        """Gives the confirm that the message is in; whoever asks takes care of it."""
+        """Return a future for a message's confirm. The caller is responsible for handling a failure."""
         return self._wait(number, claims=True)
 
     def wait_through(self, number: int) -> Waiter:
-        """Gives None once all messages up to that number have their outcomes."""
+        """Return a future that resolves to None once all messages up to `number` have outcomes."""
         return self._wait(number, claims=False)
 
     def _wait(self, number: int, *, claims: bool) -> Waiter:
@@ -61,7 +61,7 @@ class ConfirmWaiters:
         return waiter
 
     def confirm(self, confirm: pb.Confirm) -> None:
-        """A run of messages has its outcome."""
+        """Resolve the waiters for a confirmed range."""
         claimed = 0
         while self._waiting and self._waiting[0][0] < confirm.first + confirm.count:
             _, _, claims, waiter = heapq.heappop(self._waiting)
@@ -73,14 +73,14 @@ class ConfirmWaiters:
             self._first = self._first or confirm
 
     def fail(self, error: Exception) -> None:
-        """No more outcomes come."""
+        """Fail all waiters."""
         for *_, waiter in self._waiting:
             if not waiter.done():
                 waiter.set_exception(error)
         self._waiting.clear()
 
     def raise_if_failed(self) -> None:
-        """Raise `NotKeptError` if messages were not kept since the last time, but for those that were taken care of."""
+        """Raise `NotKeptError` if any unclaimed message has failed since the last call."""
         failed, first = self._failed, self._first
         self._failed, self._first = 0, None
         if first is not None:
@@ -93,62 +93,62 @@ MAX_MESSAGE_BYTES = 64 << 20
 
 
 class Request(NamedTuple):
-    """Messages that go together."""
+    """Messages that are sent in one PublishRequest."""
 
     first: int
-    """Number of the first."""
+    """Sequence number of the first message."""
     contents: list[bytes]
-    """Each message, serialised."""
+    """The serialised messages."""
     size_bytes: int
 
     @property
     def end(self) -> int:
-        """Number behind the last."""
+        """The sequence number after the last message."""
         return self.first + len(self.contents)
 
     def encoded(self) -> bytes:
-        """The PublishRequest, serialised."""
+        """Return the serialised PublishRequest."""
         return pb.PublishRequest(first=self.first).SerializeToString() + protowire.repeated(MESSAGES, self.contents)
 
 
 class PublishWindow:
-    """Messages in their order, cut into requests as they are taken. A number belongs to each."""
+    """Numbers messages, batches them into requests, and keeps them for retransmission until they are confirmed."""
 
     def __init__(self, settings: PublishSettings, first: int = 1) -> None:
         """`first` is the number of the first message."""
         self._settings = settings
         self.next = first
-        """Number that the next message gets."""
+        """Sequence number of the next message."""
         self.settled = first
         """Number of the first message without an outcome."""
         self.size_bytes = 0
-        """Octets of the messages without an outcome."""
+        """Size of the unconfirmed messages."""
         self._waiting: list[bytes] = []
-        """Not in a request yet, each serialised."""
+        """Serialised messages that are not in a request yet."""
         self._next_unbatched = first
-        """Number of the first of them."""
+        """Sequence number of the first of those."""
         self._requests: deque[Request] = deque()
-        """What was taken."""
+        """Requests that have been built and are not fully confirmed."""
         self._sent = 0
-        """How many of the requests are on their way over the present stream."""
+        """Number of those that were sent on the current stream."""
         self._end = first
-        """Number behind the last message on its way."""
+        """The sequence number after the last message sent."""
 
     def __len__(self) -> int:
         return self.next - self.settled
 
     @property
     def full(self) -> bool:
-        """Nothing should be added now."""
+        """Whether the window has reached a limit."""
         return len(self) >= self._settings.window_messages or self.size_bytes >= self._settings.window_octets
 
     @property
     def ready(self) -> bool:
-        """There is a request to take."""
+        """Whether there is a request to send."""
         return self._sent < len(self._requests) or bool(self._waiting)
 
     def add(self, messages: Sequence[pb.Message]) -> int:
-        """Number messages, and keep them; the number of the last. Stops with `OversizedError` at one above 64 MiB."""
+        """Add messages and return the last one's number. Stops with `OversizedError` at one above 64 MiB."""
         contents = [message.SerializeToString() for message in messages]
         size = sum(map(len, contents))
         for at, content in enumerate(contents if size > MAX_MESSAGE_BYTES else ()):
@@ -165,7 +165,7 @@ class PublishWindow:
         return self.next - 1
 
     def take(self) -> bytes:
-        """The next request to send, serialised; only when there is one."""
+        """Return the next serialised request. Call it only if `ready`."""
         if self._sent == len(self._requests):
             self._requests.append(self._build_request())
         request = self._requests[self._sent]
@@ -185,10 +185,7 @@ class PublishWindow:
         return request
 
     def settle(self, confirm: pb.Confirm) -> None:
-        """Let go of what has an outcome now.
-
-        Raises `ProtocolError` when it is not about the messages whose turn it is.
-        """
+        """Release confirmed messages. Raises `ProtocolError` for an unknown outcome or an out-of-order confirm."""
         if confirm.outcome not in _OUTCOMES:
             raise ProtocolError(f"the store returned unknown outcome {confirm.outcome}: upgrade the client")
         if confirm.first != self.settled or not 0 < confirm.count <= self._end - self.settled:
@@ -202,7 +199,7 @@ class PublishWindow:
             self._sent -= 1
 
     def rewind(self) -> None:
-        """The stream is lost: all that has no outcome is to be sent again, the first request without what has one."""
+        """Prepare to resend all unconfirmed messages on a new stream."""
         self._sent, self._end = 0, self.settled
         if self._requests and self._requests[0].first < self.settled:
             request = self._requests[0]
@@ -214,10 +211,10 @@ _OUTCOMES = {pb.OUTCOME_CONFIRMED, pb.OUTCOME_UNROUTED, pb.OUTCOME_REFUSED, pb.O
 
 
 class Publisher:
-    """One stream of numbered messages; made by `Store.publisher`, and used within `async with`.
+    """A stream of numbered messages. Create it with `Store.publisher` and use it with `async with`.
 
-    What has no outcome when a connection ends is sent again over the next, under the same name and numbers, so nothing
-    is kept twice. Leaving the context waits for all outcomes, as `flush` does; leaving it by an exception does not.
+    After a lost connection, unconfirmed messages are resent with the same name and numbers, so the store deduplicates
+    them. Leaving the context calls `flush`, unless an exception is propagating.
     """
 
     def __init__(
@@ -228,12 +225,12 @@ class Publisher:
         settings: PublishSettings | None = None,
         clock: Clock | None = None,
     ) -> None:
-        """`route` is asked for anew for every connection; see `Store.publisher` for the rest."""
+        """See `Store.publisher` for the arguments."""
         self.name = name or token_hex(8)
         self.tally = PublishTally()
-        """What is known so far."""
+        """Counts of the outcomes received so far."""
         self.blocked = ""
-        """Why the store takes nothing at the moment; empty: it does."""
+        """The reason why the store currently blocks publishing; empty if it does not."""
         self._route = route
         self._settings = settings or PublishSettings()
         self._window = PublishWindow(self._settings, first)
@@ -260,20 +257,30 @@ class Publisher:
 
     @property
     def over(self) -> bool:
-        """It has failed, or was closed: it takes nothing any more."""
+        """Whether the publisher has failed or is closed."""
         return self._ending or (self._running is not None and self._running.done())
 
     def start(self) -> None:
-        """Begin; what `async with` does."""
+        """Start the stream. `async with` calls this."""
         self._running = asyncio.get_running_loop().create_task(self._run(), name="publisher")
         self._running.add_done_callback(self._ended)
 
     async def send(self, messages: Sequence[pb.Message]) -> int:
-        """Publish messages in their order, once there is room in the window; the number of the last.
+        """Queue messages for sending, waiting only while the unconfirmed window is full.
 
-        They are sent in requests of what has gathered meanwhile. `settled` or `flush` wait for the outcomes. Raises
-        `ServiceError` or `ClientError` when the publisher has failed. A message above 64 MiB, which no store accepts,
-        raises `NotKeptError` here: the messages before it are sent, the rest are not, and the publisher stays usable.
+        They are batched automatically. Use `settled` or `flush` to wait for their outcomes.
+
+        Args:
+            messages: The messages, in publish order.
+
+        Returns:
+            The sequence number of the last message.
+
+        Raises:
+            NotKeptError: A message exceeds 64 MiB, which no store accepts. Earlier messages are sent, later ones are
+                not, and the publisher stays usable.
+            ServiceError: The stream failed permanently.
+            ClientError: The publisher is not running, or the store violated the protocol.
         """
         step = self._settings.batch_messages
         number = self._window.next - 1
@@ -284,36 +291,55 @@ class Publisher:
         return number
 
     async def publish(self, message: pb.Message) -> pb.Outcome:
-        """Publish one message and wait for its outcome, which is CONFIRMED or DUPLICATE.
+        """Publish one message and wait for its outcome.
 
-        Raises `NotKeptError` for any other, and what `send` raises.
+        Args:
+            message: The message.
+
+        Returns:
+            `OUTCOME_CONFIRMED` or `OUTCOME_DUPLICATE`.
+
+        Raises:
+            NotKeptError: The message was unrouted or refused.
+            ServiceError: The stream failed permanently.
+            ClientError: The publisher is not running, or the store violated the protocol.
         """
         await self._wait_for_capacity()
         waiter = self._confirmations.wait_for_outcome(self._window.add([message]))
         self._has_work.set()
         confirm = await waiter
-        assert confirm is not None  # noqa: S101 what `wait_for_outcome` promises
+        assert confirm is not None  # noqa: S101 - guaranteed by `wait_for_outcome`
         if confirm.outcome not in KEPT:
             raise not_kept(1, confirm)
         return confirm.outcome
 
     async def settled(self, number: int) -> None:
-        """Wait until every message up to that number has its outcome. Raises what `send` raises."""
+        """Wait until every message up to a sequence number has an outcome.
+
+        Args:
+            number: A number returned by `send`.
+
+        Raises:
+            ServiceError: The stream failed permanently.
+            ClientError: The publisher is not running, or the store violated the protocol.
+        """
         self._check()
         if number >= self._window.settled:
             await self._confirmations.wait_through(number)
 
     async def flush(self) -> None:
-        """Wait until every message has its outcome.
+        """Wait until every message has an outcome.
 
-        Raises `NotKeptError` when some that were given to `send` since the last flush are not kept, and what `send`
-        raises.
+        Raises:
+            NotKeptError: A message passed to `send` since the last flush was unrouted or refused.
+            ServiceError: The stream failed permanently.
+            ClientError: The publisher is not running, or the store violated the protocol.
         """
         await self.settled(self._window.next - 1)
         self._confirmations.raise_if_failed()
 
     async def close(self) -> None:
-        """End the stream. What has no outcome by then may or may not be kept."""
+        """End the stream. Messages without an outcome may or may not be stored."""
         if self._running is None:
             return
         self._ending = True
@@ -335,7 +361,7 @@ class Publisher:
             raise self._error
 
     def _ended(self, running: "asyncio.Task[None]") -> None:
-        """Nothing more comes: tell those who wait."""
+        """Fail all waiters once the stream task has finished."""
         error = None if running.cancelled() else running.exception()
         self._error = error if isinstance(error, Exception) else ClosedError("the publisher is closed")
         self._confirmations.fail(self._error)
@@ -354,7 +380,7 @@ class Publisher:
                 await self._retrying.wait_after(error, led=redirect is Redirect.PRIMARY)
 
     async def _stream(self, stub: StoreServiceStub) -> None:
-        """One connection, to its end."""
+        """Run one Publish stream until it ends."""
         call: Call = stub.Publish()
         writing = asyncio.ensure_future(self._write(call))
         try:

@@ -1,4 +1,4 @@
-"""Backing queues: the messages of a queue in order, in memory and on disk, ready or held by somebody."""
+"""Backing queues: ordered storage of a queue's ready and unacknowledged messages, in memory and on disk."""
 
 from forebay.store.backing.protocol import BackingQueue, Batch, Bodies, Browsed, Insides
 from forebay.store.backing.registry import Site, open_queue

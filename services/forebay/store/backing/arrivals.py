@@ -1,4 +1,4 @@
-"""Messages on their way into a queue, as columns."""
+"""A batch of newly published messages in columnar form."""
 
 from array import array
 from collections.abc import Iterator, Sequence
@@ -9,10 +9,14 @@ from forebay.store.backing.run import Arrival, Run
 
 
 class Arrivals(Sequence[Arrival]):
-    """What a queue is given at once; one of them is an `Arrival`.
+    """A sequence of `Arrival` values stored as columns.
 
-    sizes: octets of each content. stored: as in a `Run`; None when the queue keeps all contents itself. expiries: None
-    when all are 0. priorities: None when all are 0. persistent: an octet for each, 1 for yes, where they differ.
+    Args:
+        sizes: Size of each content in bytes.
+        stored: As in `Run`; None if all contents are embedded in the index.
+        expiries: None if all are 0.
+        priorities: None if all are 0.
+        persistent: One value for all messages, or one byte per message (1 for persistent).
     """
 
     __slots__ = ("contents", "expiries", "ids", "persistent", "priorities", "sizes", "stored")
@@ -38,7 +42,7 @@ class Arrivals(Sequence[Arrival]):
 
     @classmethod
     def of(cls, arrivals: Sequence[Arrival]) -> "Arrivals":
-        """The same messages as columns; at least one."""
+        """Convert a non-empty sequence of arrivals to columns."""
         if isinstance(arrivals, Arrivals):
             return arrivals
         contents, ids, embedded, expiries, priorities, persistent = zip(*arrivals, strict=True)
@@ -72,7 +76,7 @@ class Arrivals(Sequence[Arrival]):
         )
 
     def runs(self, first: int) -> Iterator[Run]:
-        """Runs of those that are persistent or not, numbered from there on."""
+        """Yield runs numbered from `first`, split wherever persistence changes."""
         if isinstance(self.persistent, bool):
             yield self._run(first, 0, len(self), persistent=self.persistent)
             return

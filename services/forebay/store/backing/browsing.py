@@ -1,4 +1,4 @@
-"""Looking at messages of a queue, those that are held among them, without taking any."""
+"""Reads a queue's messages, including held ones, without removing them."""
 
 from collections.abc import Iterable
 
@@ -10,13 +10,13 @@ from forebay.store.backing.runqueue import count_fitting
 from forebay.store.backing.stages import QueueStages
 
 WINDOW = 512
-"""Numbers on disk that are read at once."""
+"""Sequence numbers read from disk at a time."""
 
 
 async def browse(
     stages: QueueStages, pending: HeldMessages, loader: MessageLoader, seq: int, count: int, max_bytes: int
 ) -> Browsed:
-    """Messages from a number on, at most so many and so many octets, but one. `next` is a number, too."""
+    """Return messages from `seq` on, within the limits but at least one. `next` is a sequence number."""
     candidates = [*stages.q4, *stages.q3, *pending, *stages.q2, *stages.q1]
     delta = stages.delta
     if delta.count and total(_first((run for run in candidates if run.first < delta.start), seq, count + 1)) <= count:
@@ -44,7 +44,7 @@ async def _read_delta(seqs: range, loader: MessageLoader, seq: int, count: int) 
 
 
 def _first(runs: Iterable[Run], seq: int, count: int) -> list[Run]:
-    """The first messages from that number on, in order and each once."""
+    """Return the first `count` messages from `seq` on, in order and without duplicates."""
     found: list[Run] = []
     for run in sorted(runs, key=lambda run: run.first):
         if run.last >= seq and count > 0:

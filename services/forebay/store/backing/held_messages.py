@@ -1,4 +1,4 @@
-"""Messages that were handed out and not settled yet."""
+"""Tracks the messages that have been fetched from a queue but not yet acknowledged or requeued."""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
@@ -8,23 +8,22 @@ from forebay.store.errors import UnknownSpanError
 
 
 class HeldMessages:
-    """Held messages by sequence number; contents in memory or not."""
+    """Held messages, ordered by sequence number. Their contents may be paged out."""
 
     def __init__(self) -> None:
         self._firsts: list[int] = []
         self._runs: list[Run] = []
         self.count = 0
-        """Messages."""
         self.size_bytes = 0
         self.ram_count = 0
-        """Messages whose contents are in memory."""
+        """Number of messages whose contents are in memory."""
         self.ram_bytes = 0
 
     def __iter__(self) -> Iterator[Run]:
         return iter(self._runs)
 
     def add(self, run: Run) -> None:
-        """A run was handed out."""
+        """Add a fetched run."""
         if not self._firsts or run.first > self._firsts[-1]:
             self._firsts.append(run.first)
             self._runs.append(run)
@@ -35,7 +34,7 @@ class HeldMessages:
         self._count(run, 1)
 
     def find(self, span: Span) -> list[Run]:
-        """The messages of a span, in order. Raises `UnknownSpanError` when any is not held."""
+        """Return the messages of a span, in order. Raises `UnknownSpanError` if any is not held."""
         start, stop = self._bounds(span)
         last = span.first + span.count
         return [
@@ -43,7 +42,7 @@ class HeldMessages:
         ]
 
     def take(self, span: Span) -> list[Run]:
-        """As `find`; they are no longer held."""
+        """Remove and return the messages of a span. Raises like `find`."""
         start, stop = self._bounds(span)
         last = span.first + span.count
         taken: list[Run] = []
@@ -63,7 +62,7 @@ class HeldMessages:
         return taken
 
     def overlapping(self, seqs: range) -> Iterator[range]:
-        """The numbers in a range that are held, as ranges."""
+        """Yield the held ranges within a range."""
         at = max(0, bisect_right(self._firsts, seqs.start) - 1)
         for run in self._runs[at:]:
             if run.first >= seqs.stop:
@@ -73,7 +72,7 @@ class HeldMessages:
                 yield part
 
     def without(self, ranges: Iterable[range]) -> Iterator[range]:
-        """What of these numbers is not held."""
+        """Yield the parts of these ranges that are not held."""
         for seqs in ranges:
             start = seqs.start
             for held in self.overlapping(seqs):
@@ -84,7 +83,7 @@ class HeldMessages:
                 yield range(start, seqs.stop)
 
     def page_out(self, count: int, page_out: Callable[[Run], Run]) -> int:
-        """Let go of the contents of so many messages, or a few more, the newest first; how many these were."""
+        """Page out whole runs, newest first, until `count` messages are reached. Return the number paged out."""
         done = 0
         for at in range(len(self._runs) - 1, -1, -1):
             if done >= count or not self.ram_count:
@@ -98,7 +97,7 @@ class HeldMessages:
         return done
 
     def _bounds(self, span: Span) -> tuple[int, int]:
-        """Positions of the runs that hold the span."""
+        """Return the slice bounds of the runs that cover a span."""
         stop = span.first + span.count
         start = at = bisect_right(self._firsts, span.first) - 1
         seq = span.first

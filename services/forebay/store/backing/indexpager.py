@@ -1,4 +1,4 @@
-"""What a queue tells its index beside arrivals: messages that leave the memory, and deliveries."""
+"""Writes paged-out messages and delivery counts to the queue index."""
 
 from array import array
 from collections.abc import Iterable
@@ -10,15 +10,15 @@ from forebay.store.backing.run import Run
 
 
 class IndexPager:
-    """A `Pager`. Persistent messages are in the index from the start, the others only when they leave the memory."""
+    """A `Pager` backed by the index. Transient messages are indexed only when they are paged out."""
 
     def __init__(self, index: QueueIndex) -> None:
         self._index = index
         self.soonest = 0
-        """The first expiry of all that went to delta since `refresh_soonest`, or one before it; 0 for none."""
+        """Lower bound on the earliest expiry in delta; 0 for none."""
 
     def page_out(self, run: Run) -> Run:
-        """The messages without their contents."""
+        """See `Pager`."""
         if run.contents is None:
             return run
         if not run.filed and not (run.stored and 0 not in run.stored):
@@ -27,7 +27,7 @@ class IndexPager:
         return run.with_contents(None)
 
     def ensure_indexed(self, run: Run) -> None:
-        """Make sure that the index has all of the messages, when they expire included."""
+        """See `Pager`."""
         if not run.filed:
             self._publish(run)
         if run.expiries:
@@ -36,7 +36,7 @@ class IndexPager:
                 self.soonest = min(self.soonest or run.soonest, run.soonest)
 
     def refresh_soonest(self, seqs: range) -> None:
-        """Look up when the first of these expires."""
+        """Set `soonest` to the earliest expiry among these sequence numbers."""
         self.soonest = self._index.soonest(seqs)
 
     def _publish(self, run: Run) -> None:
@@ -45,7 +45,7 @@ class IndexPager:
 
 
 def run_to_batch(run: Run) -> EntryBatch:
-    """A run as the index takes it."""
+    """Convert a run to index entries."""
     bodies: list[bytes | None] | None = None
     if run.contents is not None:
         bodies = [*run.contents]
@@ -55,7 +55,7 @@ def run_to_batch(run: Run) -> EntryBatch:
 
 
 def count_delivery(index: QueueIndex, run: Run) -> None:
-    """Tell the index that these messages are handed out once more."""
+    """Increment the delivery count of these messages in the index."""
     if not run.filed:
         return
     if run.deliveries is None:
@@ -65,7 +65,7 @@ def count_delivery(index: QueueIndex, run: Run) -> None:
 
 
 def deliveries_after_requeue(run: Run) -> "array[int] | None":
-    """Deliveries of messages that go back, the one that ends now included."""
+    """Return the delivery counts of held messages, including the current delivery if it counts."""
     if not run.counted:
         return run.deliveries
     if run.deliveries is None:
@@ -74,7 +74,7 @@ def deliveries_after_requeue(run: Run) -> "array[int] | None":
 
 
 def record_deliveries(index: QueueIndex, first: int, deliveries: Iterable[int]) -> None:
-    """Tell the index how often each of some consecutive messages was delivered; those that never were are left out."""
+    """Write the non-zero delivery counts of consecutive messages to the index."""
     for times, group in groupby(deliveries):
         count = sum(1 for _ in group)
         if times:

@@ -1,4 +1,4 @@
-"""Bringing messages back from the disk."""
+"""Loads messages from disk."""
 
 from collections.abc import Iterator, Sequence
 
@@ -9,7 +9,7 @@ from forebay.store.backing.run import Run
 
 
 class MessageLoader:
-    """Reads from the index in threads, and from the message stores as those have it."""
+    """Reads entries from the queue index, in worker threads, and bodies from the message stores."""
 
     def __init__(self, index: QueueIndex, bodies: Bodies, transient: Bodies) -> None:
         self._index = index
@@ -17,11 +17,11 @@ class MessageLoader:
         self._transient = transient
 
     async def read_range(self, seqs: range) -> list[Run]:
-        """What the index has in a range, in order; contents are in memory where all of a run are embedded."""
+        """Return the indexed messages in a range, in order. A run has contents only if all of them are embedded."""
         return [batch_to_run(batch) for batch in await in_thread(lambda: self._index.read_batches(seqs))]
 
     async def contents(self, runs: Sequence[Run]) -> list[Run]:
-        """The same messages, in order, with their contents in memory; those that cannot be read are missing."""
+        """Return the same messages with their contents loaded, omitting any that are unreadable."""
         embedded = [run for run in runs if run.contents is None and not _all_stored(run)]
         batches = await in_thread(lambda: [self._index.read_batches(run.seqs) for run in embedded]) if embedded else []
         read = dict(zip((run.first for run in embedded), batches, strict=True))
@@ -35,7 +35,7 @@ class MessageLoader:
         return loaded
 
     async def _fetch(self, runs: Sequence[Run]) -> dict[bytes, bytes | None]:
-        """Contents by id of what the message stores have."""
+        """Return the contents that are in the message stores, by ID."""
         found: dict[bytes, bytes | None] = {}
         for persistent, store in ((True, self._bodies), (False, self._transient)):
             wanted = [run for run in runs if run.contents is None and run.persistent is persistent]
@@ -45,7 +45,7 @@ class MessageLoader:
 
 
 def batch_to_run(batch: EntryBatch) -> Run:
-    """Entries of the index as a run."""
+    """Convert index entries to a run."""
     first, ids, sizes, expiries, bodies, persistent, deliveries = batch
     stored = bytes(body is None for body in bodies) if bodies else b"\x01" * len(ids)
     embedded = [body for body in bodies or () if body is not None]
@@ -66,7 +66,7 @@ def _all_stored(run: Run) -> bool:
 
 
 def _with_loaded_contents(run: Run, batches: list[EntryBatch], stored: dict[bytes, bytes | None]) -> Iterator[Run]:
-    """What of a run was read."""
+    """Yield the parts of a run whose contents were read."""
     if run.stored is None and len(batches) == 1 and len(batches[0].ids) == len(run):
         bodies = [body for body in batches[0].bodies or () if body is not None]
         if len(bodies) == len(run):
@@ -81,7 +81,7 @@ def _with_loaded_contents(run: Run, batches: list[EntryBatch], stored: dict[byte
 
 
 def _readable_parts(run: Run, contents: list[bytes | None]) -> Iterator[Run]:
-    """The parts of a run without a hole in its contents."""
+    """Split a run around the contents that are missing."""
     start = 0
     for stop in range(len(contents) + 1):
         if stop == len(contents) or contents[stop] is None:

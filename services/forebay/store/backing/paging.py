@@ -1,4 +1,4 @@
-"""Cutting what is in memory down to the target, a bounded step at a time."""
+"""Pages messages out of memory, in bounded steps, to meet a queue's memory target."""
 
 from math import inf
 
@@ -8,20 +8,20 @@ from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.stages import QueueStages
 
 PAGE_OUT_MESSAGES = 8000
-"""Messages whose contents go at once."""
+"""Maximum number of contents paged out in one step."""
 
 MIN_BETAS = 16384
-"""Messages of which all but the content may be in memory, whatever the target."""
+"""Messages whose metadata may stay in memory regardless of the target."""
 
 MIN_DELTA_BATCH = 4096
-"""Messages that leave the memory altogether, at least, once there are too many of these."""
+"""Minimum number of messages moved to delta at a time."""
 
 Q3_HEAD_MESSAGES = 256
-"""Messages at the head of q3 that stay: they are needed next."""
+"""Messages at the head of q3 that are never moved to delta, because they are needed next."""
 
 
 class PagingPolicy:
-    """Keeps a queue near its target."""
+    """Decides which messages of a queue to page out."""
 
     def __init__(self, stages: QueueStages, pending: HeldMessages, rates: QueueRates, pager: IndexPager) -> None:
         self._stages = stages
@@ -31,17 +31,17 @@ class PagingPolicy:
 
     @property
     def ram_count(self) -> int:
-        """Messages whose contents are in memory."""
+        """Number of messages whose contents are in memory."""
         return self._stages.ram_count + self._pending.ram_count
 
     @property
     def under_pressure(self) -> bool:
-        """More than the target is in memory, or something had to go."""
+        """Whether the queue has reached its target or has paged-out messages."""
         stages = self._stages
         return self.ram_count >= self._rates.target or stages.q3.count > 0
 
     def reduce(self) -> bool:
-        """One step; False when nothing was to be done, or nothing could be."""
+        """Run one paging step, and return whether it changed anything."""
         if self._rates.target == inf:
             return False
         before = self.ram_count, self._stages.delta.count
@@ -55,12 +55,12 @@ class PagingPolicy:
         return before != (self.ram_count, stages.delta.count)
 
     def reduce_fully(self) -> None:
-        """As many steps as there are."""
+        """Run paging steps until nothing changes."""
         while self.reduce():
             pass
 
     def _page_out(self, quota: int) -> None:
-        """Of ready and held messages the kind that grows faster goes first."""
+        """Page out ready or held messages, starting with whichever kind grows faster."""
         if self._rates.acks_grow_faster:
             quota -= self._pending.page_out(quota, self._pager.page_out)
             self._stages.alphas_to_betas(quota)

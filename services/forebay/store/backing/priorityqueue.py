@@ -1,4 +1,4 @@
-"""A queue with priorities: one backing queue a level, the highest first."""
+"""A priority queue built from one backing queue per priority level."""
 
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
@@ -21,16 +21,16 @@ from forebay.store.backing.run import Arrival, Run, Span, total
 T = TypeVar("T")
 
 RANK = 48
-"""Bits of a position below the rank of its level, which is 0 for the highest."""
+"""Bit offset of the level's rank in a position. The highest priority has rank 0."""
 
 _IDLE = Batch((Taken(0),), (0,), (0,))
 
 
 class PriorityQueue:
-    """A `BackingQueue` over several of one level each. Runs and spans carry the level; counts are sums.
+    """A `BackingQueue` that delivers from the highest non-empty level and drops from the lowest.
 
-    levels: by priority, 0 first. A priority above the highest counts as that. A full queue loses the oldest messages
-    of the lowest priority.
+    `levels` is ordered by priority, 0 first. Priorities above the top level are clamped. Runs and spans carry their
+    level, and counts are sums over all levels.
     """
 
     def __init__(self, levels: Sequence[BackingQueue]) -> None:
@@ -131,12 +131,12 @@ class PriorityQueue:
             queue.requeue(part)
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
-        """See `optional.set_deliveries`."""
+        """See `protocol.set_deliveries`."""
         set_deliveries(self._levels[span.level], _without_level(span), times, on_disk_only=on_disk_only)
 
     @property
     def damage(self) -> QueueDamage:
-        """See `optional.get_damage`."""
+        """See `protocol.get_damage`."""
         return QueueDamage(*map(sum, zip(*map(get_damage, self._levels), strict=True)))
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
@@ -192,7 +192,7 @@ class PriorityQueue:
         return None
 
     def position(self, span: Span) -> int:
-        """The rank of the level and the sequence number."""
+        """Combine the level's rank with the sequence number."""
         return (self._top - span.level) << RANK | span.first
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
@@ -256,7 +256,7 @@ class PriorityQueue:
 
     @property
     def duration(self) -> float:
-        """See `BackingQueue`; of all levels together."""
+        """See `BackingQueue`. Computed over all levels together."""
         insides = self.insides()
         rates = sum(
             level.ingress_rate + level.egress_rate + level.ack_ingress_rate + level.ack_egress_rate for level in insides
@@ -280,7 +280,7 @@ class PriorityQueue:
                 queue.checkpoint()
 
     def mark(self, name: bytes, value: int) -> None:
-        """See `BackingQueue`; each level has every mark, as what it is about may be in any."""
+        """See `BackingQueue`. Every level stores the mark, because the messages that it describes may be in any."""
         for queue in self._levels:
             queue.mark(name, value)
 
@@ -319,7 +319,7 @@ class PriorityQueue:
         return ((level, self._levels[level]) for level in range(self._top, -1, -1))
 
     def _highest(self) -> BackingQueue | None:
-        """The highest level that has ready messages."""
+        """Return the highest level that has ready messages."""
         return next((queue for _, queue in self._highest_first() if len(queue)), None)
 
     def _by_level(self, spans: Sequence[Span]) -> Iterator[tuple[BackingQueue, list[Span]]]:
@@ -331,11 +331,10 @@ class PriorityQueue:
 
 
 def _parts(batch: Batch) -> Iterator[Batch]:
-    """A batch for each level."""
+    """Split a batch into one per level."""
     for taken, arrivals, releases in zip(*batch, strict=True):
         yield Batch((taken,), (arrivals,), (releases,))
 
 
 def _without_level(span: Span) -> Span:
-    """A span as the queue of its level knows it."""
     return Span(0, span.first, span.count)

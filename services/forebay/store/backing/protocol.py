@@ -1,4 +1,9 @@
-"""What a queue process needs of the queue under it; implementations are found by name, and proxies wrap each other."""
+"""The `BackingQueue` interface, which a queue process uses to store its messages.
+
+Implementations are looked up by name (see `registry`) and can be wrapped (see `proxy`). `get_damage` and
+`set_deliveries` call optional methods, so that a third-party implementation works without them. Sizes named `octets`
+are in bytes.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -9,48 +14,48 @@ from forebay.store.backing.run import Arrival, Run, Span
 
 
 class Bodies(Protocol):
-    """Contents that are not embedded; `MessageStore` is one."""
+    """Storage for contents that are not embedded in the index, such as a `MessageStore`."""
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
-        """Contents in the order of the ids; None for one that is not there or damaged."""
+        """Return the contents in the order of the IDs, with None for any that is missing or damaged."""
         ...
 
     def remove(self, ids: Sequence[bytes]) -> None:
-        """Take one reference from each."""
+        """Drop one reference to each ID."""
         ...
 
 
 class Batch(NamedTuple):
-    """What happened to a queue up to one instant, on its way to the disk. It counts from the queue's start.
+    """A queue's changes up to one instant, ready to be written. Counts are cumulative since the queue was opened.
 
-    One that could not be written may be thrown away: the next that is taken covers it.
+    A batch whose write failed may be discarded, because the next one includes it.
     """
 
     taken: tuple[Taken, ...]
-    """What the indexes must write, one for each level."""
+    """Index changes to write, per level."""
     arrivals: tuple[int, ...]
-    """Runs published, for each level."""
+    """Number of runs published, per level."""
     releases: tuple[int, ...]
-    """References that are no longer needed, for each level."""
+    """Number of reference releases, per level."""
 
     @property
     def needs_disk(self) -> bool:
-        """There is something to write."""
+        """Whether there is anything to write."""
         return any(taken.upto for taken in self.taken)
 
 
 class Browsed(NamedTuple):
-    """Messages that were looked at."""
+    """One page of browsed messages."""
 
     runs: list[Run]
-    """In the order of the queue, contents in memory; those that are held among them."""
+    """The messages in queue order, including held ones, with their contents loaded."""
     next: int
-    """Position from which to look on; 0 when there are no more."""
+    """Position of the next page; 0 if there are no more messages."""
 
 
 @dataclass(slots=True)
 class Insides:
-    """What goes on inside a queue of one level; numbers of messages where nothing else is said."""
+    """Internal state of one priority level. `q1` to `q4` and `delta` are message counts; see `stages`."""
 
     level: int
     q1: int
@@ -60,176 +65,174 @@ class Insides:
     q4: int
     next_seq: int
     target_ram_count: int | None
-    """Messages that may be in memory; None for all."""
+    """Maximum number of messages to keep in memory; None if unlimited."""
     ram_count: int
     ram_octets: int
-    """Octets of contents in memory, those of held messages and of the index included."""
+    """Size of the contents in memory, including held messages and unsaved index entries."""
     ingress_rate: float
-    """Messages a second, as the other rates."""
+    """In messages per second, like the other rates."""
     egress_rate: float
     ack_ingress_rate: float
     ack_egress_rate: float
 
 
 class BackingQueue(Protocol):
-    """A queue of messages with persistence. All of it belongs to one event loop but for `write` and `checkpoint`.
+    """A persistent message queue. Methods run on one event loop, except those documented as blocking.
 
-    published -> ready -> held (unacknowledged) -> acknowledged, or back to ready by `requeue`. What is published is
-    ready once the `Batch` that covers it was written and settled. `fetch`, `drop` and `expire` hand messages out: they
-    are held until `ack` or `requeue`. What is not written survives no crash.
+    A published message becomes ready once the `Batch` that covers it has been written and settled. `fetch`, `drop` and
+    `expire` move ready messages to the held state, where they stay until `ack` or `requeue`. Changes that have not been
+    written are lost in a crash.
     """
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
-        """Messages came in: they get their numbers. The spans name them in the order of the arrivals."""
+        """Assign sequence numbers to new messages, and return their spans in arrival order."""
         ...
 
     def take(self) -> Batch | None:
-        """What happened up to now and is not written; None when that is nothing. One batch at a time."""
+        """Return the unwritten changes, or None if there are none. Only one batch may be in progress at a time."""
         ...
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
-        """Write a batch; blocks, and may run in another thread. sync: make it durable.
+        """Write a batch, durably if `sync` is set. Blocks, and may run in another thread.
 
-        Raises `DiskFullError`: nothing is lost, throw the batch away and take another later; `StoreFailedError` is
-        final.
+        After a `DiskFullError` nothing is lost: discard the batch and take another later. `StoreFailedError` is fatal.
         """
         ...
 
     def settle(self, batch: Batch) -> int:
-        """A batch was written: what it covers becomes ready, what it releases goes. How many messages became ready."""
+        """Make a written batch's messages ready and drop its released references. Return how many became ready."""
         ...
 
     @property
     def unsynced(self) -> bool:
-        """Something was written without being made durable."""
+        """Whether there are writes that have not been synced."""
         ...
 
     def sync(self) -> None:
-        """Make durable what was written; blocks, as `write` does, with its errors."""
+        """Make all writes durable. Blocks and raises like `write`."""
         ...
 
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
-        """Hand out from the head, at most so many messages and octets, but at least one; contents are in memory.
+        """Hold and return messages from the head, with contents: at most `count` and `octets`, but at least one.
 
-        counted: it counts as a delivery, also over a restart. Nothing when there is none, or while `cold`. What has
-        expired is not left out: call `expire` before.
+        If `counted`, the persistent delivery count is incremented. Returns nothing if the queue is empty or `cold`.
+        Expired messages are not skipped, so call `expire` first.
         """
         ...
 
     @property
     def cold(self) -> bool:
-        """There are ready messages, but the contents of the first are on disk alone: await `warm`."""
+        """Whether the head message is paged out, so that `warm` must be awaited before `fetch`."""
         ...
 
     @property
     def cooling(self) -> bool:
-        """It will be cold soon: `warm` in good time keeps deliveries flowing."""
+        """Whether the queue will soon be cold. Calling `warm` now avoids a pause in deliveries."""
         ...
 
     async def warm(self) -> None:
-        """Load contents from the disk for the next `fetch`; other calls go on meanwhile."""
+        """Load contents from disk for the next `fetch`. Other calls may run meanwhile."""
         ...
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """Held messages are done with. Raises `UnknownSpanError` for any that is not held; then nothing is done."""
+        """Remove held messages. Raises `UnknownSpanError`, and changes nothing, if any is not held."""
         ...
 
     def requeue(self, spans: Sequence[Span]) -> None:
-        """Held messages become ready again, in their old places. Raises as `ack`."""
+        """Return held messages to their original positions. Raises like `ack`."""
         ...
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
-        """The held messages of these spans; contents may be on disk alone. Raises as `ack`."""
+        """Return the held messages of these spans, possibly without contents. Raises like `ack`."""
         ...
 
     def drop(self, count: int) -> list[Run]:
-        """Hand out the messages a full queue has to lose, at most so many; contents may be on disk alone.
+        """Hold and return up to `count` of the oldest messages of the lowest priority, possibly without contents.
 
-        They are the oldest of the lowest priority. Fewer than asked for where the disk must be read first: await
-        `warm_victims`, then drop on.
+        Returns fewer if the rest must first be read from disk: await `warm_victims`, then call it again.
         """
         ...
 
     async def warm_victims(self) -> None:
-        """Load what the next `drop` needs."""
+        """Load the messages that the next `drop` needs."""
         ...
 
     def expire(self, now_ms: int) -> list[Run]:
-        """Hand out all ready messages that have expired and whose places are in memory; contents may be on disk."""
+        """Hold and return the expired ready messages whose metadata is in memory, possibly without contents."""
         ...
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """As `expire`, of the messages that are on disk alone; at most some thousands a call."""
+        """Like `expire`, for messages that are only on disk. Handles a few thousand per call at most."""
         ...
 
     def next_expiry(self) -> int:
-        """When the next ready message may expire, in milliseconds since the epoch; 0 for never."""
+        """Return a lower bound on the next expiry of a ready message, in Unix milliseconds; 0 for never."""
         ...
 
     async def contents_of(self, runs: Sequence[Run]) -> list[Run]:
-        """These messages with their contents in memory; any that is damaged is missing, logged by name."""
+        """Return these messages with their contents loaded, omitting damaged ones."""
         ...
 
     def head(self) -> Run | None:
-        """The first ready message; its content may be on disk alone. None when there is none."""
+        """Return the first ready message, possibly without its content, or None."""
         ...
 
     def position(self, span: Span) -> int:
-        """Place of the first message of a span in the order of the queue; the others count on from it."""
+        """Return the queue position of a span's first message. The others follow consecutively."""
         ...
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
-        """Look at messages from a position on, 0 for the first; at most so many and so many octets, but one."""
+        """Return messages from a position (0 for the head): at most `count` and `octets`, but at least one."""
         ...
 
     async def purge(self) -> int:
-        """Acknowledge all ready messages; how many."""
+        """Remove all ready messages and return their number."""
         ...
 
     def __len__(self) -> int:
-        """Ready messages."""
+        """Return the number of ready messages."""
         ...
 
     @property
     def octets(self) -> int:
-        """Octets of ready messages."""
+        """Size of the ready messages in bytes."""
         ...
 
     @property
     def unacked(self) -> int:
-        """Held messages."""
+        """Number of held messages."""
         ...
 
     @property
     def unacked_octets(self) -> int:
-        """Octets of held messages."""
+        """Size of the held messages in bytes."""
         ...
 
     @property
     def ram_octets(self) -> int:
-        """Octets of contents in memory."""
+        """Size of the contents in memory, in bytes."""
         ...
 
     def insides(self) -> list[Insides]:
-        """What goes on inside, the highest level first."""
+        """Return the internal state of each level, highest first."""
         ...
 
     def set_target(self, duration: float) -> None:
-        """Keep in memory what comes and goes in so many seconds; inf for all."""
+        """Limit the messages in memory to `duration` seconds of traffic; inf for no limit."""
         ...
 
     @property
     def duration(self) -> float:
-        """Seconds of coming and going that the messages in memory stand for; inf when nothing moves."""
+        """Seconds of traffic that the messages in memory represent; inf if the queue is idle."""
         ...
 
     def update_rates(self) -> None:
-        """Renew the averages and with them the target; to be called every few seconds."""
+        """Update the moving averages and the memory target. Call it every few seconds."""
         ...
 
     @property
     def checkpoint_due(self) -> bool:
-        """It is time for a `checkpoint`."""
+        """Whether `checkpoint` should be called."""
         ...
 
     def checkpoint(self) -> None:
@@ -240,27 +243,27 @@ class BackingQueue(Protocol):
         ...
 
     def mark(self, name: bytes, value: int) -> None:
-        """Keep a small fact beside the messages, durable with what was published before; see `QueueIndex.mark`."""
+        """Store a named number, which becomes durable with the messages published before it; see `QueueIndex.mark`."""
         ...
 
     def marks(self) -> dict[bytes, int]:
-        """All small facts."""
+        """Return all marks."""
         ...
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """Ids that this queue needs of the store of persistent messages, with their number; blocks. For a recount."""
+        """Yield the persistent message store IDs that this queue refers to, with counts, for a recount. Blocks."""
         ...
 
     async def unmarked(self) -> list[Run]:
-        """Messages that the start found behind the last mark, with contents: a mark about them may be lost."""
+        """Return the recovered messages that follow the last mark, with contents. Their marks may have been lost."""
         ...
 
     def close(self) -> None:
-        """Write everything and close the files; blocks."""
+        """Flush and close the files. Blocks."""
         ...
 
     def erase(self) -> None:
-        """Take the references of all messages back and delete the files; blocks."""
+        """Drop all message references and delete the files. Blocks."""
         ...
 
     def check(self) -> None:
@@ -269,7 +272,7 @@ class BackingQueue(Protocol):
 
 
 class QueueDamage(NamedTuple):
-    """What a queue has found missing or damaged since it was opened."""
+    """Data that a queue has found missing or damaged since it was opened."""
 
     messages: int = 0
     index_parts: int = 0

@@ -1,4 +1,4 @@
-"""A backing queue that hands every call on to another: what a proxy changes, it overrides."""
+"""Base class for wrappers around a backing queue."""
 
 from collections.abc import Iterator, Sequence
 
@@ -15,188 +15,188 @@ from forebay.store.backing.run import Arrival, Run, Span
 
 
 class QueueProxy:
-    """See `BackingQueue` for each method."""
+    """Delegates every `BackingQueue` method to another queue. Subclasses override the ones that they change."""
 
-    def __init__(self, under: BackingQueue) -> None:
-        self._under = under
+    def __init__(self, inner: BackingQueue) -> None:
+        self._inner = inner
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
-        """Handed on."""
-        return self._under.publish(arrivals)
+        """See `BackingQueue`."""
+        return self._inner.publish(arrivals)
 
     def take(self) -> Batch | None:
-        """Handed on."""
-        return self._under.take()
+        """See `BackingQueue`."""
+        return self._inner.take()
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
-        """Handed on."""
-        self._under.write(batch, sync=sync)
+        """See `BackingQueue`."""
+        self._inner.write(batch, sync=sync)
 
     def settle(self, batch: Batch) -> int:
-        """Handed on."""
-        return self._under.settle(batch)
+        """See `BackingQueue`."""
+        return self._inner.settle(batch)
 
     @property
     def unsynced(self) -> bool:
-        """Handed on."""
-        return self._under.unsynced
+        """See `BackingQueue`."""
+        return self._inner.unsynced
 
     def sync(self) -> None:
-        """Handed on."""
-        self._under.sync()
+        """See `BackingQueue`."""
+        self._inner.sync()
 
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
-        """Handed on."""
-        return self._under.fetch(count, octets, counted=counted)
+        """See `BackingQueue`."""
+        return self._inner.fetch(count, octets, counted=counted)
 
     @property
     def cold(self) -> bool:
-        """Handed on."""
-        return self._under.cold
+        """See `BackingQueue`."""
+        return self._inner.cold
 
     @property
     def cooling(self) -> bool:
-        """Handed on."""
-        return self._under.cooling
+        """See `BackingQueue`."""
+        return self._inner.cooling
 
     async def warm(self) -> None:
-        """Handed on."""
-        await self._under.warm()
+        """See `BackingQueue`."""
+        await self._inner.warm()
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """Handed on."""
-        self._under.ack(spans)
+        """See `BackingQueue`."""
+        self._inner.ack(spans)
 
     def requeue(self, spans: Sequence[Span]) -> None:
-        """Handed on."""
-        self._under.requeue(spans)
+        """See `BackingQueue`."""
+        self._inner.requeue(spans)
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
-        """See `optional.set_deliveries`."""
-        set_deliveries(self._under, span, times, on_disk_only=on_disk_only)
+        """See `protocol.set_deliveries`."""
+        set_deliveries(self._inner, span, times, on_disk_only=on_disk_only)
 
     @property
     def damage(self) -> QueueDamage:
-        """See `optional.get_damage`."""
-        return get_damage(self._under)
+        """See `protocol.get_damage`."""
+        return get_damage(self._inner)
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
-        """Handed on."""
-        return self._under.held(spans)
+        """See `BackingQueue`."""
+        return self._inner.held(spans)
 
     def drop(self, count: int) -> list[Run]:
-        """Handed on."""
-        return self._under.drop(count)
+        """See `BackingQueue`."""
+        return self._inner.drop(count)
 
     async def warm_victims(self) -> None:
-        """Handed on."""
-        await self._under.warm_victims()
+        """See `BackingQueue`."""
+        await self._inner.warm_victims()
 
     def expire(self, now_ms: int) -> list[Run]:
-        """Handed on."""
-        return self._under.expire(now_ms)
+        """See `BackingQueue`."""
+        return self._inner.expire(now_ms)
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """Handed on."""
-        return await self._under.expire_deep(now_ms)
+        """See `BackingQueue`."""
+        return await self._inner.expire_deep(now_ms)
 
     def next_expiry(self) -> int:
-        """Handed on."""
-        return self._under.next_expiry()
+        """See `BackingQueue`."""
+        return self._inner.next_expiry()
 
     async def contents_of(self, runs: Sequence[Run]) -> list[Run]:
-        """Handed on."""
-        return await self._under.contents_of(runs)
+        """See `BackingQueue`."""
+        return await self._inner.contents_of(runs)
 
     def head(self) -> Run | None:
-        """Handed on."""
-        return self._under.head()
+        """See `BackingQueue`."""
+        return self._inner.head()
 
     def position(self, span: Span) -> int:
-        """Handed on."""
-        return self._under.position(span)
+        """See `BackingQueue`."""
+        return self._inner.position(span)
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
-        """Handed on."""
-        return await self._under.browse(position, count, octets)
+        """See `BackingQueue`."""
+        return await self._inner.browse(position, count, octets)
 
     async def purge(self) -> int:
-        """Handed on."""
-        return await self._under.purge()
+        """See `BackingQueue`."""
+        return await self._inner.purge()
 
     def __len__(self) -> int:
-        return len(self._under)
+        return len(self._inner)
 
     @property
     def octets(self) -> int:
-        """Handed on."""
-        return self._under.octets
+        """See `BackingQueue`."""
+        return self._inner.octets
 
     @property
     def unacked(self) -> int:
-        """Handed on."""
-        return self._under.unacked
+        """See `BackingQueue`."""
+        return self._inner.unacked
 
     @property
     def unacked_octets(self) -> int:
-        """Handed on."""
-        return self._under.unacked_octets
+        """See `BackingQueue`."""
+        return self._inner.unacked_octets
 
     @property
     def ram_octets(self) -> int:
-        """Handed on."""
-        return self._under.ram_octets
+        """See `BackingQueue`."""
+        return self._inner.ram_octets
 
     def insides(self) -> list[Insides]:
-        """Handed on."""
-        return self._under.insides()
+        """See `BackingQueue`."""
+        return self._inner.insides()
 
     def set_target(self, duration: float) -> None:
-        """Handed on."""
-        self._under.set_target(duration)
+        """See `BackingQueue`."""
+        self._inner.set_target(duration)
 
     @property
     def duration(self) -> float:
-        """Handed on."""
-        return self._under.duration
+        """See `BackingQueue`."""
+        return self._inner.duration
 
     def update_rates(self) -> None:
-        """Handed on."""
-        self._under.update_rates()
+        """See `BackingQueue`."""
+        self._inner.update_rates()
 
     @property
     def checkpoint_due(self) -> bool:
-        """Handed on."""
-        return self._under.checkpoint_due
+        """See `BackingQueue`."""
+        return self._inner.checkpoint_due
 
     def checkpoint(self) -> None:
-        """Handed on."""
-        self._under.checkpoint()
+        """See `BackingQueue`."""
+        self._inner.checkpoint()
 
     def mark(self, name: bytes, value: int) -> None:
-        """Handed on."""
-        self._under.mark(name, value)
+        """See `BackingQueue`."""
+        self._inner.mark(name, value)
 
     def marks(self) -> dict[bytes, int]:
-        """Handed on."""
-        return self._under.marks()
+        """See `BackingQueue`."""
+        return self._inner.marks()
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """Handed on."""
-        return self._under.references()
+        """See `BackingQueue`."""
+        return self._inner.references()
 
     async def unmarked(self) -> list[Run]:
-        """Handed on."""
-        return await self._under.unmarked()
+        """See `BackingQueue`."""
+        return await self._inner.unmarked()
 
     def close(self) -> None:
-        """Handed on."""
-        self._under.close()
+        """See `BackingQueue`."""
+        self._inner.close()
 
     def erase(self) -> None:
-        """Handed on."""
-        self._under.erase()
+        """See `BackingQueue`."""
+        self._inner.erase()
 
     def check(self) -> None:
-        """Handed on."""
-        self._under.check()
+        """See `BackingQueue`."""
+        self._inner.check()

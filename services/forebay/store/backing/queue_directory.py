@@ -1,4 +1,4 @@
-"""Where the files of a store are, and what is done to folders of queues as a whole."""
+"""Layout of a store's data directory, and operations on whole queue directories."""
 
 import asyncio
 import re
@@ -11,20 +11,20 @@ from forebay.msgstore import Disk
 T = TypeVar("T")
 
 DATA = "data"
-"""Folder of messages and queues within that of the store."""
+"""Subdirectory of the store's directory that holds messages and queues."""
 QUEUES = "queues"
-"""Each queue has a folder of the name of its identity in it."""
+"""Subdirectory of `DATA` with one directory per queue, named by its UID."""
 LEVEL = re.compile(r"p\d+")
-"""Names of the folders that a queue with priorities has in its own, one for each level."""
+"""Matches the subdirectories of a priority queue, one per level."""
 
 
 def queue_path(uid: str) -> str:
-    """Where the queue of an identity lives."""
+    """Return a queue's directory, relative to `DATA`."""
     return f"{QUEUES}/{uid}"
 
 
 def level_names(disk: Disk, directory: str) -> list[str]:
-    """Names of the levels in the folder of a queue; none where it has no priorities."""
+    """Return the level subdirectories of a queue; empty if it has no priorities."""
     return [name for name in disk.names(directory) if LEVEL.fullmatch(name)]
 
 
@@ -48,7 +48,7 @@ def stored_queues(store_directory: Path) -> dict[str, int]:
 
 
 def erase(disk: Disk, directory: str) -> None:
-    """Delete a folder and what is in it, down to the levels of a queue; blocks."""
+    """Delete a queue's directory, including its levels. Blocks."""
     if not disk.exists(directory):
         return
     for name in disk.names(directory):
@@ -61,5 +61,5 @@ def erase(disk: Disk, directory: str) -> None:
 
 
 async def in_thread(work: Callable[[], T]) -> T:
-    """Do what blocks."""
+    """Run a blocking function in the default executor."""
     return await asyncio.get_running_loop().run_in_executor(None, work)

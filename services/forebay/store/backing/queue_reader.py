@@ -1,6 +1,6 @@
-"""What a queue reads from its disk: contents for the next messages, what expires there, what is purged there.
+"""Reads a queue's paged-out messages for delivery, expiry and purging.
 
-One read goes on at a time; the queue is used meanwhile. What was read is compared with what is there when it comes.
+Only one read runs at a time. The queue stays in use meanwhile, so each result is checked against its current state.
 """
 
 import asyncio
@@ -17,23 +17,23 @@ from forebay.store.backing.run import Run, total
 from forebay.store.backing.stages import QueueStages
 
 LOAD_MESSAGES = 2048
-"""Messages that are loaded at once."""
+"""Maximum number of messages loaded at a time."""
 
 LOAD_BYTES = 4 << 20
-"""Octets of contents that are loaded at once, but for the last message and for embedded ones."""
+"""Content bytes loaded at a time. The last run and embedded contents may exceed it."""
 
 MIN_LOAD_MESSAGES = 256
-"""Messages that are loaded at once, however low the target."""
+"""Messages loaded at a time however low the memory target is."""
 
 Q3_RESERVE = 64
-"""Messages that q3 keeps while there is a delta."""
+"""Messages that stay in q3 while delta is not empty."""
 
 WINDOW = 4096
-"""Messages on disk whose expiry is looked at together."""
+"""Messages on disk that are checked for expiry at a time."""
 
 
 class QueueReader:
-    """Reads for one queue."""
+    """Moves one queue's messages from disk back into its in-memory stages."""
 
     def __init__(
         self,
@@ -55,7 +55,7 @@ class QueueReader:
         self._lock = asyncio.Lock()
 
     async def warm(self) -> None:
-        """Bring the head of q3 into q4, and what follows from delta where q3 ends."""
+        """Load the head of q3 into q4, and continue from delta if q3 runs low."""
         stages = self._stages
         async with self._lock:
             wanted = int(max(MIN_LOAD_MESSAGES, min(LOAD_MESSAGES, self._rates.target)))
@@ -70,14 +70,14 @@ class QueueReader:
             stages.move_up()
 
     async def refill(self) -> None:
-        """Bring into q3 what follows from delta, when q3 is about to end."""
+        """Refill q3 from delta if it is nearly empty."""
         async with self._lock:
             if self._stages.q3.count <= 1 and self._stages.delta.count:
                 self._place_from_delta(await self._advance(LOAD_MESSAGES, 0))
             self._stages.move_up()
 
     async def expired(self, now: int) -> list[Run]:
-        """Take the messages of delta that have expired, of one window."""
+        """Remove and return one window of expired messages from delta."""
         async with self._lock:
             taken = await self._take_expired(now)
             self._stages.move_up()
@@ -85,7 +85,7 @@ class QueueReader:
         return taken
 
     async def purge(self, upto: int, done: Callable[[Run], None]) -> int:
-        """Take the messages of delta with a number below that; how many."""
+        """Remove delta's messages before `upto`, passing each run to `done`. Return their number."""
         removed = 0
         delta = self._stages.delta
         async with self._lock:
@@ -97,11 +97,11 @@ class QueueReader:
         return removed
 
     def count(self, seqs: range) -> int:
-        """How many of these the index has, acknowledged by nobody and not held."""
+        """Return how many messages in a range are indexed and neither acknowledged nor held."""
         return sum(map(len, self._pending.without(self._index.holding(seqs))))
 
     async def _advance(self, count: int, max_bytes: int) -> list[Run]:
-        """Take about so many messages from the head of delta, some if there are any; contents for so many octets."""
+        """Take about `count` messages (some, if any exist) from the head of delta, loading `max_bytes` of contents."""
         delta = self._stages.delta
         while delta.count:
             if runs := await self._read(range(delta.start, min(delta.stop, delta.start + count)), max_bytes):
@@ -109,7 +109,7 @@ class QueueReader:
         return []
 
     async def _read(self, seqs: range, max_bytes: int = 0) -> list[Run]:
-        """Take the messages of that first part of delta, with contents for so many octets."""
+        """Take the messages in a leading range of delta, loading `max_bytes` of contents."""
         delta = self._stages.delta
         insertions = delta.insertions
         runs = await self._loader.read_range(seqs)
@@ -134,12 +134,12 @@ class QueueReader:
         return []
 
     def _ready(self, run: Run) -> Iterator[Run]:
-        """What of a run that was read is neither held nor acknowledged by now."""
+        """Yield the parts of a loaded run that have not been fetched or acknowledged meanwhile."""
         for seqs in self._pending.without(self._index.holding(run.seqs)):
             yield run.part(seqs.start - run.first, seqs.stop - run.first)
 
     def _shrink(self, start: int, removed_bytes: int) -> None:
-        """Delta begins there from now on."""
+        """Advance the start of delta."""
         delta = self._stages.delta
         delta.start = start
         delta.count = self.count(delta.seqs)
@@ -148,7 +148,7 @@ class QueueReader:
             delta.clear()
 
     def _forget(self, runs: Sequence[Run]) -> None:
-        """These are no longer in delta."""
+        """Subtract these runs from delta's totals."""
         delta = self._stages.delta
         delta.count -= total(runs)
         delta.size_bytes -= sum(run.octets for run in runs)
@@ -156,7 +156,7 @@ class QueueReader:
             delta.clear()
 
     def _place_from_delta(self, runs: Sequence[Run]) -> None:
-        """What was in delta goes on: into q4 where contents are there, but for the toe that q3 keeps in delta."""
+        """Append runs from delta to q4 if they have contents, otherwise to q3, leaving `Q3_RESERVE` in q3."""
         stages = self._stages
         q4_budget = total(runs) - (Q3_RESERVE if stages.delta.count else 0)
         for run in runs:
@@ -170,7 +170,7 @@ class QueueReader:
                 stages.q3.append(self._pager.page_out(run.part(count, len(run))))
 
     def _place_loaded(self, requested: Sequence[Run], loaded: Sequence[Run]) -> None:
-        """The head of q3 goes on to q4, as far as its contents were loaded; what could not be read is lost."""
+        """Move the loaded head of q3 to q4, and drop the messages that were unreadable."""
         q3 = self._stages.q3
         while q3.count:
             head = q3.pop_first()
@@ -196,7 +196,7 @@ class QueueReader:
         self._stages.warmed = run.last
 
     def _drop_unreadable(self, requested: Sequence[Run], loaded: Sequence[Run]) -> None:
-        """What is ready but could not be read is no more."""
+        """Drop the ready messages that were requested but could not be read."""
         if total(requested) == total(loaded):
             return
         read = {seq for run in loaded for seq in run.seqs}
@@ -207,7 +207,7 @@ class QueueReader:
 
 
 def _peek(queue: Iterable[Run], count: int, max_bytes: int) -> list[Run]:
-    """The first runs, together about so many messages and octets, but one."""
+    """Return leading runs until a limit is reached; at least one."""
     found: list[Run] = []
     for run in queue:
         if found and (count <= 0 or max_bytes <= 0):
@@ -219,7 +219,7 @@ def _peek(queue: Iterable[Run], count: int, max_bytes: int) -> list[Run]:
 
 
 def _divide(runs: Sequence[Run], max_bytes: int) -> tuple[list[Run], list[Run]]:
-    """The first runs up to so many octets, and the others."""
+    """Split runs into a prefix of about `max_bytes` and the rest."""
     near: list[Run] = []
     for at, run in enumerate(runs):
         if max_bytes <= 0:
@@ -230,7 +230,7 @@ def _divide(runs: Sequence[Run], max_bytes: int) -> tuple[list[Run], list[Run]]:
 
 
 def _within(runs: Iterable[Run], ranges: Sequence[range]) -> Iterator[Run]:
-    """The parts of runs that are in some ranges."""
+    """Yield the parts of the runs that lie in the ranges."""
     for run in runs:
         for seqs in ranges:
             start, stop = max(seqs.start, run.first), min(seqs.stop, run.last + 1)
@@ -239,13 +239,13 @@ def _within(runs: Iterable[Run], ranges: Sequence[range]) -> Iterator[Run]:
 
 
 def _covering(runs: Sequence[Run], seq: int) -> Run | None:
-    """The run with that number, of ascending ones."""
+    """Return the run that contains `seq`. The runs must be ascending."""
     at = bisect_right(runs, seq, key=lambda run: run.first) - 1
     return runs[at] if at >= 0 and seq <= runs[at].last else None
 
 
 class ExpiryScanner:
-    """Takes the ready messages of one queue whose time has passed."""
+    """Finds and removes the expired ready messages of one queue."""
 
     def __init__(self, stages: QueueStages, pager: IndexPager, reader: QueueReader) -> None:
         self._stages = stages
@@ -253,18 +253,18 @@ class ExpiryScanner:
         self._reader = reader
 
     def next_time(self) -> int:
-        """When the next message may expire, in milliseconds since the epoch; 0 for never."""
+        """Return a lower bound on the next expiry, in Unix milliseconds; 0 for never."""
         times = (self._stages.soonest, self._pager.soonest if self._stages.delta.count else 0)
         return min(filter(None, times), default=0)
 
     def take(self, now_ms: int) -> list[Run]:
-        """Those whose places are in memory."""
+        """Remove and return the expired messages whose metadata is in memory."""
         stages = self._stages
         if not 0 < stages.soonest <= now_ms:
             return []
         first, middle = stages.q4.take_expired(now_ms), stages.q3.take_expired(now_ms)
         if stages.delta.count and middle and not stages.q3.count:
-            # Delta needs one message before it that is in memory; `take_deep` gets at it.
+            # q3 must not be empty while delta has messages. This one expires after the next refill.
             last = middle.pop()
             stages.q3.append(last.part(len(last) - 1, len(last)))
             if len(last) > 1:
@@ -274,7 +274,7 @@ class ExpiryScanner:
         return expired
 
     async def take_deep(self, now_ms: int) -> list[Run]:
-        """Those that are on disk alone, of one stretch of the queue."""
+        """Remove and return one window of the expired messages that are only on disk."""
         runs: list[Run] = []
         if 0 < self._pager.soonest <= now_ms:
             runs = await self._reader.expired(now_ms)

@@ -1,4 +1,4 @@
-"""How messages come into a queue: they get their numbers, and wait for the disk."""
+"""Numbers published messages and tracks the changes that are waiting for a commit."""
 
 from collections import deque
 from collections.abc import Sequence
@@ -13,61 +13,60 @@ from forebay.store.backing.run import Arrival, Run, Span
 
 
 class Release(NamedTuple):
-    """References that are given back once the acknowledgement is durable."""
+    """Message store references to drop once the acknowledgement is durable."""
 
     store: Bodies
     ids: list[bytes]
 
 
 class UncommittedChanges:
-    """Arrivals and releases in their order, counted from the start."""
+    """Arrivals that become ready, and references that are dropped, only after the next commit."""
 
     def __init__(self) -> None:
         self.arrivals: deque[Run] = deque()
         self.releases: deque[Release] = deque()
         self.arrived = 0
-        """Runs that came in so far."""
+        """Total number of runs published."""
         self.released = 0
-        """Releases so far."""
+        """Total number of releases."""
         self.size_bytes = 0
-        """Octets of the arrivals that wait."""
+        """Size of the uncommitted arrivals."""
 
     def __bool__(self) -> bool:
         return bool(self.arrivals or self.releases)
 
     def arrive(self, run: Run) -> None:
-        """Messages came in."""
+        """Add a newly published run."""
         self.arrivals.append(run)
         self.arrived += 1
         self.size_bytes += run.octets
 
     def release(self, store: Bodies, ids: list[bytes]) -> None:
-        """References are no longer needed."""
+        """Schedule references to be dropped."""
         self.releases.append(Release(store, ids))
         self.released += 1
 
     def take_arrivals(self, arrived: int) -> list[Run]:
-        """Take out what had arrived by then."""
+        """Remove and return the arrivals up to an earlier value of `arrived`."""
         count = max(0, arrived - (self.arrived - len(self.arrivals)))
         taken = [self.arrivals.popleft() for _ in range(count)]
         self.size_bytes -= sum(run.octets for run in taken)
         return taken
 
     def take_releases(self, released: int) -> list[Release]:
-        """Take out what had been released by then."""
+        """Remove and return the releases up to an earlier value of `released`."""
         count = max(0, released - (self.released - len(self.releases)))
         return [self.releases.popleft() for _ in range(count)]
 
 
 class QueueWriter:
-    """Numbers what comes in. Persistent messages are in the index from then on."""
+    """Assigns sequence numbers to new messages and adds the persistent ones to the index."""
 
     def __init__(self, index: QueueIndex, uncommitted: UncommittedChanges, rates: QueueRates) -> None:
         self._index = index
         self._uncommitted = uncommitted
         self._rates = rates
         self.next_seq = index.next_seq
-        """Number of the next message."""
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
         """See `BackingQueue`."""

@@ -1,49 +1,49 @@
-"""How fast messages come and go, and how many of them may therefore be in memory."""
+"""Message rates of a queue, and the memory target derived from them."""
 
 from math import inf
 
 from forebay.runtime.clock import Clock
 
 HALF_LIFE = 5.0
-"""Seconds after which what happened weighs half."""
+"""Half-life of the moving averages, in seconds."""
 
 UPDATE_AFTER_PUBLISHES = 100
-"""Publishes after which the averages are renewed, whatever the time."""
+"""The averages are also updated after this many published messages."""
 
 
 class QueueRates:
-    """Exponential averages of four rates, in messages a second, and the target made of them."""
+    """Exponential moving averages of four rates, in messages per second."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._since = clock.monotonic()
         self._duration = inf
         self.arrived = 0
-        """Messages that came in since the averages were renewed; the three below likewise."""
+        """Messages published since the last update. The next three counters cover the same period."""
         self.left = 0
         self.fetched = 0
         self.acknowledged = 0
         self.ingress = self.egress = self.ack_ingress = self.ack_egress = 0.0
         self.target: float = inf
-        """Messages that may be in memory."""
+        """Maximum number of messages to keep in memory."""
 
     @property
     def total(self) -> float:
-        """All four rates together."""
+        """Sum of the four rates."""
         return self.ingress + self.egress + self.ack_ingress + self.ack_egress
 
     @property
     def acks_grow_faster(self) -> bool:
-        """Held messages become more, faster than ready ones do."""
+        """Whether the number of held messages grows faster than that of ready ones."""
         return self.ack_ingress - self.ack_egress > self.ingress - self.egress
 
     def set_duration(self, duration: float) -> None:
-        """Seconds of coming and going to keep in memory."""
+        """Set how many seconds of traffic to keep in memory."""
         self._duration = duration
         self._update_target()
 
     def update(self) -> None:
-        """Renew the averages."""
+        """Update the averages and the target."""
         now = self._clock.monotonic()
         seconds = now - self._since
         if seconds <= 0:

@@ -1,4 +1,4 @@
-"""Implementations of queues, found by name through entry points: others can add one by installing a package."""
+"""Looks up backing queue implementations by entry point, so that other packages can add their own."""
 
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, replace
@@ -17,28 +17,28 @@ GROUP = "forebay.backing_queues"
 
 @dataclass(frozen=True)
 class Site:
-    """Where a queue lives, and what it works with."""
+    """The location and dependencies with which a queue is opened."""
 
     disk: Disk
     folder: str
-    """Of this queue alone; made when missing."""
+    """The queue's own directory; created if missing."""
     bodies: Bodies
     """Contents of persistent messages that are not embedded."""
     passing: Bodies
-    """Contents of the others."""
+    """Contents of transient messages that are not embedded."""
     clock: Clock
     checked: bool = False
-    """The invariants are checked after every operation, for debugging."""
+    """Check the invariants after every operation, for debugging."""
     open_index: Callable[[Disk, str], QueueIndex] = QueueIndex
     """Opens the index in a directory, and blocks. Only a queue whose indexes are opened this way can be mirrored."""
 
 
 Opener = Callable[[Site], Coroutine[Any, Any, BackingQueue]]
-"""Opens a queue of one level; recovers what its folder holds."""
+"""Opens a single-level queue and recovers the messages in its directory."""
 
 
 def opener(name: str) -> Opener:
-    """The implementation of that name. Raises `FieldError` when there is none."""
+    """Return the implementation with this name. Raises `FieldError` if it is not installed."""
     known = entry_points(group=GROUP)
     if name not in known.names:
         names = ", ".join(sorted(known.names))
@@ -50,9 +50,9 @@ def opener(name: str) -> Opener:
 
 
 async def open_queue(name: str, site: Site, max_priority: int = 0) -> BackingQueue:
-    """Open a queue; with priorities it has a folder for each level from 0 to the highest.
+    """Open a queue. With priorities, each level from 0 to `max_priority` has its own subdirectory.
 
-    Raises `FieldError` for an unknown implementation, and what a `QueueIndex` raises.
+    Raises `FieldError` for an unknown implementation, and the errors of `QueueIndex`.
     """
     open_level = opener(name)
     if not max_priority:

@@ -1,6 +1,6 @@
-"""Messages of a queue as runs: consecutive sequence numbers with columns beside them.
+"""Runs: messages with consecutive sequence numbers, stored as columns.
 
-A queue handles runs and not messages: what happens to a hundred neighbours costs little more than what happens to one.
+Queues operate on runs, so that handling a hundred adjacent messages costs little more than handling one.
 """
 
 from collections.abc import Iterable, Sequence
@@ -11,43 +11,51 @@ if TYPE_CHECKING:
     from array import array
 
 MAX_JOINED_MESSAGES = 512
-"""Messages up to which neighbouring runs are made one."""
+"""Adjacent runs are joined up to this length."""
 
 
 class Span(NamedTuple):
-    """Names consecutive messages of a queue."""
+    """Identifies consecutive messages of a queue."""
 
     level: int
-    """Level of priority; 0 in a queue without priorities."""
+    """Priority level; 0 in a queue without priorities."""
     first: int
     """Sequence number of the first message, within its level."""
-    count: int  # type: ignore[assignment]  # the tuple's own method of that name is of no use here
+    count: int  # type: ignore[assignment]  # shadows tuple.count, which is not needed
 
 
 class Arrival(NamedTuple):
-    """A message on its way into a queue."""
+    """A message being published to a queue."""
 
     content: bytes
-    """The message as it is kept and handed out."""
+    """The serialised message, as stored and delivered."""
     id: bytes
-    """16 octets; the name of the content where the message store has it."""
+    """16-byte ID, which is also the content's key in the message store."""
     embedded: bool
-    """The queue keeps the content itself; else the message store has it already, with a reference for this queue."""
+    """Whether the index holds the content.
+
+    If not, the message store already has it, with a reference for this queue.
+    """
     expiry: int = 0
-    """Milliseconds since the epoch; 0 for never."""
+    """Unix milliseconds; 0 for never."""
     priority: int = 0
     persistent: bool = True
-    """Else it is not kept over a restart; if not embedded, it is in the store of transient messages."""
+    """Whether it survives a restart. If not, and if not embedded, it is in the transient message store."""
 
 
 class Run:
-    """Consecutive messages of one queue. It never changes: whoever has one may keep it.
+    """Consecutive messages of one queue. Runs are immutable and can be shared.
 
-    ids: 16 octets each. sizes: octets of each content. contents: None when they are on disk alone. expiries:
-    milliseconds since the epoch, 0 for never; None when all are 0. deliveries: how often each was handed out before
-    now; None when all are 0. stored: an octet for each message, 1 when the message store has its content, 0 when it is
-    embedded in the index; None when all are embedded. filed: the index of the queue has these messages. counted: the
-    hand-out by which they are held now counts as a delivery.
+    Args:
+        ids: 16 bytes each.
+        sizes: Size of each content in bytes.
+        contents: None if they are paged out.
+        expiries: Unix milliseconds, 0 for never; None if all are 0.
+        deliveries: Number of earlier deliveries of each message; None if all are 0.
+        stored: One byte per message: 1 if the content is in the message store, 0 if it is embedded in the index. None
+            if all are embedded.
+        filed: Whether the queue index has these messages.
+        counted: Whether the fetch that holds them counts as a delivery.
     """
 
     __slots__ = (
@@ -93,9 +101,9 @@ class Run:
         self.counted = counted
         self.level = level
         self.octets = sum(sizes)
-        """Octets of all contents, wherever they are."""
+        """Total size of the contents in bytes, in memory or not."""
         self.soonest = min(filter(None, expiries), default=0) if expiries else 0
-        """The first expiry of all; 0 for none."""
+        """The earliest expiry; 0 for none."""
 
     def __len__(self) -> int:
         return len(self.ids)
@@ -116,11 +124,11 @@ class Run:
 
     @property
     def span(self) -> Span:
-        """What names these messages."""
+        """The span that identifies these messages."""
         return Span(self.level, self.first, len(self.ids))
 
     def part(self, start: int, stop: int) -> "Run":
-        """The messages from position `start` to before `stop`, counted from 0; this run when that is all of it."""
+        """Return the slice `start:stop`, or this run itself if the slice covers it."""
         if start <= 0 and stop >= len(self.ids):
             return self
         return Run(
@@ -138,33 +146,33 @@ class Run:
         )
 
     def split(self, count: int) -> tuple["Run", "Run"]:
-        """The first `count` messages and the others; both have some."""
+        """Split after the first `count` messages. Both parts must be non-empty."""
         return self.part(0, count), self.part(count, len(self.ids))
 
     def released(self) -> list[bytes]:
-        """Ids of those whose content is in the message store."""
+        """Return the IDs of the contents that are in the message store."""
         return list(compress(self.ids, self.stored)) if self.stored else []
 
     def with_contents(self, contents: list[bytes] | None) -> "Run":
-        """The same messages with all contents in memory, or none."""
+        """Return a copy with these contents, or paged out if None."""
         return self._changed(contents, self.deliveries, filed=self.filed, counted=self.counted, level=self.level)
 
     def with_deliveries(self, deliveries: "array[int] | None") -> "Run":
-        """The same messages, ready again after so many deliveries."""
+        """Return a copy that is ready again, with these delivery counts."""
         return self._changed(self.contents, deliveries, filed=self.filed, counted=False, level=self.level)
 
     def held(self, *, counted: bool) -> "Run":
-        """The same messages, handed out."""
+        """Return the run as held by a fetch, which may count as a delivery."""
         if counted == self.counted:
             return self
         return self._changed(self.contents, self.deliveries, filed=self.filed, counted=counted, level=self.level)
 
     def in_index(self) -> "Run":
-        """The same messages, now that the index has them."""
+        """Return a copy that is marked as indexed."""
         return self._changed(self.contents, self.deliveries, filed=True, counted=self.counted, level=self.level)
 
     def at_level(self, level: int) -> "Run":
-        """The same messages as those of a level of priority."""
+        """Return a copy with this priority level."""
         return self._changed(self.contents, self.deliveries, filed=self.filed, counted=self.counted, level=level)
 
     def _changed(
@@ -185,7 +193,7 @@ class Run:
 
 
 def joined(runs: Sequence[Run]) -> list[Run]:
-    """The same messages, all in memory, in fewer runs."""
+    """Join adjacent runs where possible. All contents must be in memory."""
     if len(runs) < 2:
         return list(runs)
     groups: list[list[Run]] = []
@@ -237,7 +245,7 @@ def _join(runs: list[Run]) -> Run:
 
 
 def spans_of(runs: Iterable[Run]) -> list[Span]:
-    """What names the messages of these runs; neighbours become one span."""
+    """Return the spans of these runs, merging adjacent ones."""
     spans: list[Span] = []
     for run in runs:
         last = spans[-1] if spans else None
@@ -249,5 +257,5 @@ def spans_of(runs: Iterable[Run]) -> list[Span]:
 
 
 def total(runs: Sequence[Run]) -> int:
-    """How many messages these are."""
+    """Return the number of messages in these runs."""
     return sum(map(len, runs))

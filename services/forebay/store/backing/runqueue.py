@@ -1,4 +1,4 @@
-"""A sub-queue: runs in the order of their sequence numbers."""
+"""A deque of runs, ordered by sequence number."""
 
 from bisect import bisect_left
 from collections import deque
@@ -8,14 +8,13 @@ from forebay.store.backing.run import Run
 
 
 class RunQueue:
-    """Runs, ascending and disjoint; counts of messages and octets beside them."""
+    """Ascending, disjoint runs, with their total message count and size."""
 
     __slots__ = ("_runs", "count", "size_bytes")
 
     def __init__(self) -> None:
         self._runs: deque[Run] = deque()
         self.count = 0
-        """Messages."""
         self.size_bytes = 0
 
     def __len__(self) -> int:
@@ -26,28 +25,28 @@ class RunQueue:
 
     @property
     def first(self) -> int:
-        """The lowest sequence number; only while there is one."""
+        """The lowest sequence number. The queue must not be empty."""
         return self._runs[0].first
 
     @property
     def last(self) -> int:
-        """The highest sequence number; only while there is one."""
+        """The highest sequence number. The queue must not be empty."""
         return self._runs[-1].last
 
     def append(self, run: Run) -> None:
-        """Add behind all others."""
+        """Add a run at the tail."""
         self._runs.append(run)
         self.count += len(run.ids)
         self.size_bytes += run.octets
 
     def prepend(self, run: Run) -> None:
-        """Add before all others."""
+        """Add a run at the head."""
         self._runs.appendleft(run)
         self.count += len(run.ids)
         self.size_bytes += run.octets
 
     def insert(self, run: Run) -> None:
-        """Add in its place."""
+        """Insert a run in sequence order."""
         if not self._runs or run.first > self._runs[-1].last:
             self.append(run)
         elif run.last < self._runs[0].first:
@@ -58,21 +57,21 @@ class RunQueue:
             self.size_bytes += run.octets
 
     def pop_first(self) -> Run:
-        """Take the first run."""
+        """Remove and return the first run."""
         run = self._runs.popleft()
         self.count -= len(run.ids)
         self.size_bytes -= run.octets
         return run
 
     def pop_last(self) -> Run:
-        """Take the last run."""
+        """Remove and return the last run."""
         run = self._runs.pop()
         self.count -= len(run.ids)
         self.size_bytes -= run.octets
         return run
 
     def take(self, count: int, max_bytes: int) -> list[Run]:
-        """Take from the head at most so many messages and octets, but one message if there is one and count allows."""
+        """Remove and return messages from the head within the limits. The first may exceed `max_bytes`."""
         taken: list[Run] = []
         while self._runs and count > 0:
             run = self.pop_first()
@@ -88,7 +87,7 @@ class RunQueue:
         return taken
 
     def take_last(self, count: int) -> Run:
-        """Take the last run, or of it the last messages when it has more than so many."""
+        """Remove and return up to `count` messages from the end of the last run."""
         run = self.pop_last()
         if len(run) > count:
             rest, run = run.split(len(run) - count)
@@ -96,7 +95,7 @@ class RunQueue:
         return run
 
     def take_from(self, seq: int) -> list[Run]:
-        """Take all with that sequence number or a higher one."""
+        """Remove and return all messages from `seq` on."""
         taken: list[Run] = []
         while self._runs and self._runs[-1].last >= seq:
             run = self.pop_last()
@@ -108,7 +107,7 @@ class RunQueue:
         return taken
 
     def take_until(self, seq: int) -> list[Run]:
-        """Take all with a lower sequence number."""
+        """Remove and return all messages before `seq`."""
         taken: list[Run] = []
         while self._runs and self._runs[0].first < seq:
             run = self.pop_first()
@@ -119,7 +118,7 @@ class RunQueue:
         return taken
 
     def take_expired(self, now: int) -> list[Run]:
-        """Take all that have expired."""
+        """Remove and return all expired messages."""
         if not any(0 < run.soonest <= now for run in self._runs):
             return []
         taken: list[Run] = []
@@ -135,12 +134,12 @@ class RunQueue:
         return taken
 
     def soonest(self) -> int:
-        """The first expiry; 0 for none."""
+        """Return the earliest expiry; 0 for none."""
         return min((run.soonest for run in self._runs if run.soonest), default=0)
 
 
 def count_fitting(run: Run, count: int, max_bytes: int) -> int:
-    """How many of the first messages are within so many messages and octets."""
+    """Return how many leading messages of a run fit within the limits."""
     if run.octets <= max_bytes:
         return min(len(run), count)
     found = 0
@@ -153,7 +152,7 @@ def count_fitting(run: Run, count: int, max_bytes: int) -> int:
 
 
 def _split_expired(run: Run, now: int, taken: list[Run], remaining: list[Run]) -> None:
-    """Cut a run into what has expired and what has not."""
+    """Append a run's expired parts to `taken` and the others to `remaining`."""
     start = 0
     expired = [0 < expiry <= now for expiry in run.expiries or ()]
     for stop in range(1, len(expired) + 1):

@@ -1,8 +1,9 @@
-"""Where the ready messages of a queue are: publish -> q1 -> q2 -> delta -> q3 -> q4 -> fetch.
+"""The five stages that hold a queue's ready messages: publish -> q1 -> q2 -> delta -> q3 -> q4 -> fetch.
 
-q1 and q4 hold alphas: all of a message is in memory. q2 and q3 hold betas and gammas: number, size and expiry are in
-memory, the content is on disk; of gammas the index has the rest too. Delta is on disk alone. Sequence numbers grow
-from q4 to q1. A short queue is q4 alone; a message is as far to the right as it may be.
+The design and its terms follow RabbitMQ's variable queue. q1 and q4 hold alphas, which are fully in memory. q2 and q3
+hold betas and gammas: sequence number, size and expiry are in memory and the content is on disk, and for a gamma the
+metadata is in the index too. Delta is only on disk. Sequence numbers increase from q4 to q1. Messages move as far
+toward q4 as they can, so a short queue uses only q4.
 """
 
 from dataclasses import dataclass
@@ -14,42 +15,39 @@ from forebay.store.errors import BrokenQueueError
 
 
 class Pager(Protocol):
-    """Takes messages out of memory."""
+    """Moves messages out of memory."""
 
     def page_out(self, run: Run) -> Run:
-        """The messages without their contents, which are on disk then: an alpha becomes a beta or a gamma."""
+        """Make sure that the contents are on disk, and return the run without them."""
         ...
 
     def ensure_indexed(self, run: Run) -> None:
-        """Make sure that the index has all of the messages: they go to delta."""
+        """Make sure that the index has these messages and their expiries, so that they can move to delta."""
         ...
 
 
 @dataclass(slots=True)
 class Delta:
-    """Messages of which nothing is in memory but that they are there.
-
-    Each message of the queue with a number in the range is one of them, but for those that are held.
-    """
+    """The part of a queue that is only on disk: every message in a sequence range, except held ones."""
 
     start: int = 0
     stop: int = 0
-    """Behind the last number."""
+    """End of the range, exclusive."""
     count: int = 0
     size_bytes: int = 0
     insertions: int = 0
-    """How often messages came in that were not the last: a read that was going on may lack them."""
+    """Number of additions before the end of the range. A read that overlaps one may have missed messages."""
 
     def __len__(self) -> int:
         return self.count
 
     @property
     def seqs(self) -> range:
-        """All numbers that may be in it."""
+        """The range of sequence numbers."""
         return range(self.start, self.stop)
 
     def add(self, first: int, count: int, size_bytes: int) -> None:
-        """Consecutive messages leave the memory."""
+        """Add consecutive messages."""
         if self.count and first < self.stop:
             self.insertions += 1
         self.start = min(self.start, first) if self.count else first
@@ -58,12 +56,12 @@ class Delta:
         self.size_bytes += size_bytes
 
     def clear(self) -> None:
-        """Nothing is left."""
+        """Reset to empty."""
         self.start = self.stop = self.count = self.size_bytes = 0
 
 
 class QueueStages:
-    """The five parts of a queue, always in order."""
+    """The five stages of a queue, kept in sequence order."""
 
     def __init__(self, pager: Pager) -> None:
         self.q1 = RunQueue()
@@ -72,9 +70,9 @@ class QueueStages:
         self.q3 = RunQueue()
         self.q4 = RunQueue()
         self.warmed = -1
-        """The highest number that was loaded to be fetched next: what is not above it stays in memory till then."""
+        """Highest sequence number that was loaded for the next fetch. Messages up to it are not paged out again."""
         self.soonest = 0
-        """The first expiry of what is not in delta, or one before it; 0 for none."""
+        """Lower bound on the earliest expiry outside delta; 0 for none."""
         self._pager = pager
 
     def __len__(self) -> int:
@@ -82,17 +80,17 @@ class QueueStages:
 
     @property
     def size_bytes(self) -> int:
-        """Octets of all messages."""
+        """Total size of the messages."""
         return self.q1.size_bytes + self.q2.size_bytes + self.delta.size_bytes + self.q3.size_bytes + self.q4.size_bytes
 
     @property
     def ram_count(self) -> int:
-        """Messages whose contents are in memory."""
+        """Number of messages whose contents are in memory."""
         return self.q1.count + self.q4.count
 
     @property
     def ram_bytes(self) -> int:
-        """Octets of contents in memory."""
+        """Size of the contents in memory."""
         return self.q1.size_bytes + self.q4.size_bytes
 
     @property
@@ -101,22 +99,22 @@ class QueueStages:
         return next(iter(self.q4), None) or next(iter(self.q3), None)
 
     def track_expiry(self, run: Run) -> None:
-        """Messages are about to come into q1 to q4: mind when they expire."""
+        """Update `soonest` for a run that is about to enter q1 to q4."""
         if run.soonest and (not self.soonest or run.soonest < self.soonest):
             self.soonest = run.soonest
 
     def refresh_soonest(self) -> None:
-        """Look up the first expiry."""
+        """Recompute `soonest`."""
         times = (queue.soonest() for queue in (self.q4, self.q3, self.q2, self.q1) if queue.count)
         self.soonest = min(filter(None, times), default=0)
 
     def append(self, run: Run) -> None:
-        """Messages came in, all in memory."""
+        """Append newly published messages, which are in memory."""
         self.track_expiry(run)
         (self.q1 if self.q3.count else self.q4).append(run)
 
     def place(self, run: Run) -> None:
-        """Messages go back to their place."""
+        """Insert requeued messages at their original position."""
         self.track_expiry(run)
         if not self.q3.count or run.first < self.q3.first:
             self._place_first(run)
@@ -127,20 +125,20 @@ class QueueStages:
                 self._place_last(run, self.q2)
         elif self.delta.count or run.first < self.q3.last:
             self.q3.insert(self._pager.page_out(run))
-            # Nothing in delta is before the end of this run: the numbers are its own.
+            # Delta has no message before the end of this run, so its range can start after it.
             self.delta.start = max(self.delta.start, run.last + 1)
         else:
             self._place_last(run, self.q3)
 
     def to_delta(self, run: Run) -> None:
-        """Messages leave the memory altogether."""
+        """Move messages out of memory entirely."""
         self._pager.ensure_indexed(run)
         self.delta.add(run.first, len(run), run.octets)
 
     def move_up(self) -> None:
-        """After messages were taken: those behind take the places that became free.
+        """Advance messages into stages that have become empty.
 
-        Delta keeps a message in memory before it, so the last of q4 goes back to q3 where there is no other.
+        q3 must not be empty while delta has messages, so the last message of q4 moves back to q3 if necessary.
         """
         if self.delta.count and not self.q3.count and self.q4.count:
             self.q3.prepend(self._pager.page_out(self.q4.take_last(1)))
@@ -152,7 +150,7 @@ class QueueStages:
                 self.q4.append(self.q1.pop_first())
 
     def alphas_to_betas(self, count: int) -> int:
-        """Page out so many messages that are all in memory, those last that are fetched first; what is left to do."""
+        """Page out up to `count` contents, those to be fetched first going last. Return the unused count."""
         target = self.q2 if self.delta.count else self.q3
         while count > 0 and self.q1.count:
             run = self._pop_up_to(self.q1, count)
@@ -165,7 +163,7 @@ class QueueStages:
         return max(count, 0)
 
     def betas_to_delta(self, count: int, keep: int) -> None:
-        """Forget so many messages that are not all in memory: the last of q3 but `keep`, then the first of q2."""
+        """Move up to `count` messages to delta: from the tail of q3, leaving `keep`, then from the head of q2."""
         while count > 0 and self.q3.count > keep:
             run = self.q3.take_last(min(count, self.q3.count - keep))
             self.to_delta(run)
@@ -198,7 +196,7 @@ class QueueStages:
         return f"<Stages delta {delta} {stages}>"
 
     def _place_first(self, run: Run) -> None:
-        """Before q3, or where there is none."""
+        """Insert a run that precedes q3, or any run if q3 is empty."""
         if run.contents is not None:
             self.q4.insert(run)
             return
@@ -207,7 +205,7 @@ class QueueStages:
         self.q3.prepend(run)
 
     def _place_last(self, run: Run, before: RunQueue) -> None:
-        """Behind delta or, where that is empty, behind q3: into `before`, which ends with betas, or into q1."""
+        """Insert a run that follows delta (or q3 if delta is empty) into `before`, which holds betas, or into q1."""
         if before.count and run.first < before.last:
             before.insert(self._pager.page_out(run))
         elif run.contents is not None:

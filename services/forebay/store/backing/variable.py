@@ -1,4 +1,4 @@
-"""The implementation of queues that is there from the start."""
+"""Entry point of the built-in backing queue implementation, `variable`."""
 
 import asyncio
 
@@ -7,7 +7,7 @@ from forebay.store.backing.variablequeue import VariableQueue
 
 
 async def open_variable(site: Site) -> VariableQueue:
-    """Open a `VariableQueue` in its folder."""
+    """Open a `VariableQueue` in the site's directory."""
     loop = asyncio.get_running_loop()
     index = await loop.run_in_executor(None, site.open_index, site.disk, site.folder)
     return await VariableQueue.open(index, site.bodies, site.passing, site.clock, checked=site.checked)

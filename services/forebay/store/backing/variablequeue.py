@@ -1,4 +1,4 @@
-"""A queue that is in memory as far as there is room, and on disk beyond that."""
+"""The built-in backing queue: keeps messages in memory up to a target and pages the rest out to disk."""
 
 import logging
 from array import array
@@ -24,18 +24,18 @@ from forebay.store.errors import BrokenQueueError
 log = logging.getLogger(__name__)
 
 MAX_UNSAVED_BYTES_WHILE_PAGING = 4 << 20
-"""Octets of messages that a queue lets its index keep in memory till a checkpoint, while it pages out."""
+"""Under memory pressure, a checkpoint is due once the index buffers this much."""
 
 READ_AHEAD_THRESHOLD = 1024
-"""Messages in memory from which on more should be loaded."""
+"""More messages should be loaded once q4 has fewer than this."""
 
 _ALL = 1 << 62
 
 
 class VariableQueue:
-    """A `BackingQueue` of one level over an index and two message stores. Make it with `open`.
+    """A single-level `BackingQueue` over an index and two message stores. Create it with `open`.
 
-    bodies: the store of persistent messages; passing: that of the others. checked: `check` runs after each operation.
+    `bodies` and `transient` store persistent and transient contents. If `checked`, `check` runs after each operation.
     """
 
     def __init__(
@@ -58,15 +58,15 @@ class VariableQueue:
         self._writer = QueueWriter(index, self._uncommitted, self._rates)
         self._expiry = ExpiryScanner(self._stages, self._pager, self._reader)
         self.lost = 0
-        """Messages whose content turned out to be damaged since the start."""
+        """Number of messages found damaged since the queue was opened."""
         self._lost_entries = 0
-        """Those of them that the index has counted too."""
+        """Those of `lost` that the index has also counted."""
 
     @classmethod
     async def open(
         cls, index: QueueIndex, bodies: Bodies, transient: Bodies, clock: Clock, *, checked: bool = False
     ) -> "VariableQueue":
-        """The queue that an index holds."""
+        """Recover a queue from its index."""
         queue = cls(index, bodies, transient, clock, checked=checked)
         first, count = index.low_seq, len(index)
         if count:
@@ -77,7 +77,7 @@ class VariableQueue:
         queue._after_operation()
         return queue
 
-    # Coming in
+    # Publishing
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
         """See `BackingQueue`."""
         return self._writer.publish(arrivals)
@@ -109,7 +109,7 @@ class VariableQueue:
         """See `BackingQueue`."""
         self._index.write(Taken(0))
 
-    # Going out
+    # Delivery
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
         """See `BackingQueue`."""
         runs = [run.held(counted=counted) for run in self._stages.q4.take(count, octets)]
@@ -150,7 +150,7 @@ class VariableQueue:
         self._after_operation()
 
     def _remove(self, runs: list[Run]) -> None:
-        """Consecutive messages are done with."""
+        """Acknowledge consecutive messages in the index and schedule the release of their contents."""
         if any(run.filed for run in runs):
             self._index.acknowledge(range(runs[0].first, runs[-1].last + 1))
         self._rates.acknowledged += total(runs)
@@ -167,7 +167,7 @@ class VariableQueue:
         self._after_operation()
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
-        """See `optional.set_deliveries`."""
+        """See `protocol.set_deliveries`."""
         for run in self._pending.take(span):
             if run.filed:
                 self._index.deliver(run.seqs, times)
@@ -175,7 +175,7 @@ class VariableQueue:
 
     @property
     def damage(self) -> QueueDamage:
-        """See `optional.damage_of`."""
+        """See `protocol.get_damage`."""
         messages = self.lost - self._lost_entries + self._index.stats.damaged
         return QueueDamage(messages, self._index.report.damaged + self._index.incomplete)
 
@@ -188,7 +188,7 @@ class VariableQueue:
             self._pending.find(span)
         return (self._pending.take(span) for span in spans)
 
-    # Going another way
+    # Overflow, expiry and purge
     def drop(self, count: int) -> list[Run]:
         """See `BackingQueue`."""
         stages, dropped = self._stages, []
@@ -237,7 +237,7 @@ class VariableQueue:
         self._after_operation()
         return removed
 
-    # Looking
+    # Inspection
     async def contents_of(self, runs: Sequence[Run]) -> list[Run]:
         """See `BackingQueue`."""
         return await self._loader.contents(runs)
@@ -248,7 +248,7 @@ class VariableQueue:
         return head.part(0, 1) if head else None
 
     def position(self, span: Span) -> int:
-        """The sequence number."""
+        """Return the sequence number."""
         return span.first
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
@@ -344,27 +344,26 @@ class VariableQueue:
             self._bodies.remove([part[at : at + ID_SIZE] for at in range(0, len(part), ID_SIZE)])
 
     def _drop_unreadable(self, run: Run) -> None:
-        """Messages whose contents cannot be read are set aside."""
+        """Remove and count messages whose contents cannot be read."""
         log.error("skipping %d damaged messages starting at sequence number %d", len(run), run.first)
         self.lost += len(run)
         if run.filed:
             self._lost_entries += len(run) - sum(map(len, self._index.holding(run.seqs)))
         self._remove([run])
 
-    # Order
+    # Invariants
     def check(self) -> None:
         """See `BackingQueue`."""
         _check_invariants(self._stages, self._pending, self._reader)
 
     def _after_operation(self) -> None:
-        """After each operation."""
         self._paging.reduce()
         if self._checked:
             self.check()
 
 
 def _queue_stats(stages: QueueStages, rates: QueueRates, next_seq: int, ram_count: int, ram_bytes: int) -> Insides:
-    """The figures of a queue of one level."""
+    """Return the internal state of a single-level queue."""
     return Insides(
         0,
         stages.q1.count,

@@ -30,19 +30,19 @@ Ask = Callable[[pb.FollowRequest], Awaitable[pb.FollowResponse]]
 
 @dataclass
 class _Level:
-    """What a mirror holds of one priority level of a queue."""
+    """A mirror's messages in one priority level of a queue, and the state of the search for divergence."""
 
     held: Ranges = field(default_factory=list)
     marks_digest: bytes = changes.marks_digest({})
     common: Ranges = field(default_factory=list)
     """Numbers that both held when the comparison began."""
     unchecked: Ranges = field(default_factory=list)
-    """Those of which it is not known yet whether they are the same messages."""
+    """Common numbers that are not yet known to refer to the same messages."""
     same_below: int = 0
     probed: bool = False
 
     def next_probe(self) -> int:
-        """The last number, which usually settles the matter; after that, the middle one."""
+        """Return the last number first, which usually ends the search, and the middle one after that."""
         if not self.probed:
             return self.unchecked[-1][-1]
         middle = (self.unchecked[0][0] + self.unchecked[-1][-1]) // 2
@@ -75,7 +75,7 @@ class CatchUp:
         self._missing: dict[tuple[str, int], Ranges] = {}
 
     async def compare(self, ask: Ask) -> None:
-        """Find out which of the mirror's messages are the primary's."""
+        """Determine which of the mirror's messages match the primary's."""
         for key, level in self._levels.items():
             level.common = level.unchecked = intersect(level.held, self._held(*key))
         while probes := {key: level.next_probe() for key, level in self._levels.items() if level.unchecked}:

@@ -1,4 +1,4 @@
-"""Changes to a queue, as the messages that carry them to mirrors.
+"""Builds the `QueueChange` messages that replicate queue operations to mirrors.
 
 Only persistent messages are replicated: like a restart, a failover loses transient ones.
 """
@@ -12,7 +12,7 @@ from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.backing.run import Arrival, Run, Span
 
 EMBEDDED_ID = bytes(16)
-"""Stands for the id of a content that the message store has not."""
+"""Placeholder ID for a content that is embedded in the index instead of being in the message store."""
 
 
 def opened(uid: str, indexes: Sequence[QueueIndex]) -> pb.QueueChange:
@@ -21,7 +21,7 @@ def opened(uid: str, indexes: Sequence[QueueIndex]) -> pb.QueueChange:
 
 
 def published(uid: str, spans: Sequence[Span], arrivals: Sequence[Arrival]) -> Iterator[pb.QueueChange]:
-    """Messages came in and were given these numbers, in the same order."""
+    """Yield the changes that publish these arrivals under the corresponding spans."""
     start = 0
     for span in spans:
         stop = start + span.count
@@ -46,7 +46,7 @@ def _published(uid: str, span: Span, arrivals: Sequence[Arrival]) -> Iterator[pb
 
 
 def copied(uid: str, run: Run) -> Iterator[pb.QueueChange]:
-    """Messages that a queue has, their contents in memory, as if they came in now."""
+    """Yield the change that publishes an existing run during catch-up. Its contents must be loaded."""
     if not run.persistent or run.contents is None:
         return
     stored = run.stored or bytes(len(run))
@@ -61,7 +61,7 @@ def copied(uid: str, run: Run) -> Iterator[pb.QueueChange]:
 
 
 def contents(runs: Iterable[Run]) -> Iterator[pb.MirrorContent]:
-    """The contents of copied messages that the message store has."""
+    """Yield those contents of copied messages that belong in the message store."""
     for run in runs:
         if run.persistent and run.stored and run.contents is not None:
             for id, data in compress(zip(run.ids, run.contents, strict=True), run.stored):
@@ -69,7 +69,7 @@ def contents(runs: Iterable[Run]) -> Iterator[pb.MirrorContent]:
 
 
 def acknowledged(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
-    """Messages are done with."""
+    """Yield the changes that remove these messages."""
     for run in runs:
         if run.persistent:
             change = pb.MirrorAcknowledged(first=run.first, count=len(run), stored=_stored(run), total_bytes=run.octets)
@@ -77,7 +77,7 @@ def acknowledged(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
 
 
 def delivered(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
-    """Messages were handed out, which counts."""
+    """Yield the changes that update the delivery counts of fetched messages."""
     for run in runs:
         if not run.persistent:
             continue
@@ -95,7 +95,7 @@ def delivery_count(uid: str, span: Span, times: int) -> pb.QueueChange:
 
 
 def marked(uid: str, name: bytes, value: int) -> pb.QueueChange:
-    """A small fact is to be kept."""
+    """Set a mark on every level of a queue."""
     return pb.QueueChange(uid=uid, marked=pb.MirrorMark(name=name, value=value))
 
 
@@ -118,12 +118,12 @@ def marks_digest(marks: Mapping[bytes, int]) -> bytes:
 
 
 def removed(uid: str) -> pb.QueueChange:
-    """A queue is gone."""
+    """Delete a queue."""
     return pb.QueueChange(uid=uid, removed=pb.MirrorRemoved())
 
 
 def delivery_counts(run: Run) -> list[int]:
-    """How often each message was handed out, this time included where it counts."""
+    """Return each message's delivery count, including the current delivery if it counts."""
     before = run.deliveries or bytes(len(run))
     return [times + run.counted for times in before]
 

@@ -50,7 +50,7 @@ class Connector:
 
     def __init__(self, followers: Followers, source: Source, connect: Connect, clock: Clock) -> None:
         self.problems: dict[str, str] = {}
-        """Why the last attempt failed, for each mirror that is not connected."""
+        """The last connection error of each mirror that is not connected."""
         self._followers = followers
         self._in_sync = followers.in_sync
         self._source = source

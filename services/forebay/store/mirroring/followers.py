@@ -1,4 +1,4 @@
-"""What the queues and the commit rounds of a primary use to replicate their changes."""
+"""Collects the primary's queue changes and replicates them to the mirrors with each group commit."""
 
 from collections.abc import Sequence
 
@@ -22,7 +22,7 @@ class Followers:
         """Changes since the last round."""
         self.catch_up_bytes = 0
         self.restarts = 0
-        """How often a queue was reopened that may have lost changes which mirrors have."""
+        """Number of times that a queue was reopened after possibly losing changes that mirrors have."""
         self._bodies = bodies
         self._running: set[str] = set()
         self._writing: Sequence[Put] = ()

@@ -1,11 +1,11 @@
-"""The in-sync set of a primary: which mirrors a commit waits for, and how that is recorded.
+"""The primary's in-sync replica set: the mirrors that a commit waits for, and their record in the Lease.
 
 Two invariants make a failover safe without relying on clocks:
 
 - A commit waits for every mirror that the Lease may list. Only such a mirror can be elected, and it stops answering
   before it is, so a replaced primary confirms nothing.
-- After the set has changed, nothing is committed until all remaining replicas have stored a checkpoint. Their
-  positions are then above that of any replica that left, which is what an election without the Lease relies on.
+- After the set has changed, nothing is committed until all remaining replicas have stored a checkpoint. Their positions
+  are then above that of any replica that left, which is what an election without the Lease relies on.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ HEARTBEAT_SECONDS = 1.0
 REJOIN_SECONDS = 2.0
 """How long commits wait for a member to reconnect and catch up before it is removed."""
 LEASE_SAFE_FRACTION = LeaseSettings.safe_part
-"""The part of the Lease's duration that a primary without in-sync mirrors relies on."""
+"""Fraction of the Lease's duration that a primary without in-sync mirrors relies on."""
 WINDOW_BYTES = 32 << 20
 """Commits slow down to the pace of a mirror that is catching up once it is this far behind."""
 

@@ -12,7 +12,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.status import from_rpc_error
 
 STALL_SECONDS = 5.0
-"""A mirror that owes an answer and gives none for so long has failed."""
+"""A mirror has failed if it leaves a step unanswered for this long."""
 
 
 class LinkError(Exception):

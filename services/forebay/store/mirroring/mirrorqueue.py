@@ -1,4 +1,4 @@
-"""A queue of the primary, which records its changes for the mirrors."""
+"""Wraps a backing queue on the primary to record its changes for replication."""
 
 from collections.abc import Sequence
 
@@ -12,33 +12,33 @@ from forebay.store.mirroring import changes
 class MirrorQueue(QueueProxy):
     """Wraps a backing queue, with or without priorities, and appends each change to `pending`."""
 
-    def __init__(self, under: BackingQueue, uid: str, pending: list[pb.QueueChange]) -> None:
-        super().__init__(under)
+    def __init__(self, inner: BackingQueue, uid: str, pending: list[pb.QueueChange]) -> None:
+        super().__init__(inner)
         self.uid = uid
         self._pending = pending
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
         """See `BackingQueue`."""
-        spans = self._under.publish(arrivals)
+        spans = self._inner.publish(arrivals)
         self._pending.extend(changes.published(self.uid, spans, arrivals))
         return spans
 
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
         """See `BackingQueue`."""
-        runs = self._under.fetch(count, octets, counted=counted)
+        runs = self._inner.fetch(count, octets, counted=counted)
         if counted:
             self._pending.extend(changes.delivered(self.uid, runs))
         return runs
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
-        """See `optional.set_deliveries`."""
+        """See `protocol.set_deliveries`."""
         super().set_deliveries(span, times, on_disk_only=on_disk_only)
         self._pending.append(changes.delivery_count(self.uid, span, times))
 
     def ack(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
-        held = self._under.held(spans)
-        self._under.ack(spans)
+        held = self._inner.held(spans)
+        self._inner.ack(spans)
         self._pending.extend(changes.acknowledged(self.uid, held))
 
     async def purge(self) -> int:
@@ -54,5 +54,5 @@ class MirrorQueue(QueueProxy):
 
     def mark(self, name: bytes, value: int) -> None:
         """See `BackingQueue`."""
-        self._under.mark(name, value)
+        self._inner.mark(name, value)
         self._pending.append(changes.marked(self.uid, name, value))

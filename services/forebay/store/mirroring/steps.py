@@ -1,4 +1,4 @@
-"""Splits a replication step into requests of a size that a stream carries well."""
+"""Splits a replication step into gRPC requests of bounded size."""
 
 from collections.abc import Iterable, Sequence
 

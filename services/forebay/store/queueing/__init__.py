@@ -1,1 +1,1 @@
-"""Queues: what they do with messages, above how they keep them."""
+"""Queue semantics on top of the backing queues: routing, confirms, delivery, limits and dead letters."""

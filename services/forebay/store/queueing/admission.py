@@ -1,4 +1,4 @@
-"""What a queue does with each message of a batch before it takes any: pure, so that all queues can be asked first."""
+"""Decides which messages of a batch a queue accepts. Has no side effects, so all queues can be asked first."""
 
 from collections.abc import Sequence, Set
 from dataclasses import dataclass
@@ -12,18 +12,18 @@ from forebay.store.queueing.spec import QueueSpec
 
 @dataclass(slots=True)
 class Admission:
-    """Positions of the messages of a batch, each in one of the lists."""
+    """The positions of a batch's messages, partitioned into `kept`, `duplicates`, `expired` and `refused`."""
 
     kept: Sequence[int]
     duplicates: Sequence[int] = ()
-    """The queue has had them."""
+    """Already accepted from this publisher."""
     expired: Sequence[int] = ()
-    """They would have to be delivered at once, and nobody is there."""
+    """Have a TTL of 0, and no consumer can take them now."""
     refused: Sequence[int] = ()
     reason: str = ""
-    """Why they are refused."""
+    """Reason for the refusal."""
     broken: bool = False
-    """The queue is not at work: another try may go well."""
+    """The queue is not running, so a retry may succeed."""
     overdue: Set[int] = frozenset()
     """Those of `kept` that have expired on arrival. They are stored so that their dead letters cannot be lost."""
 
@@ -37,10 +37,9 @@ def admit(
     depth: QueueDepth,
     demand: int,
 ) -> Admission:
-    """Sort the messages that go to a queue.
+    """Classify the messages that are routed to a queue.
 
-    known: positions of those that the queue has had. takers: deliveries that consumers are
-    waiting for at this moment.
+    `known` holds the positions of duplicates. `demand` is the number of deliveries that consumers can accept now.
     """
     admission = Admission(positions)
     if known:

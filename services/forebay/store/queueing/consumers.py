@@ -1,4 +1,4 @@
-"""The consumers of a queue: who may have messages, how many, and whose turn it is."""
+"""A queue's consumers: credit, prefetch, exclusive access, and the choice of who receives the next batch."""
 
 from itertools import count
 from typing import TYPE_CHECKING
@@ -14,15 +14,15 @@ if TYPE_CHECKING:
 from forebay.runtime.clock import Clock
 
 MAX_BATCH_MESSAGES = 200
-"""Messages that a consumer gets at most before it is another's turn."""
+"""Maximum number of messages that a consumer receives before the next one is served."""
 MAX_BATCH_BYTES = 256 * 1024
-"""Octets of them, but for the last one."""
+"""Maximum size of such a batch. A larger message is sent alone."""
 MAX_OUTSTANDING = 65_535
-"""Deliveries of a consumer without a settlement, whatever it allows."""
+"""Upper limit on a consumer's unsettled deliveries."""
 
 
 class Consumer:
-    """One consumer. What is handed to it waits in `batch` until it goes out; meanwhile it gets no more."""
+    """Server-side state of a consumer. It receives nothing more until its assigned `batch` has been sent."""
 
     def __init__(
         self,
@@ -36,7 +36,7 @@ class Consumer:
         priority: int = 0,
         max_response_bytes: int = 0,
     ) -> None:
-        """`peer` is who it is, for people; the rest as in ConsumeStart."""
+        """`peer` identifies the client for display. The other arguments are as in ConsumeStart."""
         self.name = name
         self.peer = peer
         self.credit = credit
@@ -48,17 +48,17 @@ class Consumer:
         self.oldest_since = 0.0
         """Monotonic time at which its oldest unsettled delivery became the oldest."""
         self.wake: Callable[[], None] = lambda: None
-        """Called when there is something new for it."""
+        """Called when there is something to send to the consumer."""
         self.active = False
-        """It gets messages; not while another is the single active consumer."""
+        """False while another consumer is the single active consumer."""
         self.outstanding = OutstandingDeliveries()
         self.batch: list[Run] = []
         self.batch_first = 0
-        """Number of the first delivery of its turn."""
+        """Delivery number of the first message in `batch`."""
         self.unsettled = 0
-        """Settlements that are not safe yet."""
+        """Number of settlements that are not yet durable."""
         self.settled: list[range] = []
-        """Settlements that are safe and that it was not told of."""
+        """Durable settlements that have not been reported yet."""
         self.deferred: list[range] = []
         """Rejections whose dead letters have to wait, not yet reported to it."""
         self.left = False
@@ -66,13 +66,13 @@ class Consumer:
 
     @property
     def capacity(self) -> int:
-        """Deliveries that it can have now."""
+        """Number of deliveries that it can accept now."""
         if self.left or self.batch or not self.active:
             return 0
         return max(0, min(self.credit, self.prefetch - self.outstanding.count, MAX_BATCH_MESSAGES))
 
     def assign(self, run: Run) -> None:
-        """These messages are delivered to it."""
+        """Add messages to its next batch and charge its credit."""
         if not self.batch:
             self.batch_first = self.outstanding.next
         self.batch.append(run)
@@ -80,7 +80,7 @@ class Consumer:
         self.credit -= len(run)
 
     def record_settled(self, numbers: range) -> None:
-        """What it has said of these deliveries is safe."""
+        """Record that the settlement of these deliveries is durable."""
         self.unsettled -= 1
         if self.settled and self.settled[-1].stop == numbers.start:
             self.settled[-1] = range(self.settled[-1].start, numbers.stop)
@@ -89,17 +89,17 @@ class Consumer:
         self.wake()
 
     def fail(self, error: ServiceError) -> None:
-        """It ends: its queue is gone, or has dismissed it."""
+        """End the consumer with an error."""
         self.left = True
         self.failure = error
         self.wake()
 
 
 class ConsumerSet:
-    """All consumers of a queue, in the order in which they came."""
+    """All consumers of a queue, in connection order."""
 
     def __init__(self, *, single: bool = False) -> None:
-        """single: one of them alone gets messages."""
+        """`single` enables single active consumer mode."""
         self._single = single
         self._all: dict[Consumer, None] = {}
         self._waiting: dict[Consumer, int] = {}
@@ -109,16 +109,16 @@ class ConsumerSet:
         return len(self._all)
 
     def all(self) -> list[Consumer]:
-        """In the order in which they came."""
+        """Return the consumers in connection order."""
         return list(self._all)
 
     @property
     def exclusive(self) -> bool:
-        """One of them is alone by right."""
+        """Whether a consumer has exclusive access."""
         return any(consumer.exclusive for consumer in self._all)
 
     def check(self, *, exclusive: bool) -> None:
-        """Raise `FailedPreconditionError` when one more may not take messages. exclusive: it would be the only one."""
+        """Raise `FailedPreconditionError` if a new consumer would conflict over exclusive access."""
         if self._all and (exclusive or self.exclusive):
             holder = next((each for each in self._all if each.exclusive), next(iter(self._all)))
             kind = "an exclusive consumer" if holder.exclusive else "a consumer, so exclusive access is not possible"
@@ -126,45 +126,45 @@ class ConsumerSet:
             raise FailedPreconditionError(problem, reason="EXCLUSIVE")
 
     def add(self, consumer: Consumer) -> None:
-        """One more. Raises `FailedPreconditionError` beside an exclusive one, or for an exclusive one beside others."""
+        """Add a consumer. Raises like `check`."""
         self.check(exclusive=consumer.exclusive)
         self._all[consumer] = None
         self._elect()
 
     def remove(self, consumer: Consumer) -> None:
-        """It gets nothing any more; with a single active consumer the next one takes over."""
+        """Remove a consumer. If it was the single active consumer, the next one takes over."""
         consumer.active = False
         self._all.pop(consumer, None)
         self._waiting.pop(consumer, None)
         self._elect()
 
     def set_single(self, single: bool) -> None:
-        """Whether one of them alone gets messages."""
+        """Enable or disable single active consumer mode."""
         if single != self._single:
             self._single = single
             self._elect()
 
     def want(self, consumer: Consumer) -> None:
-        """It has sent all it got, and would take more."""
+        """Mark a consumer as waiting for its next batch."""
         if consumer in self._all:
             self._waiting.setdefault(consumer, next(self._order))
 
     def next(self) -> Consumer | None:
-        """Who gets the next messages: the highest priority, and among equals who has waited longest."""
+        """Return the consumer to serve next: the highest priority, then the longest waiting."""
         available = [consumer for consumer in self._waiting if consumer.capacity]
         return min(available, key=lambda consumer: (-consumer.priority, self._waiting[consumer])) if available else None
 
     def served(self, consumer: Consumer) -> None:
-        """It has got its turn."""
+        """Mark a consumer as no longer waiting."""
         self._waiting.pop(consumer, None)
 
     @property
     def demand(self) -> int:
-        """Deliveries that could be made at once."""
+        """Number of deliveries that the waiting consumers can accept now."""
         return sum(consumer.capacity for consumer in self._waiting)
 
     def _elect(self) -> None:
-        """Say who is active: all, or the one that is, else the one of the highest priority that came first."""
+        """Activate all consumers or, in single mode, the current one or else the earliest of the highest priority."""
         active = [consumer for consumer in self._all if consumer.active]
         if not self._single:
             chosen = list(self._all)
@@ -179,11 +179,11 @@ class ConsumerSet:
 
 
 HALF_LIFE = 5.0
-"""Seconds after which what was weighs half."""
+"""Half-life of the consumer capacity average, in seconds."""
 
 
 class ConsumerCapacity:
-    """Told when consumers become able to take a message, or unable."""
+    """Moving average of the fraction of time in which some consumer could accept a message."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -192,13 +192,13 @@ class ConsumerCapacity:
         self._fraction = 0.0
 
     def record(self, available: bool) -> None:
-        """Whether a message could be delivered from now on."""
+        """Record whether a consumer can accept a message from now on."""
         if available != self._available:
             self._fraction = self.fraction()
             self._since = self._clock.monotonic()
             self._available = available
 
     def fraction(self) -> float:
-        """0 to 1."""
+        """Return the average, from 0 to 1."""
         weight: float = 0.5 ** ((self._clock.monotonic() - self._since) / HALF_LIFE)
         return self._fraction * weight + self._available * (1 - weight)

@@ -27,11 +27,11 @@ MIN_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.02, 1.0
 
 
 class Accepted(NamedTuple):
-    """How many leading dead letters of a batch their targets accept now."""
+    """The number of leading dead letters in a batch that their targets accept now."""
 
     letters: int
     problem: str
-    """Why the others have to wait; empty during a configuration change."""
+    """Reason why the others must wait; empty during a configuration change."""
 
 
 class Forwarded(NamedTuple):
@@ -41,7 +41,7 @@ class Forwarded(NamedTuple):
     failed: Set[int]
     """Positions of those that have to be sent again."""
     cycled: int
-    """How many were dropped to end a cycle."""
+    """Number dropped to break a cycle."""
     problem: str
 
 
@@ -67,22 +67,22 @@ class _Cause:
 
 
 class _PendingBatch(NamedTuple):
-    """Held messages. It has no bodies, so the queue can page them out while they wait."""
+    """Held messages that await dead-lettering. It has no bodies, so the queue can page them out meanwhile."""
 
     span: Span
     cause: _Cause
 
     def select(self, seqs: Sequence[int]) -> list["_PendingBatch"]:
-        """Return the lots of these ascending sequence numbers."""
+        """Return batches that cover these ascending sequence numbers."""
         return [_PendingBatch(Span(self.span.level, part.start, len(part)), self.cause) for part in ranges(seqs)]
 
 
 class DeadLetterPublisher:
-    """Dead letters of one queue. guarded: runs what is called back, so that its failure is the queue's alone."""
+    """Publishes one queue's dead letters. `guarded` runs callbacks so that an error crashes only that queue."""
 
     def __init__(self, core: QueueCore, forward: Forward, guarded: Callable[[Callable[[], None]], None]) -> None:
         self.problem = ""
-        """Why dead letters are waiting; empty if they are not."""
+        """Reason why dead letters are blocked; empty if they are not."""
         self._core = core
         self._forward = forward
         self._guarded = guarded
@@ -120,7 +120,7 @@ class DeadLetterPublisher:
 
     @property
     def busy(self) -> bool:
-        """Enough dead letters are waiting; no more should be read from disk."""
+        """Whether so many dead letters are waiting that no more should be read from disk."""
         return len(self._batches) >= MAX_IN_FLIGHT
 
     def retry_in(self) -> float | None:
@@ -139,7 +139,7 @@ class DeadLetterPublisher:
         return sum(batch.span.count for batch in batches)
 
     async def send(self) -> None:
-        """Forward what is waiting, in order, until a target refuses."""
+        """Forward the waiting dead letters, in order, until a target refuses."""
         if not self.retry_in():
             self._retry_at = 0.0
         backing = self._core.backing

@@ -1,4 +1,4 @@
-"""Dead letters: what a message becomes when its queue lets go of it unwanted, and where it may not go again."""
+"""Builds dead letters and detects dead-letter cycles."""
 
 from collections.abc import Iterable, Sequence
 
@@ -13,9 +13,9 @@ Reason = pb.DeathReason
 
 
 def make_dead_letter(content: bytes, queue: str, reason: Reason, address: str, now_ms: int) -> pb.Message:
-    """The message that is published in place of one that a queue lets go of.
+    """Build the dead letter for a stored message.
 
-    content: the message as it was kept. It loses its time to live, which the history tells, and goes to `address`.
+    It is readdressed to `address`, and its TTL moves into the `deaths` history.
     """
     message = pb.Message.FromString(content)
     message.ClearField("publisher")
@@ -37,7 +37,7 @@ def make_dead_letter(content: bytes, queue: str, reason: Reason, address: str, n
 
 
 def _death(deaths: Iterable[pb.Death], queue: str, reason: Reason, now_ms: int) -> pb.Death:
-    """A copy of what the history has of this queue and reason."""
+    """Return a copy of the history entry for this queue and reason, or a new entry."""
     death = pb.Death(queue=queue, reason=reason, first_ms=now_ms)
     for each in deaths:
         if (each.queue, each.reason) == (queue, reason):
@@ -46,7 +46,7 @@ def _death(deaths: Iterable[pb.Death], queue: str, reason: Reason, now_ms: int) 
 
 
 def would_cycle(deaths: Sequence[pb.Death], queue: str) -> bool:
-    """Whether a letter would go round to a queue that it has left, without anybody having rejected it on the way."""
+    """Return whether a dead letter would return to a queue that it left, with no rejection in between."""
     for index, death in enumerate(deaths):
         if death.queue == queue:
             return all(each.reason != REJECTED for each in deaths[: index + 1])
@@ -54,6 +54,6 @@ def would_cycle(deaths: Sequence[pb.Death], queue: str) -> bool:
 
 
 def origin(content: bytes) -> tuple[bytes, int]:
-    """Name of the publisher of a message as it was kept, and its number."""
+    """Return the publisher name and sequence number of a stored message."""
     message = pb.Message.FromString(content)
     return message.publisher.encode(), message.number

@@ -1,4 +1,4 @@
-"""Which messages of a named publisher a queue has had already."""
+"""Deduplicates messages by publisher name and sequence number."""
 
 from collections.abc import Callable, Mapping, Sequence, Set
 
@@ -37,7 +37,7 @@ class PublisherSequences:
             self._unwritten[name] = self._highest[name]
 
     def known(self, name: bytes, first: int, positions: Sequence[int]) -> Set[int]:
-        """Those of a batch that were taken before. first: number of the message at position 0."""
+        """Return the positions of a batch's duplicates. `first` is the number of the message at position 0."""
         highest = self._highest.get(name, -1)
         if highest < first:
             return frozenset()

@@ -1,4 +1,4 @@
-"""Messages on their way from a queue to its consumers, and what those say of them."""
+"""Dispatches a queue's messages to its consumers and applies their settlements."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -22,7 +22,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass(slots=True)
 class SettlementWaiter:
-    """A settlement that waits for the disk."""
+    """A settlement that is waiting for its commit."""
 
     consumer: Consumer
     numbers: range
@@ -42,11 +42,11 @@ class SettlementWaiter:
         self.consumer.record_settled(self.numbers)
 
     def failed(self, reason: str) -> None:
-        """See `Waiter`: the consumer was told of the crash itself."""
+        """See `CommitWaiter`. The consumer is notified of the crash separately."""
 
 
 class DeliveryDispatcher:
-    """The consumers' side of one queue. returned: called after messages have gone back to the queue."""
+    """The consumer side of one queue. `returned` is called after messages are requeued."""
 
     def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, returned: Callable[[], None]) -> None:
         self._core = core
@@ -55,14 +55,14 @@ class DeliveryDispatcher:
         self.consumers = ConsumerSet(single=core.spec.single_active_consumer)
         self.capacity = ConsumerCapacity(core.clock)
 
-    # Out
+    # Delivery
     def want(self, consumer: Consumer) -> None:
-        """A consumer has sent all it got."""
+        """Mark a consumer as ready for its next batch, and dispatch."""
         self.consumers.want(consumer)
         self.serve()
 
     def serve(self) -> None:
-        """Hand out what is ready to those who wait for it."""
+        """Dispatch ready messages to the waiting consumers."""
         core, consumers = self._core, self.consumers
         while len(core.backing) and (consumer := consumers.next()):
             self.expire()
@@ -97,7 +97,7 @@ class DeliveryDispatcher:
         consumer.wake()
 
     def expire(self) -> None:
-        """Let go of what has expired, wherever it is in memory."""
+        """Dead-letter or remove the expired messages whose metadata is in memory."""
         core = self._core
         now = core.now_ms
         if 0 < core.backing.next_expiry() <= now:
@@ -107,11 +107,11 @@ class DeliveryDispatcher:
             if 0 < core.backing.next_expiry() <= now and not self._dead_letters.busy:
                 core.wake()
 
-    # In
+    # Settlement
     def settle(self, consumer: Consumer, numbers: range, disposition: int) -> None:
-        """A consumer tells what became of deliveries. Raises `UnknownDeliveryError`; then nothing is done.
+        """Settle a range of deliveries. Call `serve` after the last settlement of a request.
 
-        Call `serve` when it has told all.
+        Raises `UnknownDeliveryError`, and changes nothing, if any of them is not outstanding.
         """
         core = self._core
         spans = consumer.outstanding.take(numbers.start, len(numbers))
@@ -131,7 +131,7 @@ class DeliveryDispatcher:
             core.wait_lazily(waiter)
 
     def sent(self, consumer: Consumer, numbers: range) -> None:
-        """Deliveries that need no settlement have gone out."""
+        """Acknowledge `no_ack` deliveries that have been sent."""
         self._core.counters.acked += len(numbers)
         self._core.ack(consumer.outstanding.take(numbers.start, len(numbers)))
 
@@ -142,7 +142,7 @@ class DeliveryDispatcher:
             self.serve()
 
     def dismiss_all(self, error: ServiceError) -> None:
-        """End every consumer with an error. That is no failure of the messages that they hold."""
+        """End every consumer with an error, without counting its deliveries as failed."""
         for consumer in self.consumers.all():
             self.redelivery.uncertain(consumer.outstanding.take_all())
             self._dismiss(consumer, error)

@@ -1,4 +1,4 @@
-"""Leads batches of messages to the queues that their addresses reach, each content kept once."""
+"""Routes batches of messages to the queues bound to their addresses, storing each body once."""
 
 import os
 from collections.abc import Callable, Mapping, Sequence
@@ -18,13 +18,13 @@ from forebay.store.queueing.queueprocess import QueueProcess
 from forebay.store.queueing.routing import RoutingTable
 
 _ID = Struct(">8sQ")
-"""Octets of this start, and a number of this start's."""
+"""Message ID: a random prefix chosen at startup, and a counter."""
 
 Admitted = Sequence[tuple[QueueProcess, Admission]]
 
 
 class Exchange:
-    """Publishes to queues by name. What happens within one call happens at one instant."""
+    """Publishes batches to queues. Methods never await, so each call is atomic."""
 
     def __init__(self, committer: GroupCommitter) -> None:
         self.routes = RoutingTable()
@@ -36,7 +36,7 @@ class Exchange:
         self._ids = 0
 
     def publish(self, incoming: IncomingBatch, confirm: PendingConfirm, name: bytes, stream_first: int) -> None:
-        """Take a batch in; the ticket gets the outcomes. name: publisher, whose numbers count from the ticket's."""
+        """Route a batch and record its outcomes in `confirm`. `name` is the publisher's, or empty."""
         incoming.ids = self._new_ids(len(incoming))
         shares = self._shares(incoming)
         if oversized := incoming.oversized:
@@ -73,7 +73,7 @@ class Exchange:
         return Accepted(len(letters), "")
 
     def _shares(self, incoming: IncomingBatch) -> list[tuple[QueueProcess, Sequence[int]]]:
-        """For each queue that gets some of a batch the positions of its messages, in order."""
+        """Return each target queue with the positions of its messages, in order."""
         addresses = incoming.addresses
         if addresses.count(addresses[0]) == len(addresses):
             return [(queue, incoming.positions) for queue in self._targets(addresses[0])]
@@ -89,9 +89,9 @@ class Exchange:
     def _enter(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, queues: Sequence[int]
     ) -> None:
-        """Contents that no index will have go to the message stores; then each queue takes its part.
+        """Put non-embedded contents in the message stores, then enqueue each queue's messages.
 
-        queues: for each message, how many queues it reaches.
+        `queues` gives the number of target queues of each message.
         """
         embedded = incoming.embedded(queues)
         if False in embedded:
@@ -133,7 +133,7 @@ class Exchange:
 
 
 def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[int]:
-    """For each of so many messages, in how many of the shares it is."""
+    """Return the number of shares that contain each of `count` messages."""
     if all(len(positions) == count for _, positions in shares):
         return [len(shares)] * count
     numbers = [0] * count
@@ -144,7 +144,7 @@ def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[
 
 
 def _without_cycles(queue: QueueProcess, incoming: IncomingBatch) -> Sequence[int]:
-    """The letters that may go to a queue."""
+    """Return the positions of the dead letters that would not cycle back to this queue."""
     name = queue.spec.name
     letters = enumerate(incoming.messages.read)
     return [position for position, letter in letters if not deadletters.would_cycle(letter.deaths, name)]

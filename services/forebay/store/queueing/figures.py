@@ -1,4 +1,4 @@
-"""What a store counts, beside its queues."""
+"""Store-wide statistics, as opposed to those of a single queue."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -9,22 +9,20 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 @dataclass(frozen=True)
 class Figures:
-    """All of one moment."""
+    """Store-wide statistics at one instant. Disk and memory values are in bytes."""
 
     persistent: StoreStats
     transient: StoreStats
     index_writes: int
-    """Writes of queue indexes."""
     index_syncs: int
     index_sync_seconds: float
     unconfirmed: int
-    """Messages whose outcome is not known yet."""
+    """Number of messages that await their confirm."""
     disk_free: int
-    """Octets."""
     disk_limit: int
-    """Octets of it below which an alarm is raised."""
+    """Free space below which the disk alarm is raised."""
     memory: int
-    """Octets of messages in memory."""
+    """Memory used by messages."""
     memory_limit: int
-    """Octets of them above which an alarm is raised."""
+    """Memory use above which the memory alarm is raised."""
     alarms: Sequence[pb.Alarm]

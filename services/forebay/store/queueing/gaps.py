@@ -1,4 +1,4 @@
-"""The numbers below each publisher's highest that a queue does not have, stored as marks of its index."""
+"""Tracks the sequence numbers that a queue is missing below each publisher's highest, as marks in its index."""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping

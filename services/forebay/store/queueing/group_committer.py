@@ -1,7 +1,7 @@
-"""The commit round: what happened to all queues becomes safe together, then visible, then confirmed.
+"""Group commit: the changes of all queues are made durable together, then become visible and are confirmed.
 
-One round runs at a time; what happens meanwhile gathers for the next, so that rounds grow with load. Contents are on
-disk before an index names them.
+One commit (a "round") runs at a time. Changes made meanwhile accumulate for the next, so batches grow with load.
+Contents are written before any index refers to them.
 """
 
 import asyncio
@@ -22,18 +22,18 @@ from forebay.store.backing.protocol import Batch
 log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 1.0
-"""Between tries on a full disk."""
+"""Interval between retries while the disk is full."""
 LAZY_COMMIT_SECONDS = 0.003
-"""How long what nobody waits for may itself wait for a round that has more to do."""
+"""Maximum delay of a change that is not urgent, so that it can share a commit."""
 WRITERS = 4
-"""Threads that write and sync indexes."""
+"""Number of threads that write and sync indexes."""
 
 
 class CommitParticipant(Protocol):
-    """A queue in the rounds. Nothing of it raises but where it says so: what goes wrong is its own affair."""
+    """A queue that takes part in group commits. Methods handle their own errors unless documented otherwise."""
 
     def take(self) -> Batch | None:
-        """What happened up to now, to be written; None when there is nothing to write."""
+        """Return the changes to write, or None if there are none."""
         ...
 
     def mark_sequences(self) -> None:
@@ -41,38 +41,38 @@ class CommitParticipant(Protocol):
         ...
 
     def write(self, batch: Batch, *, sync: bool) -> None:
-        """Write it; blocks. Raises what went wrong."""
+        """Write a batch. Blocks, and may raise."""
         ...
 
     def settle(self, batch: Batch | None) -> None:
-        """What `take` covered is safe; None: there was nothing to write."""
+        """Handle the commit of what `take` returned, which may be None."""
         ...
 
     def crash(self, error: Exception) -> None:
-        """Its write or its checkpoint went wrong, by no fault of the disk."""
+        """Handle a write or checkpoint error that is not a disk failure."""
         ...
 
     @property
     def unsynced(self) -> bool:
-        """Something was written without being made durable."""
+        """Whether there are writes that have not been synced."""
         ...
 
     def sync(self) -> None:
-        """Make it durable; blocks. Raises what went wrong."""
+        """Sync all writes. Blocks, and may raise."""
         ...
 
     @property
     def checkpoint_due(self) -> bool:
-        """It is time for a checkpoint."""
+        """Whether `checkpoint` should be called."""
         ...
 
     def checkpoint(self) -> None:
-        """Do it; blocks. Raises what went wrong."""
+        """Compact the journal. Blocks, and may raise."""
         ...
 
 
 class Followers(Protocol):
-    """Others that must have what happened before it counts as safe; see `mirroring.followers`."""
+    """Replicas that must store a change before it is committed; see `mirroring.followers`."""
 
     def ship(self, puts: Sequence[Put]) -> None:
         """Send them the changes so far, with these bodies."""
@@ -85,11 +85,11 @@ class Followers(Protocol):
 
 @dataclass(frozen=True)
 class FsyncPolicy:
-    """When what is written counts as safe."""
+    """The Store's fsync mode, which determines when a write counts as committed."""
 
     mode: Literal["always", "interval", "none"] = "always"
     interval: float = 0.2
-    """Seconds between syncs in the mode `interval`."""
+    """Seconds between syncs in `interval` mode."""
 
 
 class _WriteResult(NamedTuple):
@@ -99,19 +99,19 @@ class _WriteResult(NamedTuple):
 
 
 class CommitWaiter(Protocol):
-    """Is told once, one way or the other."""
+    """Receives exactly one notification about a commit: `committed` or `failed`."""
 
     def committed(self) -> None:
-        """What it waits for is safe."""
+        """Report that the awaited changes are committed."""
         ...
 
     def failed(self, reason: str) -> None:
-        """The queue crashed, or was removed: what it waits for may be lost."""
+        """Report that the queue crashed or was removed, so the awaited changes may be lost."""
         ...
 
 
 class FutureWaiter(NamedTuple):
-    """A call that returns when it is told."""
+    """A `CommitWaiter` that resolves a future."""
 
     future: "asyncio.Future[None]"
 
@@ -127,7 +127,7 @@ class FutureWaiter(NamedTuple):
 
 
 class GroupCommitter:
-    """Runs rounds for the queues of a store. `on_full` is told why nothing can be written, and "" when it can again."""
+    """Runs the commits of a store. `on_full` receives the error while the disk is full, and "" afterwards."""
 
     def __init__(
         self,
@@ -139,64 +139,63 @@ class GroupCommitter:
     ) -> None:
         self._stores = (persistent, transient)
         self._puts: tuple[list[Put], list[Put]] = ([], [])
-        """Contents for each of the stores."""
+        """Pending contents for each message store."""
         self._clock = clock
         self.policy = policy
         self.on_full: Callable[[str], None] = lambda _: None
         self.writes = 0
-        """Writes of indexes since the start."""
+        """Number of index writes since startup."""
         self.syncs = 0
-        """Of these, and later ones, those that waited for the disk."""
+        """Number of index syncs since startup."""
         self.sync_seconds = 0.0
-        """Seconds that they took."""
+        """Total duration of those syncs."""
         self._followers = followers
         self._dirty: dict[CommitParticipant, None] = {}
         self._written: dict[CommitParticipant, None] = {}
-        """Written without a sync."""
+        """Participants that were written without a sync."""
         self._checkpoints: dict[CommitParticipant, asyncio.Task[None]] = {}
         self._work = asyncio.Event()
         self._lazy_timer: asyncio.TimerHandle | None = None
-        """Begins a round for what may wait a little."""
         self._waiting: list[asyncio.Future[None]] = []
         self._pool = ThreadPoolExecutor(WRITERS, "store-index")
 
     def add(self, participant: CommitParticipant) -> None:
-        """Something happened to a queue."""
+        """Include a changed queue in the next commit, and start that commit."""
         self._dirty[participant] = None
         self._work.set()
 
     def add_lazy(self, participant: CommitParticipant) -> None:
-        """Something happened to a queue that need not be safe at once: it goes with what comes within a moment."""
+        """Include a changed queue in a commit that starts within `LAZY_COMMIT_SECONDS`."""
         self._dirty[participant] = None
         if self._lazy_timer is None:
             self._lazy_timer = asyncio.get_running_loop().call_later(LAZY_COMMIT_SECONDS, self._work.set)
 
     def put(self, puts: Sequence[Put], *, persistent: bool) -> None:
-        """Contents that indexes are about to name."""
+        """Add contents to write in the next commit, before the indexes that refer to them."""
         self._puts[0 if persistent else 1].extend(puts)
         self._work.set()
 
     async def barrier(self) -> None:
-        """Return when all that happened before is safe."""
+        """Wait until all earlier changes are committed."""
         future = asyncio.get_running_loop().create_future()
         self._waiting.append(future)
         self._work.set()
         await future
 
     def leave(self, participant: CommitParticipant) -> None:
-        """A queue takes part no more."""
+        """Remove a queue from future commits."""
         self._dirty.pop(participant, None)
         self._written.pop(participant, None)
 
     async def wait_for_checkpoint(self, participant: CommitParticipant) -> None:
-        """Return when no checkpoint of a queue is under way."""
+        """Wait until a queue's running checkpoint, if any, has finished."""
         if task := self._checkpoints.get(participant):
             await asyncio.wait([task])
 
     async def run(self) -> None:
-        """Rounds for ever.
+        """Commit until cancelled.
 
-        Raises `StoreFailedError` when the disk has failed: what is on it is unknown then.
+        Raises `StoreFailedError` if the disk fails, because its contents are then unknown.
         """
         while True:
             await self._work.wait()
@@ -204,14 +203,14 @@ class GroupCommitter:
             await self._commit()
 
     async def run_syncs(self) -> None:
-        """For ever sync what was written, in the mode `interval`; errors as those of `run`."""
+        """Sync periodically in `interval` mode, until cancelled. Raises like `run`."""
         while True:
             await self._clock.sleep(self.policy.interval)
             if self.policy.mode == "interval":
                 await self._sync_all()
 
     async def close(self) -> None:
-        """Wait for checkpoints, sync everything, and end the threads."""
+        """Wait for checkpoints, sync everything, and stop the threads."""
         if self._lazy_timer:
             self._lazy_timer.cancel()
         if self._checkpoints:
@@ -230,7 +229,7 @@ class GroupCommitter:
         for participant in participants:
             self._dirty.pop(participant, None)
         if self._followers:
-            # A queue that is being checkpointed skips this commit, but its messages are shipped, and need their numbers.
+            # A queue in a checkpoint skips this commit, but its messages are shipped and need their numbers.
             for participant in list(self._dirty):
                 participant.mark_sequences()
             self._followers.ship(self._puts[0])
@@ -250,7 +249,7 @@ class GroupCommitter:
                 future.set_result(None)
 
     async def _put_all(self) -> None:
-        """Make contents safe that were put before the call, trying for as long as the disk is full."""
+        """Commit the pending contents, retrying while the disk is full."""
         for store, puts in zip(self._stores, self._puts, strict=True):
             if puts:
                 batch = puts.copy()
@@ -299,7 +298,7 @@ class GroupCommitter:
     async def _finish_commit(
         self, participants: Sequence[CommitParticipant], failed: dict[CommitParticipant, Exception]
     ) -> None:
-        """Begin checkpoints that are due, and see what went wrong."""
+        """Start the checkpoints that are due, and handle write errors."""
         for participant in participants:
             if participant not in failed and participant.checkpoint_due and participant not in self._checkpoints:
                 self._checkpoints[participant] = asyncio.ensure_future(self._checkpoint(participant))
@@ -340,7 +339,7 @@ class GroupCommitter:
 
 
 def _write_part(batches: Sequence[tuple[CommitParticipant, Batch]], sync: bool) -> list[_WriteResult]:
-    """In a thread: what became of each write."""
+    """Write batches in a worker thread, and return each result."""
     written = []
     for participant, batch in batches:
         started = perf_counter()

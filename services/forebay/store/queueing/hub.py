@@ -1,4 +1,4 @@
-"""All queues of a store: publishing to them, consuming from them, and their configuration."""
+"""The queue hub: owns all queues of a store, and serves publishers, consumers and configuration changes."""
 
 import asyncio
 import builtins
@@ -40,16 +40,16 @@ from forebay.store.queueing.storage import Storage, StoredQueue
 log = structlog.stdlib.get_logger(__name__)
 
 TICK_SECONDS = 2.5
-"""Between looks at rates, memory and disk."""
+"""Interval between checks of rates, memory and disk."""
 CHECK_AFTER_BYTES = 8 << 20
-"""Octets taken in after which it is time for another look, so that no limit is passed by far."""
+"""An extra check runs after this many published bytes, so that a limit is not overshot by much."""
 
 IMMUTABLE = {"durable": "spec.durable", "max_priority": "spec.maxPriority", "implementation": "spec.implementation"}
-"""Fields of a queue that stay as they are, with their names in the resource."""
+"""Immutable `QueueSpec` attributes, with their field paths in the resource."""
 
 
 class QueueHub:
-    """Make it with `open_hub`, or with `open` on any storage. All of it belongs to one event loop."""
+    """Implements `sessions.QueueHub` on one event loop. Create it with `open_hub`, or with `open` for any storage."""
 
     def __init__(
         self,
@@ -69,13 +69,12 @@ class QueueHub:
         self._full = ""
         self._blocked = ""
         self._unchecked_bytes = 0
-        """Octets taken in since the last look at memory and disk."""
         self._committer = GroupCommitter(storage.persistent, storage.transient, clock, fsync_policy(spec), followers)
         self._followers = followers
         self._committer.on_full = self._on_disk_full
         self._exchange = Exchange(self._committer)
         self._queues: dict[str, QueueProcess] = {}
-        """By identity."""
+        """By UID."""
         self._detached: dict[str, StoredQueue] = {}
         """Cache for `inspect`: a detached queue does not change."""
         self._lifecycle = asyncio.Lock()
@@ -96,7 +95,7 @@ class QueueHub:
         alarms: Alarms | None = None,
         followers: Followers | None = None,
     ) -> "QueueHub":
-        """Recover all queues; one that cannot be opened is tried again, and the others work meanwhile."""
+        """Recover all queues. One that fails to open is retried while the others run."""
         hub = cls(storage, spec, tasks, clock, alarms or NullAlarms(), followers)
         start_gate = asyncio.Event()
         for queue in queues:
@@ -131,11 +130,11 @@ class QueueHub:
     # Publishing
     @property
     def blocked(self) -> str:
-        """Why publishers have to wait: the alarms; empty: they need not."""
+        """See `sessions.QueueHub`."""
         return self._blocked
 
     def publisher(self, name: str) -> HubPublisher:
-        """Begin to publish under a name; empty: without one."""
+        """See `sessions.QueueHub`."""
         session = HubPublisher(name, self._exchange.publish, self._parse_batch, self._publishers.discard)
         self._publishers.add(session)
         return session
@@ -162,36 +161,32 @@ class QueueHub:
 
     # Consuming
     def attach(self, start: pb.ConsumeStart, peer: str) -> HubConsumer:
-        """Begin to consume.
-
-        Raises `NotFoundError`, `FailedPreconditionError` beside an exclusive consumer, `UnavailableError` while the
-        queue is not at work.
-        """
+        """See `sessions.QueueHub`."""
         return HubConsumer(self._named(start.queue), start, peer)
 
     # Calls
     async def get(self, queue: str, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
-        """Take messages. Raises `NotFoundError` or `UnavailableError`, as the others."""
+        """See `sessions.QueueHub`."""
         return await self._named(queue).get(count, receive_limit(max_response_bytes))
 
     async def browse(self, queue: str, position: int, count: int) -> pb.BrowseResponse:
-        """Look at messages from a position on; 0: from the head."""
+        """See `sessions.QueueHub`."""
         return await self._named(queue).browse(position, count)
 
     async def purge(self, queue: str) -> int:
-        """Remove what is ready; how many messages."""
+        """See `sessions.QueueHub`."""
         return await self._named(queue).purge()
 
     def list(self) -> Sequence[pb.QueueStatus]:
-        """All queues, by name."""
+        """See `sessions.QueueHub`."""
         return [process.status() for process in sorted(self._queues.values(), key=lambda each: each.spec.name)]
 
     def describe(self, queue: str) -> pb.GetQueueResponse:
-        """One queue. Raises `NotFoundError`."""
+        """See `sessions.QueueHub`."""
         return self._named(queue).describe()
 
     def snapshot(self) -> Figures:
-        """The figures of this moment."""
+        """See `sessions.QueueHub`."""
         return Figures(
             persistent=self._storage.persistent.stats,
             transient=self._storage.transient.stats,
@@ -214,11 +209,7 @@ class QueueHub:
 
     # Configuration
     async def apply(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> dict[str, FieldViolation]:
-        """Apply the settings and the list of queues; return the violations by uid.
-
-        A queue that is not listed is detached: it is closed and its durable messages stay on disk. Listing its uid
-        again, under any name, reopens it.
-        """
+        """See `sessions.QueueHub`."""
         async with self._lifecycle:
             self._apply_settings(spec)
             wanted = {queue.uid: queue for queue in queues}
@@ -307,7 +298,6 @@ class QueueHub:
 
     @property
     def _memory_limit(self) -> int:
-        """Octets that messages may take."""
         return int(self._spec.memory.limit * self._spec.memory.high_watermark)
 
     # Memory and disk
@@ -317,7 +307,7 @@ class QueueHub:
             self._check_resources()
 
     def _check_resources(self) -> None:
-        """Renew rates and targets, and let the alarms see."""
+        """Update rates and memory targets, and evaluate the alarms."""
         self._unchecked_bytes = 0
         live = [process.live for process in self._queues.values() if process.live]
         used = self._memory()
@@ -339,9 +329,9 @@ class QueueHub:
             self._blocked = blocked
             self.on_blocked(blocked)
 
-    # The end
+    # Shutdown
     async def flush(self) -> None:
-        """Return when everything so far is committed, or committing has failed for good."""
+        """Return when everything so far is committed, or committing has failed permanently."""
         barrier = asyncio.ensure_future(self._committer.barrier())
         try:
             await asyncio.wait([barrier, self._running[0]], return_when=asyncio.FIRST_COMPLETED)
@@ -349,7 +339,7 @@ class QueueHub:
             barrier.cancel()
 
     async def close(self) -> None:
-        """Write everything and close it. No session is left."""
+        """See `sessions.QueueHub`."""
         await self.flush()
         for process in self._queues.values():
             await process.stop()
@@ -364,7 +354,7 @@ class QueueHub:
 
 
 def fsync_policy(spec: StoreSpec) -> FsyncPolicy:
-    """When what is written counts as safe, by the resource."""
+    """Return the fsync policy that a Store specifies."""
     return FsyncPolicy(spec.fsync.mode.value, spec.fsync.interval.total_seconds())
 
 
@@ -388,7 +378,7 @@ def _too_large(size: int, limit: int) -> str:
 
 
 async def open_hub(
-    folder: Path,
+    directory: Path,
     spec: StoreSpec,
     queues: Sequence[QueueSpec],
     tasks: Supervisor,
@@ -396,9 +386,9 @@ async def open_hub(
     followers: Followers | None = None,
     storage: Storage | None = None,
 ) -> QueueHub:
-    """Open the queues in a folder and recover them; long-lived tasks belong to the supervisor.
+    """Open and recover the queues in a directory. Background tasks run under the supervisor.
 
-    A mirror that becomes the primary passes its `followers`, and the `storage` that it has open.
+    A mirror that becomes the primary passes its `followers` and its open `storage`.
     """
-    storage = storage or await Storage.open(folder, clock, spec.index)
+    storage = storage or await Storage.open(directory, clock, spec.index)
     return await QueueHub.open(storage, spec, queues, tasks, clock, PressureAlarms(clock), followers)

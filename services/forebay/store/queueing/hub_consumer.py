@@ -1,4 +1,4 @@
-"""One consumer as its stream sees it: deliveries and settlements in one response a turn."""
+"""The hub's consumer session: applies settlements and builds Consume responses."""
 
 from collections.abc import Callable, Sequence
 
@@ -15,10 +15,10 @@ _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJE
 
 
 class HubConsumer:
-    """A `ConsumerSession`: nothing of it waits."""
+    """A `ConsumerSession` attached to one queue process."""
 
     def __init__(self, queue: QueueProcess, start: pb.ConsumeStart, peer: str) -> None:
-        """Raises what `QueueProcess.attach` raises."""
+        """Attach to the queue. Raises like `QueueProcess.attach`."""
         self._queue = queue
         self._consumer = Consumer(
             start.consumer,
@@ -31,12 +31,11 @@ class HubConsumer:
             max_response_bytes=start.max_response_bytes,
         )
         self._reported_active: bool | None = None
-        """What it was told last of whether it is active."""
         queue.attach(self._consumer)
 
     @property
     def wake(self) -> Callable[[], None]:
-        """Called when `take` has something to give, when it failed, or when it became idle."""
+        """See `ConsumerSession`."""
         return self._consumer.wake
 
     @wake.setter
@@ -45,16 +44,16 @@ class HubConsumer:
 
     @property
     def failure(self) -> ServiceError | None:
-        """Why it has ended: its queue crashed or was removed."""
+        """See `ConsumerSession`."""
         return self._consumer.failure
 
     def allow(self, credit: int) -> None:
-        """So many more deliveries."""
+        """See `ConsumerSession`."""
         self._consumer.credit += credit
         self._consumer.wake()
 
     def settle(self, settlements: Sequence[pb.Settlement]) -> None:
-        """What became of deliveries. Raises `InvalidArgumentError` for one that is not outstanding."""
+        """See `ConsumerSession`."""
         if self._consumer.failure:
             return
         try:
@@ -65,7 +64,7 @@ class HubConsumer:
                 finally:
                     live.dispatcher.serve()
         except UnavailableError:
-            # The consumer is told of it as its failure.
+            # The stream reports this through `failure`.
             return
 
     def _settle(self, live: LiveQueue, index: int, each: pb.Settlement) -> None:
@@ -79,7 +78,7 @@ class HubConsumer:
             raise _invalid_settlement(index, "first", str(error)) from None
 
     def take(self) -> bytes | None:
-        """The next response, serialised: deliveries of a turn, settlements that are durable, a change of `active`."""
+        """See `ConsumerSession`."""
         consumer = self._consumer
         if not consumer.batch and not consumer.left:
             self._request_batch()
@@ -89,7 +88,7 @@ class HubConsumer:
         return delivered + self._status_response().SerializeToString() or None
 
     def _status_response(self) -> pb.ConsumeResponse:
-        """What there is beside deliveries."""
+        """Build the part of a response that is not deliveries."""
         consumer, response = self._consumer, pb.ConsumeResponse()
         deferred, consumer.deferred = consumer.deferred, []
         for numbers in deferred:
@@ -121,7 +120,7 @@ class HubConsumer:
             return b""
 
     def leave(self, last_seen: int | None = None) -> None:
-        """No more deliveries: what is outstanding goes back to the queue. What was settled is still reported."""
+        """See `ConsumerSession`."""
         if not self._consumer.left:
             try:
                 with self._queue.for_consumer(self._consumer) as live:
@@ -132,14 +131,14 @@ class HubConsumer:
 
     @property
     def idle(self) -> bool:
-        """It has left, and all that was settled is durable and was taken."""
+        """See `ConsumerSession`."""
         consumer = self._consumer
         return consumer.left and (
             consumer.failure is not None or not (consumer.unsettled or consumer.settled or consumer.deferred)
         )
 
     def close(self) -> None:
-        """The stream is gone; leaves if it has not."""
+        """See `ConsumerSession`."""
         self.leave()
         self._consumer.wake = lambda: None
 

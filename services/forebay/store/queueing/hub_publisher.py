@@ -1,4 +1,4 @@
-"""One publisher: batches in, outcomes in their order out."""
+"""The hub's publisher session: validates sequence numbers, routes batches, and returns confirms in order."""
 
 from collections.abc import Callable
 
@@ -18,7 +18,6 @@ from forebay.store.queueing.pending_confirm import (
 )
 
 MAX_SEQUENCE_NUMBER = (1 << 64) - 1
-"""Number of a message."""
 
 _OUTCOMES = {
     UNROUTED: pb.OUTCOME_UNROUTED,
@@ -29,11 +28,11 @@ _OUTCOMES = {
 }
 
 Publish = Callable[[IncomingBatch, PendingConfirm, bytes, int], None]
-"""Leads a batch to its queues, under the name of its publisher and with the first number of its stream."""
+"""Routes a batch, given the publisher's name and the first sequence number of its stream."""
 
 
 class HubPublisher:
-    """A `PublisherSession`. wake: called when `take` has something, or `octets` fell."""
+    """A `PublisherSession` that publishes through the exchange."""
 
     def __init__(
         self,
@@ -42,10 +41,9 @@ class HubPublisher:
         read: Callable[[Messages, str, int], IncomingBatch],
         closed: Callable[["HubPublisher"], None],
     ) -> None:
-        """`read` makes columns of messages, or raises what is wrong with them. `closed` is called at the end."""
+        """`read` validates messages and converts them to columns. `closed` is called by `close`."""
         self.wake: Callable[[], None] = lambda: None
         self.unconfirmed_bytes = 0
-        """Octets of the messages without an outcome."""
         self._name = name
         self._publish = publish
         self._read = read
@@ -56,15 +54,11 @@ class HubPublisher:
 
     @property
     def unconfirmed(self) -> int:
-        """Messages whose outcome was not taken yet."""
+        """Number of messages whose outcome has not been taken yet."""
         return self._window.count
 
     def publish(self, first: int, messages: Messages) -> None:
-        """Take messages in, of which the first has that number.
-
-        Raises `InvalidArgumentError` for a number that is not the next, and for a message that is malformed; then none
-        of them was taken.
-        """
+        """See `PublisherSession`."""
         self._check(first, len(messages))
         incoming = self._read(messages, self._name, first)
         if self._next is None:
@@ -90,11 +84,11 @@ class HubPublisher:
         self.wake()
 
     def take(self) -> list[pb.Confirm]:
-        """Outcomes since the last time, in the order of the messages."""
+        """See `PublisherSession`."""
         return list(map(_confirm, self._window.take()))
 
     def close(self) -> None:
-        """The stream is gone: nobody asks for outcomes any more."""
+        """See `PublisherSession`."""
         self.wake = lambda: None
         self._closed(self)
 

@@ -1,4 +1,4 @@
-"""A batch of messages as columns, as it is taken in: what is kept of each, and what queues need to know of it."""
+"""A published batch in columnar form: the bytes to store, and the attributes that queues need."""
 
 from array import array
 from collections.abc import Sequence, Set
@@ -19,48 +19,48 @@ _NUMBER = protowire.tag(_FIELDS["number"], protowire.VARINT)
 
 
 class IncomingBatch:
-    """Messages of one publisher at one moment; a message is named by its position in the batch, from 0 on."""
+    """One batch from one publisher. Messages are identified by their zero-based position."""
 
     def __init__(
         self, messages: Messages, taken_ms: int, *, publisher: str = "", first: int = 0, letters: bool = False
     ) -> None:
-        """first: number of the first one, which says something where there is a publisher.
+        """`first` is the sequence number of the first message, used only with a named publisher.
 
-        letters: they are dead letters, which tell how they became that.
+        `letters` marks a batch of dead letters, which keep their `deaths` history.
         """
         self.taken_ms = taken_ms
         self.messages = messages
         self.letters = letters
         self.oversized: dict[int, str] = {}
-        """Why each message above the maximum size is refused, by position."""
+        """Refusal reason for each message above the maximum size, by position."""
         count = len(messages)
         address = messages.plain_address
         contents = messages.contents
         if address is None:
             contents = contents if letters else _without_deaths(messages)
         self.contents = list(map(bytes.__add__, contents, server_fields(taken_ms, publisher, first, count)))
-        """What is kept of each."""
+        """The bytes to store for each message."""
         self.sizes = array("I", map(len, self.contents))
         self.size_bytes = sum(self.sizes)
         self.largest = max(self.sizes)
-        """Octets of the largest content."""
+        """Size of the largest content in bytes."""
         self.addresses = [address] * count if address is not None else [each.address for each in messages.read]
         self.ttls = None if address is not None else _ttls(messages.read)
-        """Milliseconds to live as messages say; None when none of them says anything."""
+        """Per-message TTLs in milliseconds; None if no message has one."""
         self.transients = bytes(count) if address is not None else bytes([each.transient for each in messages.read])
         self.ids: list[bytes] = []
-        """16 octets each."""
+        """16-byte message IDs, assigned by the exchange."""
 
     def __len__(self) -> int:
         return len(self.contents)
 
     @property
     def positions(self) -> range:
-        """Of all messages."""
+        """The positions of all messages."""
         return range(len(self.contents))
 
     def embedded(self, queues: Sequence[int]) -> list[bool]:
-        """For each message whether its queue keeps it itself. queues: how many it reaches."""
+        """Return whether each message is embedded in the queue index, given its number of target queues."""
         if queues.count(queues[0]) == len(queues):
             if embeds(self.largest, queues[0]):
                 return [True] * len(queues)
@@ -78,10 +78,9 @@ class IncomingBatch:
         priorities: bool,
         overdue: Set[int] = frozenset(),
     ) -> Arrivals:
-        """These messages as a queue takes them.
+        """Return the messages at these positions as `Arrivals` for one queue.
 
-        embedded: for all messages, as `embedded` says. ttl_ms: time that the queue gives them to live.
-        overdue: positions of those that enter already expired.
+        `embedded` covers the whole batch. `ttl_ms` is the queue's TTL. Messages in `overdue` enter already expired.
         """
         count = len(positions)
         return Arrivals(
@@ -120,14 +119,14 @@ class IncomingBatch:
 
 
 def server_fields(taken_ms: int, publisher: str, first: int, count: int) -> list[bytes]:
-    """Fields that the store sets, to stand behind each serialised message: what comes last counts."""
+    """Encode the fields that the store sets. Appended to a serialised message, they override the publisher's."""
     name = publisher.encode()
     ends = _TAKEN + protowire.varint(taken_ms) + protowire.opening(_FIELDS["publisher"], len(name)) + name + _NUMBER
     return protowire.varints(first, count, ends) if publisher else [ends + b"\0"] * count
 
 
 def _without_deaths(messages: Messages) -> list[bytes]:
-    """A publisher does not tell how its messages were dead-lettered."""
+    """Strip `deaths`, which publishers may not set."""
     contents = messages.contents
     if not any(message.deaths for message in messages.read):
         return contents

@@ -1,4 +1,4 @@
-"""Lets go of what is too much in a queue that keeps the newest."""
+"""Enforces the length limits of a queue with the `drop-head` overflow policy."""
 
 from forebay.store.backing.run import total
 from forebay.store.queueing import deadletters, limits
@@ -6,20 +6,20 @@ from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.queuecore import QueueCore
 
 MAX_TRIM_PASSES = 500
-"""Looks at what is too much before others are let do something."""
+"""Maximum number of passes before yielding to the event loop."""
 
 
 class LengthLimiter:
-    """Keeps one queue within its limits, where the oldest have to go."""
+    """Drops or dead-letters the oldest messages of a queue that exceeds its limits."""
 
     def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher) -> None:
         self._core = core
         self._dead_letters = dead_letters
         self.largest = 0
-        """Octets that no message has more of."""
+        """Upper bound on the size of any message in the queue."""
 
     def trim(self) -> None:
-        """Let go of the oldest of the lowest priority, as far as they are in memory; if that leaves too many, stir."""
+        """Drop excess messages whose metadata is in memory, and wake the background task if more must go."""
         core = self._core
         for _ in range(MAX_TRIM_PASSES):
             count = self.excess
@@ -32,7 +32,7 @@ class LengthLimiter:
             core.wake()
 
     async def trim_deep(self) -> None:
-        """The same, and those on disk alone too."""
+        """Like `trim`, but also load messages that are only on disk."""
         self.trim()
         if self.excess:
             await self._core.backing.warm_victims()
@@ -40,7 +40,7 @@ class LengthLimiter:
 
     @property
     def excess(self) -> int:
-        """Ready messages that have to go for sure."""
+        """Lower bound on the number of ready messages to drop."""
         core = self._core
         if core.spec.overflow != "drop-head" or not limits.has_limit(core.spec):
             return 0

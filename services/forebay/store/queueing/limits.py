@@ -1,4 +1,4 @@
-"""The limits of a queue's length: what still fits, and what has to go."""
+"""Queue length limits: how many messages still fit, and how many must be dropped."""
 
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -7,23 +7,23 @@ from forebay.store.queueing.spec import QueueSpec
 
 
 class QueueDepth(NamedTuple):
-    """What a queue holds now."""
+    """The current message counts and sizes of a queue."""
 
     ready: int
-    """Messages that may be delivered, and those that are on their way to be."""
+    """Ready messages, including those that await their commit."""
     ready_bytes: int
     unacked: int
-    """Messages that consumers hold."""
+    """Unacknowledged messages."""
     unacked_bytes: int
 
 
 def has_limit(spec: QueueSpec) -> bool:
-    """Whether the queue has a limit at all."""
+    """Return whether the queue has a length or size limit."""
     return spec.max_length is not None or spec.max_bytes is not None
 
 
 def count_fitting(spec: QueueSpec, depth: QueueDepth, sizes: Iterable[int]) -> int:
-    """How many of the messages of these sizes a queue takes that refuses what is too much; the first ones."""
+    """Return how many leading messages of these sizes fit within the limits."""
     count, size_bytes = _counted(spec, depth)
     number = 0
     for size in sizes:
@@ -36,9 +36,9 @@ def count_fitting(spec: QueueSpec, depth: QueueDepth, sizes: Iterable[int]) -> i
 
 
 def excess(spec: QueueSpec, depth: QueueDepth, largest: int) -> int:
-    """How many ready messages have to go for sure; 0 when nothing has to. Ask again when they are gone.
+    """Return a lower bound on the number of ready messages to drop; 0 if the queue is within its limits.
 
-    largest: octets of no message are more than that.
+    Call it again after dropping them. `largest` is an upper bound on the size of any message.
     """
     count, size_bytes = _counted(spec, depth)
     if not depth.ready or not _over(spec, count, size_bytes):
@@ -49,7 +49,7 @@ def excess(spec: QueueSpec, depth: QueueDepth, largest: int) -> int:
 
 
 def refusal_reason(spec: QueueSpec) -> str:
-    """Why a message is refused, with the remedy."""
+    """Return the reason and remedy for refusing a message because the queue is full."""
     limits = [
         f"{limit} {unit}"
         for limit, unit in ((spec.max_length, "messages"), (spec.max_bytes, "bytes"))
@@ -59,7 +59,7 @@ def refusal_reason(spec: QueueSpec) -> str:
 
 
 def _counted(spec: QueueSpec, depth: QueueDepth) -> tuple[int, int]:
-    """Messages and octets that the limits are about."""
+    """Return the message count and size that the limits apply to."""
     if spec.count_unacked:
         return depth.ready + depth.unacked, depth.ready_bytes + depth.unacked_bytes
     return depth.ready, depth.ready_bytes

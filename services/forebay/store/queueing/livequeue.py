@@ -1,4 +1,4 @@
-"""A queue at work: messages in, to consumers, and out; its part in the rounds; and its chores."""
+"""A running queue: accepts messages, takes part in group commits, and runs its background maintenance."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence, Set
@@ -34,10 +34,10 @@ MAX_GET_BYTES = 16 << 20
 
 
 class LiveQueue:
-    """One queue from its start to its end or its crash; a `Member` of the rounds.
+    """One queue from startup until it stops or crashes. It is a `CommitParticipant`.
 
-    What goes wrong in a call of the rounds, a timer or a dead letter ends in `crash`. Other calls raise it: their
-    caller has to `crash` it then.
+    An exception in a commit, timer or dead-letter callback calls `crash`. Other methods raise, and their caller must
+    then call `crash`.
     """
 
     def __init__(
@@ -58,7 +58,7 @@ class LiveQueue:
         """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
         self._committing: list[CommitWaiter] = []
         self._taken = (0, 0)
-        """Messages and octets that the round has, of those that arrived."""
+        """Count and size of the new messages in the commit in progress."""
         self._used = clock.monotonic()
         self._duration = inf
         self._timer = Timer(clock, self._wakeup.set)
@@ -76,7 +76,7 @@ class LiveQueue:
         self.dispatcher = DeliveryDispatcher(self.core, self.dead_letters, self._limiter.trim)
 
     async def recover(self) -> None:
-        """Learn from the disk which messages of named publishers it has."""
+        """Restore the deduplication state from disk."""
         backing = self.core.backing
         origins = [deadletters.origin(content) for run in await backing.unmarked() for content in run.contents or ()]
         self._sequences.restore(backing.marks(), [(name, number) for name, number in origins if name])
@@ -84,7 +84,7 @@ class LiveQueue:
         self._wakeup.set()
 
     def change(self, spec: QueueSpec) -> None:
-        """It is to be another from now on; what came in keeps its expiry."""
+        """Apply new settings. Existing messages keep their expiry."""
         if spec.bindings != self.core.spec.bindings:
             self._sequences.interrupt()
         self.core.spec = spec
@@ -93,19 +93,19 @@ class LiveQueue:
         self.dispatcher.serve()
         self._wakeup.set()
 
-    # In
+    # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
-        """Say what would become of messages of a batch; changes nothing."""
+        """Classify messages of a batch without changing anything."""
         core = self.core
         known = self._sequences.known(name, first, positions) if name else frozenset()
         demand = self.dispatcher.consumers.demand
         return admission.admit(core.spec, incoming, positions, known=known, depth=core.depth, demand=demand)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
-        """Take in what was admitted, and tell the ticket of all."""
+        """Enqueue the admitted messages, and record every outcome in `confirm`."""
         core, counters = self.core, self.core.counters
         if self._unused_for() >= 0:
-            # It was emptied, or had nothing to lose: from here on it is a fresh one.
+            # The queue has expired and is empty, so its idle period starts again.
             self.use()
         if arrivals:
             core.backing.publish(arrivals)
@@ -139,13 +139,16 @@ class LiveQueue:
         self.core.request_commit()
 
     def _confirm_after_commit(self, confirm: PendingConfirm, positions: Sequence[int], outcome: int) -> None:
-        """An outcome that is true after the next round. A duplicate waits too: the first may not be safe yet."""
+        """Record an outcome that holds after the next commit.
+
+        A duplicate waits too: its original may be uncommitted.
+        """
         confirm.note(positions, outcome)
         confirm.wait()
         self.core.wait(ConfirmWaiter(confirm, positions))
 
     def _dead_letter_refused(self, incoming: IncomingBatch, positions: Sequence[int], confirm: PendingConfirm) -> None:
-        """Dead-letter refused messages. Where that fails, their sender still has them."""
+        """Dead-letter refused messages. If that fails, their publisher still has them."""
 
         def done(failed: Set[int]) -> None:
             confirm.broken.update(positions[at] for at in failed)
@@ -154,7 +157,7 @@ class LiveQueue:
         confirm.wait()
         self.dead_letters.forward_refused([incoming.contents[position] for position in positions], done)
 
-    # Rounds
+    # Group commit
     def take(self) -> Batch | None:
         """See `Member`."""
         batch: Batch | None = None
@@ -227,19 +230,19 @@ class LiveQueue:
 
     @property
     def failed(self) -> bool:
-        """It has crashed, and is about to end."""
+        """Whether the queue has crashed and is about to stop."""
         return self._failure is not None
 
-    # The end
+    # Crash and shutdown
     def crash(self, error: Exception) -> None:
-        """An exception came out of this queue: `work` ends with it."""
+        """Record a failure, which `work` then raises."""
         if self._failure is None:
             self._failure = error
         self._committer.leave(self)
         self._wakeup.set()
 
     def end(self, reason: str) -> None:
-        """Tell all who wait that they wait in vain."""
+        """Stop the queue and fail all commit waiters."""
         self._ended = True
         self._timer.cancel()
         self._committer.leave(self)
@@ -251,11 +254,11 @@ class LiveQueue:
         if self._failure is None and not self._ended:
             try:
                 work()
-            except Exception as error:  # noqa: BLE001 - the failure is the queue's alone
+            except Exception as error:  # noqa: BLE001 - only this queue crashes
                 self.crash(error)
 
     def update_memory_target(self, duration: float) -> None:
-        """Renew the averages; keep in memory what comes and goes in so many seconds."""
+        """Update the rates, and keep `duration` seconds of traffic in memory."""
         self._guarded(lambda: self._update_memory_target(duration))
 
     def _update_memory_target(self, duration: float) -> None:
@@ -267,7 +270,7 @@ class LiveQueue:
 
     # Calls
     def use(self) -> None:
-        """Somebody uses the queue."""
+        """Restart the idle period after which the queue expires."""
         self._used = self.core.clock.monotonic()
 
     async def committed(self) -> None:
@@ -280,7 +283,7 @@ class LiveQueue:
         await call.future
 
     async def get(self, count: int, receive_limit: int) -> list[Run]:
-        """Take messages from the head; they are acknowledged, which is safe after the next round.
+        """Remove and return messages from the head. The removal is durable after the next commit.
 
         Raises `FailedPreconditionError` if the first message exceeds the client's receive limit, in bytes.
         """
@@ -322,9 +325,9 @@ class LiveQueue:
         self.core.request_commit()
         return removed
 
-    # Chores
+    # Background maintenance
     async def work(self) -> None:
-        """Do what has to wait for the disk or for a time, for ever. Raises what the queue crashes by."""
+        """Run timers and disk reads until cancelled. Raises the exception that crashed the queue."""
         while True:
             await self._wakeup.wait()
             self._wakeup.clear()
@@ -355,7 +358,7 @@ class LiveQueue:
             self.dispatcher.serve()
 
     async def _empty_unused(self) -> None:
-        """A queue that nobody uses loses its messages; the queue itself stays."""
+        """Purge the queue if it has been unused for `expires_ms`. The queue itself remains."""
         core = self.core
         if len(self.dispatcher.consumers):
             self.use()
@@ -366,12 +369,12 @@ class LiveQueue:
             log.info("unused queue expired and was emptied", queue=core.spec.name)
 
     def _unused_for(self) -> float:
-        """Seconds since it is to be emptied; below 0: it is not yet."""
+        """Return the seconds since the queue expired; negative if it has not."""
         expires = self.core.spec.expires_ms
         return -1.0 if expires is None else self.core.clock.monotonic() - self._used - expires / 1000
 
     def _arm(self) -> None:
-        """Wake up when the next thing is due."""
+        """Set the timer for the next deadline."""
         core = self.core
         if (next_expiry := core.backing.next_expiry()) and not self.dead_letters.busy:
             self._timer.set((next_expiry + 1) / 1000 - core.clock.wall())

@@ -1,4 +1,4 @@
-"""How much of their messages queues keep in memory: all, until that is half of what messages may take."""
+"""Computes queues' memory targets. Paging starts when messages use half of the memory allowed for them."""
 
 from collections.abc import Sequence
 from math import inf
@@ -6,24 +6,23 @@ from math import inf
 from forebay.store.backing.protocol import BackingQueue
 
 PAGING_THRESHOLD = 0.5
-"""Part of the allowed octets from which on messages are left on disk alone."""
+"""Fraction of the allowed memory at which paging starts."""
 
 
 OVERHEAD = 200
-"""Octets that a message takes in memory beside its content, wherever that is: its place, and what the index has."""
+"""Estimated bytes of metadata per message outside delta, in the queue and its index."""
 
 
 def used_bytes(backing: BackingQueue) -> int:
-    """Octets of memory that a queue takes, about."""
+    """Estimate the memory that a queue uses."""
     on_disk = sum(level.delta for level in backing.insides())
     return backing.ram_octets + OVERHEAD * (len(backing) + backing.unacked - on_disk)
 
 
 def target_duration(used: int, allowed: int, durations: Sequence[float]) -> float:
-    """Seconds of coming and going that each queue may keep in memory; inf for all.
+    """Return the seconds of traffic that each queue may keep in memory; inf for no limit.
 
-    used: octets of messages in memory. durations: for each queue, the seconds that its messages in memory stand for
-    now; inf where nothing moves.
+    `used` and `allowed` are in bytes. `durations` holds the current `BackingQueue.duration` of each queue.
     """
     ratio = used / (allowed * PAGING_THRESHOLD)
     if ratio < 1:

@@ -1,4 +1,4 @@
-"""Deliveries that a consumer has not settled: their numbers, and the messages of the queue that they stand for."""
+"""Maps a consumer's unsettled delivery numbers to messages in the queue."""
 
 from bisect import bisect_right
 
@@ -7,7 +7,7 @@ from forebay.store.errors import UnknownDeliveryError
 
 
 class OutstandingDeliveries:
-    """Consecutive numbers that stand for consecutive messages are kept as one stretch."""
+    """Unsettled deliveries. Consecutive deliveries of consecutive messages share one span."""
 
     def __init__(self) -> None:
         self._firsts: list[int] = []
@@ -15,10 +15,9 @@ class OutstandingDeliveries:
         self.next = 1
         """Number of the next delivery."""
         self.count = 0
-        """Deliveries."""
 
     def add(self, run: Run) -> None:
-        """These messages are delivered under the next numbers."""
+        """Assign the next delivery numbers to these messages."""
         count = len(run)
         span = run.span
         last = self._spans[-1] if self._spans else None
@@ -35,7 +34,7 @@ class OutstandingDeliveries:
         self.count += count
 
     def take(self, first: int, count: int) -> list[Span]:
-        """The messages of these deliveries, which are settled. Raises `UnknownDeliveryError`; then nothing is done."""
+        """Remove deliveries and return their messages. Raises `UnknownDeliveryError` without changing anything."""
         start, stop = self._bounds(first, count)
         taken: list[Span] = []
         firsts: list[int] = []
@@ -68,12 +67,12 @@ class OutstandingDeliveries:
         return taken[::-1]
 
     def take_all(self) -> list[Span]:
-        """The messages of all deliveries, which are no longer outstanding."""
+        """Remove all deliveries and return their messages."""
         spans, self._spans, self._firsts, self.count = self._spans, [], [], 0
         return spans
 
     def _bounds(self, first: int, count: int) -> tuple[int, int]:
-        """Places of the stretches that hold these numbers."""
+        """Return the slice bounds of the spans that cover these delivery numbers."""
         start = at = bisect_right(self._firsts, first) - 1
         number, stop = first, first + count
         while count > 0 and 0 <= at < len(self._firsts) and number < self._firsts[at] + self._spans[at].count:

@@ -1,4 +1,4 @@
-"""What becomes of a batch of messages: known once every queue that they go to has kept them or not."""
+"""Collects the outcomes of published batches from their target queues, and releases them in publish order."""
 
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
@@ -6,22 +6,22 @@ from itertools import groupby
 from typing import NamedTuple
 
 UNROUTED, DUPLICATE, CONFIRMED, REFUSED, TOO_LARGE = range(5)
-"""Outcomes of a message. Where queues differ the higher one counts."""
+"""Message outcomes. If queues report different ones, the highest wins."""
 
 
 class OutcomeRange(NamedTuple):
-    """Messages in a row with the same outcome."""
+    """Consecutive messages with the same outcome."""
 
     first: int
-    """Number of the first."""
-    count: int  # type: ignore[assignment]  # the tuple's own method of that name is of no use here
+    """Sequence number of the first message."""
+    count: int  # type: ignore[assignment]  # shadows tuple.count, which is not needed
     outcome: int
     reason: str = ""
-    """Why they were refused."""
+    """Reason for a refusal."""
 
 
 class PendingConfirm:
-    """One batch. `done` is called with it when nothing is waited for any more; that is not before `close`."""
+    """The outcomes of one batch. `done` is called once the creator and every `wait` have called `close`."""
 
     __slots__ = ("_codes", "_done", "_reasons", "_waiting", "broken", "count", "first", "size_bytes")
 
@@ -30,7 +30,7 @@ class PendingConfirm:
         self.count = count
         self.size_bytes = size_bytes
         self.broken: set[int] = set()
-        """Positions of messages that a queue has lost by a crash, or could not dead-letter: another try may go well."""
+        """Positions that a queue lost in a crash or could not dead-letter. A retry may succeed."""
         self._codes = bytearray(count)
         self._reasons: dict[int, str] = {}
         self._waiting = 1
@@ -38,11 +38,11 @@ class PendingConfirm:
 
     @property
     def finished(self) -> bool:
-        """All outcomes are known."""
+        """Whether all outcomes are known."""
         return not self._waiting
 
     def note(self, positions: Sequence[int], outcome: int, reason: str = "") -> None:
-        """One queue says this of the messages at these positions."""
+        """Record one queue's outcome for the messages at these positions."""
         codes = self._codes
         if len(positions) == self.count and max(codes) <= outcome:
             self._codes = bytearray((outcome,)) * self.count
@@ -54,17 +54,17 @@ class PendingConfirm:
                 self._reasons.setdefault(position, reason)
 
     def wait(self) -> None:
-        """One more has to be waited for."""
+        """Add a pending operation, to be completed with `close`."""
         self._waiting += 1
 
     def close(self) -> None:
-        """One less: all queues have been asked, or one of them has kept its part."""
+        """Complete one pending operation: the routing of the batch, or one queue's commit."""
         self._waiting -= 1
         if not self._waiting:
             self._done(self)
 
     def outcomes(self) -> Iterator[OutcomeRange]:
-        """All outcomes, in order."""
+        """Yield all outcomes, in order."""
         codes = self._codes
         if codes.count(codes[0]) == self.count and not self._reasons:
             yield OutcomeRange(self.first, self.count, codes[0])
@@ -77,42 +77,42 @@ class PendingConfirm:
 
 
 class ConfirmWaiter(NamedTuple):
-    """The part of a batch that waits for one queue."""
+    """A `CommitWaiter` for one queue's part of a batch."""
 
     confirm: PendingConfirm
     positions: Sequence[int]
 
     def committed(self) -> None:
-        """The queue has it."""
+        """Complete this part of the confirm."""
         self.confirm.close()
 
     def failed(self, reason: str) -> None:
-        """The queue may have lost it."""
+        """Mark the messages as refused, because the queue may have lost them."""
         self.confirm.note(self.positions, REFUSED, reason)
         self.confirm.broken.update(self.positions)
         self.confirm.close()
 
 
 class ConfirmWindow:
-    """Tickets in the order of their numbers."""
+    """One publisher's unreported batches, in sequence order."""
 
     def __init__(self) -> None:
         self._confirms: deque[PendingConfirm] = deque()
         self.count = 0
-        """Messages."""
+        """Number of messages in the window."""
 
     def add(self, confirm: PendingConfirm) -> None:
-        """A batch came in."""
+        """Append a batch."""
         self._confirms.append(confirm)
         self.count += confirm.count
 
     @property
     def due(self) -> bool:
-        """There is something to take."""
+        """Whether `take` would return anything."""
         return bool(self._confirms) and self._confirms[0].finished
 
     def take(self) -> list[OutcomeRange]:
-        """Outcomes that are known, up to the first that is not; neighbours that are alike become one."""
+        """Remove the leading finished batches and return their outcomes, merging equal adjacent ranges."""
         runs: list[OutcomeRange] = []
         while self.due:
             confirm = self._confirms.popleft()

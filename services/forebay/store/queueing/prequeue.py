@@ -1,4 +1,4 @@
-"""What a queue process is to be: it decides by itself at each start, so that it may come back as another."""
+"""Decides, at each start of a queue process, whether to recover or start fresh, and opens its backing queue."""
 
 from contextlib import closing
 from dataclasses import replace
@@ -16,23 +16,23 @@ from forebay.store.queueing.spec import QueueSpec
 
 
 class Role(Enum):
-    """What a queue process becomes."""
+    """The way in which a queue starts."""
 
     FRESH = "fresh"
-    """There is nothing of it on disk that counts."""
+    """Start empty."""
     RECOVERING = "recovering"
-    """It goes on from what is on disk."""
+    """Recover the messages on disk."""
 
 
 def decide(spec: QueueSpec, *, exists: bool) -> Role:
-    """found: the queue has a folder. A transient queue is fresh at each start, of the service and of its own."""
+    """Choose the role, given whether the queue's directory exists. A non-durable queue always starts fresh."""
     return Role.RECOVERING if exists and spec.durable else Role.FRESH
 
 
 async def open_backing(role: Role, spec: QueueSpec, site: Site, followers: Followers | None = None) -> BackingQueue:
-    """Open the queue as what it is to be. Raises `FieldError`, `StoredQueueConflictError`, and what its index raises.
+    """Open the backing queue. With `followers`, a durable queue is wrapped so that its changes are replicated.
 
-    followers: the mirrors of a store that has some; they hear what happens to queues that outlive a restart.
+    Raises `FieldError`, `StoredQueueConflictError`, and the errors of `QueueIndex`.
     """
     site = replace(site, folder=queue_path(spec.uid))
     if followers and not spec.durable:

@@ -1,4 +1,4 @@
-"""What a queue has done since the service started, and how it is shown."""
+"""Queue counters, and conversion of a queue's state to API messages."""
 
 from dataclasses import asdict, dataclass
 
@@ -7,12 +7,12 @@ from forebay.store.backing.protocol import BackingQueue, Insides
 from forebay.store.queueing.consumers import Consumer
 
 MAX_REPORTED_CREDIT = (1 << 32) - 1
-"""Credit that can be shown."""
+"""Largest credit that fits the API's uint32 field."""
 
 
 @dataclass(slots=True)
 class QueueCounters:
-    """Messages; see QueueCounters."""
+    """Message counts since the service started. The fields match `pb.QueueCounters`."""
 
     published: int = 0
     delivered: int = 0
@@ -33,12 +33,12 @@ class QueueCounters:
     index_damage: int = 0
 
     def to_proto(self) -> pb.QueueCounters:
-        """For the API."""
+        """Convert to the API message."""
         return pb.QueueCounters(**asdict(self))
 
 
 def fill_contents(status: pb.QueueStatus, backing: BackingQueue) -> None:
-    """Fill in what a queue holds."""
+    """Set the message counts, sizes and head time in a status."""
     status.ready, status.unacked = len(backing), backing.unacked
     status.ready_bytes, status.unacked_bytes = backing.octets, backing.unacked_octets
     head = backing.head()
@@ -47,7 +47,7 @@ def fill_contents(status: pb.QueueStatus, backing: BackingQueue) -> None:
 
 
 def insides_to_proto(insides: Insides) -> pb.QueueInsides:
-    """One level of a queue for the API."""
+    """Convert the state of one priority level to the API message."""
     return pb.QueueInsides(
         priority=insides.level,
         q1=insides.q1,
@@ -67,7 +67,7 @@ def insides_to_proto(insides: Insides) -> pb.QueueInsides:
 
 
 def consumer_to_proto(consumer: Consumer) -> pb.ConsumerStatus:
-    """One consumer for the API."""
+    """Convert a consumer to the API message."""
     return pb.ConsumerStatus(
         name=consumer.name,
         peer=consumer.peer,

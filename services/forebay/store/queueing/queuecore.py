@@ -1,4 +1,4 @@
-"""What the parts of a queue at work share: what it is to be, where its messages are, and who waits for the disk."""
+"""State shared by the components of a running queue: settings, backing queue, counters and commit waiters."""
 
 from collections.abc import Callable, Sequence
 
@@ -12,9 +12,10 @@ from forebay.store.queueing.spec import QueueSpec
 
 
 class QueueCore:
-    """One queue. touched: called when there is something for a round. touched_soon: when that may wait a moment.
+    """The shared state of one queue.
 
-    stirred: called when its chores have something to do.
+    `on_change` requests a commit, `on_lazy_change` requests one that may be delayed briefly, and `on_wake` wakes the
+    queue's background task.
     """
 
     def __init__(
@@ -36,22 +37,22 @@ class QueueCore:
         self.request_lazy_commit = on_lazy_change
         self.wake = on_wake
         self.waiting: list[CommitWaiter] = []
-        """Those whom the next round tells."""
+        """Waiters to notify after the next commit."""
         self.dead_lettering = 0
-        """Messages that are held till their dead letters are safe."""
+        """Number of messages held until their dead letters are durable."""
         self.dead_lettering_bytes = 0
         self.uncommitted = 0
-        """Messages that came in and are not ready before the round that has them."""
+        """Number of published messages that become ready with their commit."""
         self.uncommitted_bytes = 0
 
     @property
     def now_ms(self) -> int:
-        """The time, in milliseconds since the epoch."""
+        """The current time in Unix milliseconds."""
         return int(self.clock.wall() * 1000)
 
     @property
     def depth(self) -> QueueDepth:
-        """What the limits are about, for a message that comes in."""
+        """The counts that the length limits apply to when a message arrives."""
         backing = self.backing
         return QueueDepth(
             len(backing) + self.uncommitted,
@@ -61,26 +62,26 @@ class QueueCore:
         )
 
     def wait(self, waiter: CommitWaiter) -> None:
-        """Tell somebody when all that happened up to now is safe."""
+        """Notify a waiter once all changes so far are committed."""
         self.waiting.append(waiter)
         self.request_commit()
 
     def wait_lazily(self, waiter: CommitWaiter) -> None:
-        """The same, for somebody whom a moment more does not hold up."""
+        """Like `wait`, but allow the commit to be delayed briefly."""
         self.waiting.append(waiter)
         self.request_lazy_commit()
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """Held messages are done with."""
+        """Remove held messages."""
         self.backing.ack(spans)
         self.request_lazy_commit()
 
     def begin_dead_lettering(self, runs: Sequence[Run]) -> None:
-        """Held messages are about to become dead letters."""
+        """Count held messages as awaiting dead-lettering."""
         self.dead_lettering += total(runs)
         self.dead_lettering_bytes += sum(run.octets for run in runs)
 
     def end_dead_lettering(self, runs: Sequence[Run]) -> None:
-        """They have, or need not."""
+        """Stop counting these messages as awaiting dead-lettering."""
         self.dead_lettering -= total(runs)
         self.dead_lettering_bytes -= sum(run.octets for run in runs)

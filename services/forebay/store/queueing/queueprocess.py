@@ -1,4 +1,4 @@
-"""The process of one queue: it decides what it is, becomes it, and after a crash decides again. Others go on."""
+"""Supervises one queue: opens it, runs it, and restarts it after a crash without affecting other queues."""
 
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
@@ -42,10 +42,10 @@ RETRY_SECONDS = 1.0
 
 
 class QueueProcess:
-    """One StoreQueue. Its calls raise `UnavailableError` while it is not at work.
+    """One StoreQueue. Its methods raise `UnavailableError` while it is not running.
 
-    An exception in any call is a crash of this queue alone: consumers and publishers are told, and it starts again
-    after a back-off.
+    An unexpected exception in any call crashes only this queue. Its consumers and publishers are notified, and it
+    restarts after a back-off.
     """
 
     def __init__(
@@ -58,16 +58,16 @@ class QueueProcess:
     ) -> None:
         self.spec = spec
         self.live: LiveQueue | None = None
-        """None while it is not at work."""
+        """None while the queue is not running."""
         self.counters = queue_status.QueueCounters()
         self.missing = 0
         """Messages whose bodies were missing at the start. The queue itself notices only when it reads them."""
         self.opened = asyncio.Event()
-        """It has been tried to open it."""
+        """Set after the first attempt to open the queue."""
         self.ready = asyncio.Event()
-        """It is at work, or its first start went wrong."""
+        """Set once the queue is running or its first start has failed."""
         self.reason = ""
-        """Why it is not at work: its last crash."""
+        """The error of the last crash; empty while running."""
         self._site = site
         self._committer = committer
         self._forward = forward
@@ -78,11 +78,11 @@ class QueueProcess:
         self._calls: set[asyncio.Future[None]] = set()
         """One future for each Get, Browse or Purge in progress."""
         self.start_gate: asyncio.Event | None = None
-        """If there is one, it works only once this is set: the references of all queues are counted before."""
+        """If present, the queue runs only after this event, so that all references are recounted first."""
         self.backing: BackingQueue | None = None
 
     def start(self, tasks: Supervisor) -> None:
-        """Begin to work, and begin again after each crash."""
+        """Start the queue, and restart it after each crash."""
         self._task = tasks.spawn(f"queue {self.spec.name}", self._run, RESTART)
 
     async def _run(self) -> None:
@@ -123,7 +123,7 @@ class QueueProcess:
             await self._shut_down(live)
 
     async def _shut_down(self, live: LiveQueue) -> None:
-        """The queue is no longer at work: tell all, and let go of its files."""
+        """Fail all consumers and waiters and, after a crash, close the files."""
         self.live = None
         problem = f"queue {self.spec.name} crashed ({self.reason}): try again"
         error = UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
@@ -135,9 +135,9 @@ class QueueProcess:
                 await self._flush_and_close(live)
 
     async def _flush_and_close(self, live: LiveQueue) -> None:
-        """After a crash or a detach: write what has happened so far, if possible, and close the files.
+        """After a crash or a detach, write the pending changes if possible and close the files.
 
-        Contents go first, as ever: an index never names what is not there.
+        Contents are committed first, as always, so that the index never refers to a missing body.
         """
         await self._committer.wait_for_checkpoint(live)
         await self._committer.barrier()
@@ -146,14 +146,14 @@ class QueueProcess:
             if batch := backing.take():
                 await in_thread(lambda: backing.write(batch))
                 backing.settle(batch)
-        except Exception as error:  # noqa: BLE001 - it has crashed already; what counts is on disk
+        except Exception as error:  # noqa: BLE001 - it has already crashed, and confirmed data is on disk
             log.warning(
                 "the last changes of a crashed queue may be lost", queue=self.spec.name, problem=describe_error(error)
             )
         await self._close()
 
     async def stop(self) -> None:
-        """Work no more; files are closed."""
+        """Stop the queue and close its files."""
         live = self.live
         await self._end()
         if live:
@@ -200,7 +200,7 @@ class QueueProcess:
             await asyncio.wait([self._task])
 
     def change(self, spec: QueueSpec) -> None:
-        """It is to be another from now on."""
+        """Apply new settings. A rename disconnects the consumers."""
         if spec.name != self.spec.name:
             self._dismiss_consumers()
         self.spec = spec
@@ -210,7 +210,7 @@ class QueueProcess:
 
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
-        """What would become of messages of a batch; see `LiveQueue.admit`."""
+        """See `LiveQueue.admit`."""
         try:
             with self._guard() as live:
                 return live.admit(incoming, positions, name, first)
@@ -218,7 +218,7 @@ class QueueProcess:
             return Admission((), refused=positions, reason=error.message, broken=True)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
-        """Take in what was admitted just before; a crash is told to the ticket."""
+        """Enqueue the messages just admitted. After a crash they are recorded in `confirm` as refused."""
         lost, reason = admitted.refused, admitted.reason
         try:
             if not admitted.broken:
@@ -238,7 +238,7 @@ class QueueProcess:
 
     # Consuming
     def attach(self, consumer: Consumer) -> None:
-        """Raises `FailedPreconditionError`."""
+        """Add a consumer. Raises `FailedPreconditionError` on a conflict over exclusive access."""
         with self._guard() as live:
             live.dispatcher.consumers.add(consumer)
             live.use()
@@ -246,7 +246,7 @@ class QueueProcess:
 
     @contextmanager
     def for_consumer(self, consumer: Consumer) -> Iterator[LiveQueue]:
-        """Work on the queue of a consumer that is attached."""
+        """Yield the running queue for an operation on behalf of an attached consumer."""
         with self._guard() as live:
             yield live
 
@@ -270,7 +270,7 @@ class QueueProcess:
             return response
 
     async def purge(self) -> int:
-        """Remove what is ready, safely on return."""
+        """Delete the messages that no consumer holds; the deletion is durable on return."""
         with self._call() as live:
             removed = await live.purge()
             await live.committed()
@@ -295,7 +295,7 @@ class QueueProcess:
 
     @contextmanager
     def _guard(self) -> Iterator[LiveQueue]:
-        """Raises `UnavailableError` when the queue is not at work, or crashes by what is done within."""
+        """Yield the running queue. Raises `UnavailableError` if it is not running or the block crashes it."""
         live = self.live
         if live is None or live.failed:
             raise self._unavailable()
@@ -316,16 +316,16 @@ class QueueProcess:
         problem = f"queue {self.spec.name} is recovering from disk: try again"
         return UnavailableError(problem, reason="QUEUE_RECOVERING", retry_after=RETRY_SECONDS)
 
-    # Looking
+    # Inspection
     @property
     def state(self) -> pb.QueueState:
-        """A QueueState."""
+        """The queue's current state."""
         if self.live:
             return pb.QUEUE_STATE_RUNNING
         return pb.QUEUE_STATE_CRASHED if self.reason else pb.QUEUE_STATE_RECOVERING
 
     def status(self) -> pb.QueueStatus:
-        """How it is."""
+        """Return the queue's state and statistics."""
         spec = self.spec
         status = pb.QueueStatus(
             name=spec.name,
@@ -349,7 +349,7 @@ class QueueProcess:
         return status
 
     def describe(self) -> pb.GetQueueResponse:
-        """How it is, with all that goes on inside."""
+        """Return the status, consumers and internal state."""
         response = pb.GetQueueResponse(status=self.status())
         if live := self.live:
             response.insides.extend(map(queue_status.insides_to_proto, live.core.backing.insides()))
@@ -358,11 +358,11 @@ class QueueProcess:
 
 
 def not_found(queue: str) -> NotFoundError:
-    """There is no such queue."""
+    """Return the error for an unknown queue."""
     problem = f"queue {queue} does not exist: create a StoreQueue with that name, or see `forebay store queues`"
     return NotFoundError(problem, resource=Resource("StoreQueue", queue))
 
 
 def describe_error(error: Exception) -> str:
-    """An exception in a line."""
+    """Format an exception's type and message."""
     return f"{type(error).__name__}: {error}"

@@ -1,4 +1,4 @@
-"""Deliveries as octets: what was kept of a message goes out as it is."""
+"""Encodes deliveries by concatenating stored messages with protobuf headers, which avoids parsing them."""
 
 from collections.abc import Callable, Sequence
 from itertools import repeat
@@ -20,7 +20,7 @@ _NUMBER, _DELIVERY_COUNT, _POSITION = (
 
 
 def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int]) -> bytes:
-    """A serialised response with these messages, numbered from `first` on; without numbers when that is 0."""
+    """Return a serialised response with these messages, numbered from `first`, or unnumbered if it is 0."""
     chunks: list[bytes] = []
     for run in runs:
         if run.contents is not None:
@@ -35,7 +35,7 @@ def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int])
 
 
 def _heads(run: Run, first: int, position: int) -> list[bytes]:
-    """Of each delivery what stands before the message."""
+    """Return the bytes that precede the message in each delivery."""
     count = len(run)
     columns = [protowire.varints(position, count, _POSITION)]
     if first:

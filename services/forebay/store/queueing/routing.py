@@ -1,13 +1,13 @@
-"""Which queues an address reaches: exact addresses and patterns, remembered by address."""
+"""Matches addresses against queue bindings, using a trie of patterns and a cache."""
 
 from collections.abc import Iterable, Mapping
 
 MAX_CACHED_ADDRESSES = 10_000
-"""Addresses whose queues are remembered; beyond it all are looked up afresh."""
+"""The cache is cleared when it reaches this size."""
 
 
 class _Node:
-    """What follows after some words of a pattern."""
+    """A trie node: one prefix of a pattern."""
 
     __slots__ = ("children", "names")
 
@@ -18,7 +18,7 @@ class _Node:
 
 
 class RoutingTable:
-    """Bindings of queues. A pattern is words separated by dots; `*` is any one word, `#` any number of words."""
+    """Queue bindings. A pattern is dot-separated words; `*` matches one word and `#` zero or more."""
 
     def __init__(self) -> None:
         self._root = _Node()
@@ -26,7 +26,7 @@ class RoutingTable:
         self._cache: dict[str, tuple[str, ...]] = {}
 
     def bind(self, bindings: Mapping[str, Iterable[str]]) -> None:
-        """Make these all the bindings there are: patterns by name of the queue."""
+        """Replace all bindings with these patterns, given by queue name."""
         self._root = _Node()
         self._order = {name: index for index, name in enumerate(bindings)}
         self._cache = {}
@@ -38,7 +38,7 @@ class RoutingTable:
                 node.names.append(name)
 
     def queues(self, address: str) -> tuple[str, ...]:
-        """Names of the queues that an address reaches, each once, in the order in which they were bound."""
+        """Return the names of the queues that match an address, once each, in binding order."""
         found = self._cache.get(address)
         if found is None:
             if len(self._cache) >= MAX_CACHED_ADDRESSES:
@@ -47,7 +47,7 @@ class RoutingTable:
         return found
 
     def _find(self, words: list[str]) -> set[str]:
-        """Walk all patterns at once, a word at a time, so that many `#` cost no more than the patterns are long."""
+        """Match all patterns in parallel, word by word, so that repeated `#` causes no backtracking."""
         nodes = _hash_closure(self._root)
         for word in words:
             advanced: set[_Node] = set()
@@ -62,7 +62,7 @@ class RoutingTable:
 
 
 def _reached(advanced: Iterable[_Node], before: Mapping[_Node, bool]) -> dict[_Node, bool]:
-    """Those nodes, and what `#` for no word reaches from them; True: more words may follow at this place."""
+    """Return the `#` closure of these nodes. A value of True marks a `#` node, which can consume more words."""
     reached: dict[_Node, bool] = {}
     for node in advanced:
         for each, is_hash in _hash_closure(node, is_hash=before.get(node, False)).items():
@@ -71,7 +71,7 @@ def _reached(advanced: Iterable[_Node], before: Mapping[_Node, bool]) -> dict[_N
 
 
 def _hash_closure(node: _Node, *, is_hash: bool = False) -> dict[_Node, bool]:
-    """A node and those behind it by a `#` that stands for no word."""
+    """Return a node and those reachable from it through a `#` that matches no word."""
     reached = {node: is_hash}
     while (hash_ := node.children.get("#")) is not None:
         reached[hash_] = True

@@ -1,4 +1,4 @@
-"""What a queue is to be, as its process has to know it."""
+"""The settings of a queue, in the form that its process uses."""
 
 from dataclasses import dataclass
 from typing import Literal
@@ -8,34 +8,34 @@ Overflow = Literal["drop-head", "reject-publish", "reject-publish-dead-letter"]
 
 @dataclass(frozen=True)
 class QueueSpec:
-    """One queue. Times are in milliseconds, 0 in a number means that there is no limit where nothing else is said."""
+    """Settings of one queue. Times are in milliseconds. 0 disables a limit unless noted otherwise."""
 
     name: str
     uid: str
-    """Identity, which a namesake does not share."""
+    """Unique ID. A new queue with the same name has a different one."""
     resource_uid: str = ""
     """UID of the StoreQueue, if it differs from `uid`, which names the data."""
     durable: bool = True
     bindings: tuple[str, ...] = ()
-    """Patterns of addresses: `*` for one word, `#` for any number."""
+    """Address patterns: `*` matches one word and `#` zero or more."""
     ttl_ms: int | None = None
-    """None: no limit; 0: delivered at once or never."""
+    """None for no limit; 0 to deliver immediately or not at all."""
     expires_ms: int | None = None
-    """None: never."""
+    """Idle time after which the queue is emptied; None for never."""
     max_length: int | None = None
-    """Most messages; None: no limit."""
+    """Maximum number of messages; None for no limit."""
     max_bytes: int | None = None
-    """Most octets; None: no limit."""
+    """Maximum total size; None for no limit."""
     overflow: Overflow = "drop-head"
     count_unacked: bool = False
-    """The limits count what consumers hold too."""
+    """Whether unacknowledged messages count toward the limits."""
     max_priority: int = 0
     dead_letter_address: str = ""
-    """Empty: there are no dead letters."""
+    """Empty to disable dead-lettering."""
     delivery_limit: int = 0
     single_active_consumer: bool = False
     implementation: str = "variable"
-    """Name of what keeps its messages."""
+    """Name of the backing queue implementation."""
     ack_timeout_ms: int = 0
     redelivery_delay_ms: int = 0
     """Delay after the first failed delivery; 0 for none."""

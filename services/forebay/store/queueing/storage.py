@@ -1,4 +1,4 @@
-"""What lies under all queues of a store: two message stores and a disk, with their figures."""
+"""Storage shared by all queues of a store: the data directory and the persistent and transient message stores."""
 
 import asyncio
 import shutil
@@ -33,7 +33,7 @@ from forebay.store.backing.registry import Site, open_queue
 log = structlog.stdlib.get_logger(__name__)
 
 INDEXES = "places"
-"""Folder in that of the data for the indexes of the message stores, when they are on disk."""
+"""Subdirectory of `DATA` for the message stores' indexes, if they are on disk."""
 
 
 class StoredQueue(NamedTuple):
@@ -75,21 +75,21 @@ class CountedBodies:
 
 @dataclass(frozen=True)
 class Storage:
-    """Opened by `open`."""
+    """The open disk and message stores. Create it with `open`."""
 
     disk: Disk
     persistent: MessageStore
     transient: MessageStore
     bodies: CountedBodies
     site: Site
-    """What queues are opened with."""
+    """Template with which queues are opened."""
     preloaded: dict[str, QueueIndex]
     """Indexes that a mirror keeps open, by directory. Queues take them over, so that a promotion reads no file."""
 
     @classmethod
-    async def open(cls, folder: Path, clock: Clock, index_location: IndexPlace = IndexPlace.MEMORY) -> "Storage":
-        """Recover the message stores; up to seconds after a dirty stop. place: where they have their indexes."""
-        path = folder / DATA
+    async def open(cls, directory: Path, clock: Clock, index_location: IndexPlace = IndexPlace.MEMORY) -> "Storage":
+        """Open and recover the message stores, which can take seconds after an unclean shutdown."""
+        path = directory / DATA
         await in_thread(lambda: path.mkdir(parents=True, exist_ok=True))
         if index_location is IndexPlace.DISK:
             return await cls.open_on(RealDisk(path), clock, index=lambda name: DiskIndex(path / INDEXES / name))
@@ -105,7 +105,7 @@ class Storage:
         checked: bool = False,
         index: Callable[[str], MessageIndex] = lambda name: SlabIndex(),
     ) -> "Storage":
-        """The same on any disk. checked: queues check their invariants after each operation."""
+        """Like `open`, on any `Disk`. If `checked`, queues verify their invariants after each operation."""
         await in_thread(lambda: disk.make_folder(queuefolder.QUEUES))
         persistent = await in_thread(lambda: MessageStore.open(disk, index=lambda: index("persistent")))
         transient = await in_thread(lambda: MessageStore.open(disk, transient=True, index=lambda: index("transient")))
@@ -120,7 +120,7 @@ class Storage:
 
     @property
     def recount_needed(self) -> bool:
-        """The last stop was not clean: references have to be counted before anything is published."""
+        """Whether references must be recounted before publishing, as after an unclean shutdown."""
         return not self.bodies.complete
 
     async def recount(self, queues: Sequence[BackingQueue | QueueIndex], detached: Sequence[str]) -> list[int]:
@@ -158,7 +158,7 @@ class Storage:
             yield levels
 
     async def erase(self, uid: str) -> None:
-        """Delete a queue that is not at work, and take the references of its messages back."""
+        """Delete a queue that is not running, and drop its message references."""
         try:
             for site in self._levels(uid):
                 queue = await open_queue("variable", site)
@@ -173,15 +173,15 @@ class Storage:
         return sorted(self.disk.names(queuefolder.QUEUES))
 
     def _levels(self, uid: str) -> Iterator[Site]:
-        """Where the levels of a queue are that is not at work."""
+        """Yield the site of each priority level of a queue that is not running."""
         for directory in queuefolder.index_directories(self.disk, queuefolder.queue_path(uid)):
             names = self.disk.names(directory)
             if names and not any(name.endswith(kind.value) for name in names for kind in Kind):
                 raise FormatError(f"{directory} was written by another queue implementation")
-            yield replace(self.site, folder=directory)
+            yield replace(self.site, directory=directory)
 
     async def close(self) -> None:
-        """Commit what was put and end the threads."""
+        """Commit pending contents and stop the threads."""
         try:
             await in_thread(self._close_preloaded)
         finally:

@@ -1,4 +1,4 @@
-"""One alarm clock for many times: it rings at the earliest that was asked for."""
+"""A timer that fires once, at the earliest of the deadlines requested."""
 
 import asyncio
 from collections.abc import Callable
@@ -7,13 +7,13 @@ from math import inf
 from forebay.runtime.clock import Clock
 
 SLACK = 0.001
-"""Seconds by which it may ring late: a new time that is hardly earlier is no reason to set it anew."""
+"""Seconds by which the timer may fire late, to avoid rescheduling for a barely earlier deadline."""
 MAX_DELAY = 60.0
-"""Seconds after which it rings in any case, as the machine's clock may have been set."""
+"""The timer fires after this many seconds at most, because the wall clock may have been changed."""
 
 
 class Timer:
-    """Calls `callback` at the earliest time asked for, or somewhat before; then it has to be asked again."""
+    """Calls `callback` at or before the earliest deadline. It must then be set again."""
 
     def __init__(self, clock: Clock, callback: Callable[[], None]) -> None:
         self._clock = clock
@@ -22,7 +22,7 @@ class Timer:
         self._task: asyncio.Task[None] | None = None
 
     def set(self, seconds: float) -> None:
-        """Ring in so many seconds, if it does not ring before."""
+        """Fire after `seconds`, unless the timer is already set to fire earlier."""
         at = self._clock.monotonic() + min(max(seconds, 0.0), MAX_DELAY)
         if at < self._at - SLACK:
             self.cancel()
@@ -30,7 +30,7 @@ class Timer:
             self._task = asyncio.ensure_future(self._sleep(at))
 
     def cancel(self) -> None:
-        """Ring no more."""
+        """Cancel the pending deadline."""
         if self._task:
             self._task.cancel()
         self._task, self._at = None, inf

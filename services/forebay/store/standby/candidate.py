@@ -23,19 +23,19 @@ POLL_SECONDS = 0.5
 MEMBER_SECONDS = 1.0
 """Timeout for an in-sync replica to report its status."""
 NON_MEMBER_SECONDS = 0.25
-"""The same for a pod that a failover does not need."""
+"""Status timeout for a pod that a failover does not need."""
 AFTER_FAILURE_SECONDS = 5.0
-"""The same for any pod, after an election has failed."""
+"""Status timeout for any pod after a failed election, or if the Lease lists no members."""
 
 
 class Candidate:
-    """`elected` returns once this pod holds the Lease and no other can confirm anything."""
+    """Stands for election. `elected` returns once this pod holds the Lease and no other can confirm anything."""
 
     def __init__(self, cluster: Cluster, mirror: Mirror) -> None:
         self.peers: Collection[str] = ()
         """The other configured pods."""
         self.problem = ""
-        """Why no pod can be elected."""
+        """Reason why no pod can be elected."""
         self._cluster = cluster
         self._lease = cluster.lease
         self._mirror = mirror
@@ -54,7 +54,7 @@ class Candidate:
                     await self._mirror.stream_ended.wait()
 
     async def promote(self, *, accept_data_loss: bool) -> pb.PromoteResponse:
-        """Become the primary although no pod is eligible, or only say what that may lose. Raises `ServiceError`."""
+        """Become the primary although no pod is eligible, or only report what that may lose. Raises `ServiceError`."""
         async with self._running:
             if self.won:  # the Lease is the primary's to read now: a read decides what its next write may replace
                 raise _has_primary()

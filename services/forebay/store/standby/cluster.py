@@ -1,4 +1,4 @@
-"""How the pods of a Store find each other."""
+"""Describes how the pods of a Store reach each other."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -14,20 +14,20 @@ class Cluster:
     """The pods of a Store, as one of them sees them."""
 
     name: str
-    """Of this pod."""
+    """Name of this pod."""
     lease: StoreLease
     connect: Callable[[str], ClientChannel]
-    """Opens a channel to the pod of a name."""
+    """Opens a channel to the named pod."""
     address: Callable[[str], str]
-    """Where clients in the cluster reach the pod of a name."""
+    """Returns the in-cluster client address of the named pod."""
     peers: Callable[[int], list[str]]
-    """Names of the other pods of a Store with so many mirrors."""
+    """Returns the names of the other pods, given the number of mirrors."""
     certified: str
-    """The name in the certificate of every pod, and of nobody else; empty without TLS."""
+    """The certificate name that only this Store's pods have; empty without TLS."""
 
     @asynccontextmanager
     async def stub(self, name: str) -> AsyncIterator[MirrorServiceStub]:
-        """Connect to a pod anew, so that neither an old address nor a back-off delays the call."""
+        """Open a new connection to a pod, so that neither a stale address nor a back-off delays the call."""
         channel = self.connect(name)
         try:
             yield MirrorServiceStub(channel.get())

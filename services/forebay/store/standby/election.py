@@ -17,7 +17,7 @@ class Decision(NamedTuple):
     by_lease: bool = False
     """The Lease was used. Otherwise it is missing or outdated, and all replicas were compared."""
     problem: str = ""
-    """Why none is eligible; empty if there already is a primary."""
+    """Reason why none is eligible; empty if there already is a primary."""
 
 
 def decide(lease: LeaseState, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> Decision:
@@ -75,7 +75,7 @@ def _choose(
 
 
 def risks(own: pb.ReplicaStatus, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> list[str]:
-    """Say what may be lost if a replica is promoted although it is not eligible."""
+    """Describe what may be lost if a replica is promoted although it is not eligible."""
     found = []
     if defect := _defect(own, Position()):
         found.append(f"{own.name} {defect}: it may lack any message.")

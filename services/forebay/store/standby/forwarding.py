@@ -60,7 +60,7 @@ class Forwarder:
         self._decided = asyncio.Event()
 
     def set_primary(self, name: str) -> None:
-        """Forward to another pod from now on. Without a name calls wait, and those in progress go on."""
+        """Forward to another pod from now on. Without a name calls wait, and those in progress continue."""
         if self._local or name == self.primary:
             return
         self.primary = name
@@ -73,7 +73,7 @@ class Forwarder:
             self._target = name
 
     def serve_locally(self) -> None:
-        """Stop forwarding for good, because this pod is the primary or is stopping."""
+        """Stop forwarding permanently, because this pod is the primary or is stopping."""
         self._local = True
         self._decided.set()
         self._disconnect()

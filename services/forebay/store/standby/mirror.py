@@ -116,7 +116,7 @@ class Mirror:
         return later
 
     def end(self) -> None:
-        """Stop following for good."""
+        """Stop following permanently."""
         self.accepting = self.available = False
         self._end_stream()
 

@@ -1,4 +1,4 @@
-"""MirrorService over gRPC."""
+"""gRPC handlers of MirrorService."""
 
 from collections.abc import AsyncIterator
 
@@ -50,7 +50,7 @@ class MirrorServicer(MirrorServiceServicer):
         return pb.GetReplicaResponse(replica=replica)
 
     async def Promote(self, request: pb.PromoteRequest, context: Context) -> pb.PromoteResponse:  # noqa: N802
-        """See the proto. The Store's access rules say who may call it."""
+        """See the proto. The Store's access rules authorize it."""
         return await finished(self._candidate.promote(accept_data_loss=request.accept_data_loss))
 
     def _admit(self, context: Context) -> None:

@@ -83,7 +83,7 @@ class Pod:
         return UnavailableError(problem, reason="NO_PRIMARY", retry_after=RETRY_SECONDS)
 
     def access(self) -> list[AccessRule]:
-        """Return what the pods may call of each other, for a Store with access rules."""
+        """Return the rules that let the pods call each other, for a Store with access rules."""
         methods = ("MirrorService/*", *(f"{service}/*" for service in forwarding.SERVICES))
         return [AccessRule(principal=self._cluster.certified, methods=methods)] if self._cluster.certified else []
 

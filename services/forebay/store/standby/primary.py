@@ -14,7 +14,7 @@ from forebay.store.standby.volume import Volume
 
 
 class Primary:
-    """Made when this pod has won an election."""
+    """The replication tasks of a pod that has won an election."""
 
     def __init__(self, cluster: Cluster, volume: Volume, catalog: bytes, clock: Clock) -> None:
         self.in_sync = InSyncSet(cluster.lease, self._save, clock)

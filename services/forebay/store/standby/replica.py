@@ -29,7 +29,10 @@ READ_MESSAGES = 4096
 
 
 class Replica:
-    """Made by `open`. Methods are called one at a time, and raise `MessageStoreError` or `OSError`."""
+    """An open replica; create it with `open`.
+
+    Call one method at a time. They raise `MessageStoreError` or `OSError`.
+    """
 
     def __init__(self, directory: Path, storage: Storage) -> None:
         self.directory = directory

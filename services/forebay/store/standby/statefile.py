@@ -1,4 +1,4 @@
-"""`replica.state`: a replica's cluster identity, epoch and position. All functions block.
+"""Reads and writes `replica.state`: a replica's cluster identity, epoch and position. All functions block.
 
 The file has two slots of fixed size, each a CRC-32 in hexadecimal and a line of JSON. They are overwritten in turn,
 so that a torn write leaves one of them intact and saving works on a full disk.

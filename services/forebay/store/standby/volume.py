@@ -36,7 +36,10 @@ BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 class Volume:
-    """Methods raise `MessageStoreError` or `OSError`. Only `save` may be called while another one is running."""
+    """A pod's data volume.
+
+    Methods raise `MessageStoreError` or `OSError`. Only `save` may be called while another one is running.
+    """
 
     def __init__(self, directory: Path, service: Identity, clock: Clock) -> None:
         self.directory = directory
