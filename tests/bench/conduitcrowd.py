@@ -39,7 +39,7 @@ async def hold(port: int, resources: int, peers: int) -> None:
         await heard(node, publisher, peers)
         await publisher.write([b"stop"])
         await node.drained()
-        names = node.participant.node.declarations.directory.names
+        names = node.participant.node.declarations.routing.names
         tell(peers=len(node.peers), resources=len(names.resources))
         await told_to_go_on()
 

@@ -36,7 +36,7 @@ async def main(places: str, count: int) -> None:
     ) as node:
         node.subscribe(OTHERS, got)
         publisher = node.publisher(OWN)
-        directory = node.participant.node.declarations.directory
+        directory = node.participant.node.declarations.routing
         tell("ready", peer=node.peer_id.hex())
         first = 0
         while True:

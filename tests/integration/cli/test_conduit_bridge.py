@@ -28,7 +28,7 @@ async def test_samples_go_over_until_a_signal_ends_it(tmp_path):
         arguments = [text for option in options.items() for text in option]
         async with started("conduit", "bridge", *arguments) as bridge:
             await bridge.logged("zenoh session opened")
-            directory = device.participant.node.declarations.directory
+            directory = device.participant.node.declarations.routing
             await device.until(lambda: directory.targets_for_uri("/plant/oven").peers)
             await device.publisher("/plant/oven").write([b"warm"])
             async with asyncio.timeout(20):

@@ -48,7 +48,7 @@ async def test_nodes_with_a_key_exchange_samples_and_let_nobody_else_in(stack):
     ]
     subscription = reader.subscribe("/sealed")
     register = writer.participant.node.declarations
-    await writer.until(lambda: register.directory.targets_for_uri("/sealed").peers)
+    await writer.until(lambda: register.routing.targets_for_uri("/sealed").peers)
     sample = bytes(1 << 20)
     assert await writer.publisher("/sealed").write([sample]) == 1
     assert (await anext(subscription)).payloads == [sample]

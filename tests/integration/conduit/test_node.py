@@ -49,7 +49,7 @@ async def collect(subscription, count):
 async def matched(publisher_node, count=1):
     """Wait until so many peers have declared a subscriber."""
     register = publisher_node.participant.node.declarations
-    await publisher_node.until(lambda: len(register.directory.targets_for_uri(URI).peers) >= count)
+    await publisher_node.until(lambda: len(register.routing.targets_for_uri(URI).peers) >= count)
 
 
 @pytest.fixture
@@ -129,7 +129,7 @@ async def test_short_input_of_a_stream_ends_that_session_only(stack):
     await reader.until(lambda: writer.peer_id not in reader.peers)
     ended = [event for event in events if event.change is PeerChange.DISCONNECTED]
     assert [event.address for event in ended] == [address]
-    assert "stream ends after 4 octets" in ended[0].reason
+    assert "stream ends after 4 bytes" in ended[0].reason
     assert other.peer_id in reader.peers
 
 
@@ -231,7 +231,7 @@ async def test_blocked_writer_does_not_keep_the_node_from_receiving(stalled):
     blocked = asyncio.ensure_future(stalled.writer.publisher(URI).write(numbered(100)))
     back = stalled.writer.subscribe("/field/answers")
     register = stalled.reader.participant.node.declarations
-    await stalled.reader.until(lambda: bool(register.directory.targets_for_uri("/field/answers").peers))
+    await stalled.reader.until(lambda: bool(register.routing.targets_for_uri("/field/answers").peers))
     await stalled.reader.publisher("/field/answers").write([b"still here"])
     assert await collect(back, 1) == [b"still here"]
     assert not blocked.done()

@@ -81,7 +81,7 @@ async def listened(device, pattern="/**"):
             received.put_nowait((delivery.uri, payload))
 
     device.subscribe(pattern, note)
-    directory = device.participant.node.declarations.directory
+    directory = device.participant.node.declarations.routing
     async with asyncio.timeout(WITHIN):
         await device.until(lambda: directory.targets_for_uri(pattern.replace("**", "x").replace("*", "x")).own)
     return received
@@ -89,7 +89,7 @@ async def listened(device, pattern="/**"):
 
 async def matched(device, uri, count=1):
     """Wait until so many peers subscribe to what a URI matches."""
-    directory = device.participant.node.declarations.directory
+    directory = device.participant.node.declarations.routing
     async with asyncio.timeout(WITHIN):
         await device.until(lambda: len(directory.targets_for_uri(uri).peers) >= count)
 

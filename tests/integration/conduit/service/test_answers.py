@@ -75,7 +75,7 @@ async def test_a_program_that_is_gone_or_fails_has_nothing_to_say(two, attach):
     await attached.__aexit__(None, None, None)
     assert await asking == ([], [])
     attachments = press.service.node.attachments
-    await eventually(lambda: attachments.counted(Quota.RESOURCES) == 1)
+    await eventually(lambda: attachments.usage(Quota.RESOURCES) == 1)
 
 
 async def test_an_answer_that_is_too_large_is_told_and_the_query_ends(two, attach):

@@ -88,7 +88,7 @@ async def test_what_is_undeclared_is_forgotten(make_node, attach):
         await attached.undeclare(token)
     node = press.service.node
     assert not node.runtime.participant.known()
-    assert [node.attachments.counted(quota) for quota in Quota] == [0, 0, 0]
+    assert [node.attachments.usage(quota) for quota in Quota] == [0, 0, 0]
 
 
 async def test_a_resource_that_peers_know_otherwise_is_refused_and_told(make_node, attach):
@@ -102,7 +102,7 @@ async def test_a_resource_that_peers_know_otherwise_is_refused_and_told(make_nod
     with pytest.raises(AlreadyExistsError, match="the resource /plant/other was refused") as refused:
         await attached.resource("/plant/other", rid=5)
     assert refused.value.reason == "CONFLICT"
-    assert press.service.node.attachments.counted(Quota.RESOURCES) == 0
+    assert press.service.node.attachments.usage(Quota.RESOURCES) == 0
 
 
 async def test_a_resource_of_one_subscriber_refuses_the_second_who_is_told(make_node, attach, outside):
@@ -146,7 +146,7 @@ async def test_limits_hold_over_all_clients(make_node, attach, limit, what):
     one, two = await attach(press), await attach(press)
     for client, uri in ((one, "/a"), (two, "/b")):
         await getattr(client, what)(uri)
-    with pytest.raises(ResourceExhaustedError, match=rf"clients have 2 {limit}, and limits\.{limit} is 2"):
+    with pytest.raises(ResourceExhaustedError, match=rf"clients have 2 {limit} and limits\.{limit} is 2"):
         await getattr(one, what)("/c")
     press.spec["limits"] = {limit: 3}
     await press.applied()
@@ -219,7 +219,7 @@ async def test_clients_without_patience_are_told_that_the_service_ends(make_node
     watching = asyncio.ensure_future(anext(attached.events()))
     await press.stop()
     for waiting in (reading, watching):
-        with pytest.raises(UnavailableError, match="the service stops: attach again"):
+        with pytest.raises(UnavailableError, match="the service is shutting down: attach again"):
             await waiting
 
 

@@ -59,7 +59,7 @@ async def test_a_batch_expires_at_its_deadline(stalled):
     publisher = await stalled.attached.publisher(URI, deadline=1.0)
     # The deadline also runs while the resource has no number yet.
     [attachment] = stalled.press.service.node.attachments
-    await eventually(lambda: attachment.declared[publisher.number]._handle.wanted)
+    await eventually(lambda: attachment.declared[publisher.number]._handle.has_subscribers)
     outcome = await publisher.publish(numbered(100))
     assert 0 < outcome.accepted < 100
     assert outcome.accepted + outcome.expired == 100
@@ -154,7 +154,7 @@ async def test_a_slow_subscriber_is_ended_and_others_lose_nothing(busy):
     assert raised.value.reason == "TOO_SLOW"
     assert found == numbered(len(found))
     assert len(found) <= 50
-    assert busy.press.service.node.attachments.counted(Quota.SUBSCRIBERS) == 1
+    assert busy.press.service.node.attachments.usage(Quota.SUBSCRIBERS) == 1
 
 
 async def test_a_slow_subscriber_that_holds_loses_nothing(busy):

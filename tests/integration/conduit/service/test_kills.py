@@ -34,7 +34,7 @@ async def make_press(tmp_path, stack):
 async def heard(edge, uri):
     """Wait until a node outside knows a subscriber of a URI."""
     register = edge.participant.node.declarations
-    await edge.until(lambda: register.directory.targets_for_uri(uri).peers)
+    await edge.until(lambda: register.routing.targets_for_uri(uri).peers)
 
 
 async def known(press, uri, kind):

@@ -22,7 +22,7 @@ async def test_samples_of_which_pieces_are_lost_are_counted_and_not_delivered(ma
         edge = await outside(proxy.place)
         subscription = await (await attach(press)).subscribe(URI)
         register = edge.participant.node.declarations
-        await edge.until(lambda: register.directory.targets_for_uri(URI).peers)
+        await edge.until(lambda: register.routing.targets_for_uri(URI).peers)
         publisher, samples = edge.publisher(URI, reliable=False), [bytes([index]) * 20_000 for index in range(40)]
         for sample in samples:
             await publisher.write([sample])

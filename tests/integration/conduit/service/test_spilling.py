@@ -64,7 +64,7 @@ async def test_what_is_spilled_outlives_its_publisher(spilling, attach):
     await publisher.close()
     assert await collect(subscription, 500) == numbered(500)
     reservoir = press.service.node.spill_manager
-    await eventually(lambda: not reservoir._reserves)
+    await eventually(lambda: not reservoir._spill_queues)
     assert await reservoir._spill.owners() == []
 
 
@@ -94,7 +94,7 @@ async def test_what_is_spilled_outlives_the_service(make_node, outside, attach, 
     assert found == numbered(500)
     reservoir = press.service.node.spill_manager
     # The publisher itself is declared again by its client.
-    await eventually(lambda: not any(reserve.retiring for _, reserve in reservoir._reserves.values()))
+    await eventually(lambda: not any(reserve.retiring for reserve in reservoir._spill_queues.values()))
     reading.cancel()
 
 
@@ -150,7 +150,7 @@ async def earlier_node(valkey, uid, conduit=0):
     spill = Spill(SpillSettings(valkey.url), "conduitnode", uid, f"{NAMESPACE}/press")
     try:
         await spill.ready()
-        spool = spill.spool(str(SpoolOwner("0", URI, conduit).marked()))
+        spool = spill.spool(str(SpoolOwner("0", URI, conduit).with_nonce()))
         await spool.load()
         await spool.append(Kind.BACKLOG, numbered(20))
         yield spool
@@ -207,7 +207,7 @@ async def test_samples_whose_publisher_was_withdrawn_are_delivered_after_a_resta
     await eventually(lambda: waiting(press))
     reservoir = press.service.node.spill_manager
     # The core does this when the resource is refused.
-    [(_, reserve)] = reservoir._reserves.values()
+    [reserve] = reservoir._spill_queues.values()
     reserve.handle.forget()
     reservoir.wake()
     await eventually(lambda: degraded(press, "SpoolDetached"))

@@ -10,7 +10,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime import UnavailableError
 from forebay.runtime.cancellation import failed
 
-ENDS = failed("the service stops: attach again")
+ENDS = failed("the service is shutting down: attach again")
 
 
 class QuietCall:
@@ -40,7 +40,7 @@ async def test_a_stream_that_hears_first_of_the_end_tells_the_attachment_why():
     attaching = AttachmentStream(QuietService(), "test", patience=0)
     await attaching.begin()
     attaching.cut(b"me", ENDS)
-    with pytest.raises(UnavailableError, match="the service stops: attach again"):
+    with pytest.raises(UnavailableError, match="the service is shutting down: attach again"):
         await anext(attaching.events())
     await attaching.close()
 
