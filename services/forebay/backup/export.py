@@ -33,7 +33,7 @@ class BackupSource:
     """Excluded files of fixed size that change in place. Their copies are older than the image, never newer."""
 
 
-class Export:
+class BackupExport:
     """One backup. Iterating over `chunks` blocks on the disk."""
 
     def __init__(self, directory: Path, source: BackupSource) -> None:

@@ -1,4 +1,4 @@
-"""Puts a verified archive in place: completely or not at all, and never over existing data."""
+"""Restores a verified archive atomically, and never over existing data."""
 
 import fcntl
 import os
@@ -36,7 +36,7 @@ def _check_empty(target: Path) -> None:
     if target.exists() and any(target.iterdir()):
         raise TargetExistsError(
             f"{target} is not empty, and a restore never overwrites data: "
-            "restore to another place, or stop the service and move that directory away"
+            "restore to another directory, or stop the service and move that directory away"
         )
 
 

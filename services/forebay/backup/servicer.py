@@ -9,7 +9,7 @@ import grpc
 import structlog
 
 from forebay.backup.errors import BackupError
-from forebay.backup.export import BackupSource, Export
+from forebay.backup.export import BackupExport, BackupSource
 from forebay.backup.image import release_retained
 from forebay.pb.backup.v1 import backup_pb2 as pb
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceServicer, add_BackupServiceServicer_to_server
@@ -49,7 +49,7 @@ class BackupServicer(BackupServiceServicer):
 
     async def Backup(self, request: pb.BackupRequest, context: Context) -> None:
         """Stream an archive; see the proto."""
-        export = Export(self._directory, self._admit(request.kind))
+        export = BackupExport(self._directory, self._admit(request.kind))
         self._running = True
         log.info("backup started")
         try:
@@ -75,7 +75,7 @@ class BackupServicer(BackupServiceServicer):
             raise AbortedError("another backup is running: wait for it to finish", reason="BACKUP_RUNNING")
         return source
 
-    async def _stream(self, export: Export, context: Context) -> None:
+    async def _stream(self, export: BackupExport, context: Context) -> None:
         chunks = export.chunks()
         try:
             while data := await asyncio.wrap_future(self._thread.submit(next, chunks, b"")):

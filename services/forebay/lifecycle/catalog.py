@@ -13,7 +13,7 @@ Settings = dict[str, Any]
 """JSON values by the name of a spec field."""
 
 
-class State(StrEnum):
+class DataState(StrEnum):
     """Ownership state of stored data."""
 
     ATTACHED = "attached"
@@ -45,7 +45,7 @@ class Entry:
     name: str = ""
     """Empty if the data was found without an entry."""
     uid: str = ""
-    state: State = State.MISSING
+    state: DataState = DataState.MISSING
     immutable: Settings = field(default_factory=dict)
     spec: Settings | None = None
     """The last valid spec, which stays in effect while the resource is invalid."""
@@ -62,7 +62,7 @@ class Entry:
     @property
     def attached(self) -> bool:
         """Whether a configured resource owns the data."""
-        return self.state is State.ATTACHED
+        return self.state is DataState.ATTACHED
 
     def conflict(self, immutable: Settings) -> FieldViolation | None:
         """Return the first of these settings that the stored data cannot be opened with."""
@@ -104,29 +104,29 @@ class Catalog:
         if uid != self.uid:
             # The service itself was restored or created again, so every name gets its data back.
             self.uid = uid
-            self._mark((each for each in self.entries.values() if each.state is State.DELETED), State.MISSING)
+            self._mark((each for each in self.entries.values() if each.state is DataState.DELETED), DataState.MISSING)
         elif deleting:
             present = {child.uid for child in children}
-            self._mark((each for each in self.attached() if each.uid not in present), State.DELETED)
+            self._mark((each for each in self.attached() if each.uid not in present), DataState.DELETED)
         matches = self._match(children)
         matched = {entry.id for entry in matches.values()}
-        self._mark((each for each in self.attached() if each.id not in matched), State.MISSING)
+        self._mark((each for each in self.attached() if each.id not in matched), DataState.MISSING)
         conflicts = {
             child.name: conflict
             for child in children
             if (conflict := self._attach(child, matches.get(child.name) or self._create(child)))
         }
         names = {entry.name for entry in self.attached()}
-        self._mark((each for each in self.detached() if each.name in names), State.REPLACED)
+        self._mark((each for each in self.detached() if each.name in names), DataState.REPLACED)
         return conflicts
 
     def rename(self, data_id: str, name: str) -> None:
         """Make detached data the one that a name adopts. The data that had the name is detached."""
         former = self.named(name)
-        self._mark([former] if former else [], State.REPLACED)
+        self._mark([former] if former else [], DataState.REPLACED)
         # Its old spec must not take effect under the new name.
         spec = former.spec if former else None
-        self.entries[data_id] = replace(self.entries[data_id], name=name, uid="", spec=spec, state=State.MISSING)
+        self.entries[data_id] = replace(self.entries[data_id], name=name, uid="", spec=spec, state=DataState.MISSING)
 
     def expect(self, data_ids: Iterable[str], expected: bool) -> None:
         """Record whether the absence of this data would be a loss."""
@@ -153,7 +153,7 @@ class Catalog:
         return sorted(detached, key=lambda entry: -entry.detached_seconds)
 
     def _current(self) -> list[Entry]:
-        return [entry for entry in self.entries.values() if entry.state is not State.REPLACED]
+        return [entry for entry in self.entries.values() if entry.state is not DataState.REPLACED]
 
     def _match(self, children: Sequence[Child]) -> dict[str, Entry]:
         """Find the data of each child: by name, or else by UID, which covers renames and data without a name."""
@@ -161,7 +161,7 @@ class Catalog:
         matches = {
             child.name: entry
             for child in children
-            if (entry := by_name.get(child.name)) and (entry.state is not State.DELETED or entry.uid == child.uid)
+            if (entry := by_name.get(child.name)) and (entry.state is not DataState.DELETED or entry.uid == child.uid)
         }
         unmatched = (entry for entry in self._current() if entry.name not in matches)
         by_uid = {entry.uid: entry for entry in unmatched if entry.uid or not entry.name}
@@ -182,9 +182,9 @@ class Catalog:
         if child.spec is not None and not conflict:
             entry = replace(entry, spec=child.spec, immutable=child.immutable)
         self.entries[entry.id] = replace(
-            entry, name=child.name, uid=child.uid, state=State.ATTACHED, detached_seconds=0
+            entry, name=child.name, uid=child.uid, state=DataState.ATTACHED, detached_seconds=0
         )
         return conflict
 
-    def _mark(self, entries: Iterable[Entry], state: State) -> None:
+    def _mark(self, entries: Iterable[Entry], state: DataState) -> None:
         self.entries.update({entry.id: replace(entry, state=state) for entry in entries})

@@ -10,7 +10,7 @@ import structlog
 
 from forebay.lifecycle import catalogfile
 from forebay.lifecycle.catalog import Catalog, Child, Entry, Settings
-from forebay.lifecycle.report import Detached, Report
+from forebay.lifecycle.report import DetachedData, DetachedDataReport
 from forebay.msgstore import MessageStoreError
 from forebay.runtime.changes import Action, Change, Identity
 from forebay.runtime.clock import Clock
@@ -26,7 +26,7 @@ from forebay.runtime.tasks import Supervisor
 
 TICK_SECONDS = 1.0
 SAVE_SECONDS = 60.0
-"""How often the age of detached data is saved. A crash extends the retention by up to this much."""
+"""Interval for saving the age of detached data. A crash extends the retention by up to this much."""
 STORAGE_ERRORS = (MessageStoreError, OSError, ServiceError)
 
 log = structlog.stdlib.get_logger(__name__)
@@ -85,7 +85,7 @@ class LifecycleManager:
         self, directory: Path, service: Identity, backend: Backend, clock: Clock, changed: Callable[[], Awaitable[None]]
     ) -> None:
         """`changed` is called when an operation may have resolved a conflict with the configuration."""
-        self.report = Report(backend.kind, clock)
+        self.report = DetachedDataReport(backend.kind, clock)
         self._directory = directory
         self._service = service
         self._backend = backend
@@ -127,7 +127,7 @@ class LifecycleManager:
                     changes[self._backend.kind, self._service[1], entry.name] = _change(await self._inspect(entry))
             return Preview(conflicts, changes)
 
-    async def reattach(self, source: str, target: str, *, swap: bool) -> tuple[Detached, bool]:
+    async def reattach(self, source: str, target: str, *, swap: bool) -> tuple[DetachedData, bool]:
         """Assign detached data to a name. Returns the data before the change, and whether it is now served."""
         async with self._lock:
             data, desired = self._find(source), self._require_active()
@@ -143,7 +143,7 @@ class LifecycleManager:
             await self._changed()
         return data, attached
 
-    async def purge(self, source: str) -> Detached:
+    async def purge(self, source: str) -> DetachedData:
         """Delete detached data, and return what it was. Raises `ServiceError`."""
         async with self._lock:
             data = self._find(source)
@@ -230,13 +230,13 @@ class LifecycleManager:
             self.report.update(self._catalog.detached())
         self._aged_at = now
 
-    async def _inspect(self, entry: Entry) -> Detached:
+    async def _inspect(self, entry: Entry) -> DetachedData:
         try:
-            return Detached(entry, await self._backend.count(entry.id))
+            return DetachedData(entry, await self._backend.count(entry.id))
         except STORAGE_ERRORS as error:
-            return Detached(entry, 0, str(error))
+            return DetachedData(entry, 0, str(error))
 
-    async def _erase(self, found: Sequence[Detached], reason: str) -> str:
+    async def _erase(self, found: Sequence[DetachedData], reason: str) -> str:
         """Delete data, then its entries. Returns the last error, if any."""
         if not found:
             return ""
@@ -278,7 +278,7 @@ class LifecycleManager:
             raise UnavailableError("the service is not serving its data", retry_after=1.0)
         return self._desired
 
-    def _find(self, source: str) -> Detached:
+    def _find(self, source: str) -> DetachedData:
         detached, kind = self.report.detached, self._backend.kind
         if source in detached:
             return detached[source]
@@ -313,7 +313,7 @@ class LifecycleManager:
             raise FailedPreconditionError(problem, reason="TARGET_NOT_EMPTY")
 
 
-def _change(data: Detached) -> Change:
+def _change(data: DetachedData) -> Change:
     if data.entry.attached:
         return Change(Action.ADOPT, data.messages)
     retained = not data.empty and data.entry.durable

@@ -18,7 +18,7 @@ NAMES_SHOWN = 5
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Detached(NamedTuple):
+class DetachedData(NamedTuple):
     """A catalog entry with its message count."""
 
     entry: Entry
@@ -35,20 +35,20 @@ class Detached(NamedTuple):
         return f"{self.entry.name or self.entry.id} ({'unreadable' if self.error else f'{self.messages} messages'})"
 
 
-class Report:
+class DetachedDataReport:
     """Tracks the detached, purged and missing data of one service."""
 
     def __init__(self, kind: str, clock: Clock) -> None:
         self.kind = kind
         self.retention = 0.0
         """Seconds."""
-        self.detached: dict[str, Detached] = {}
+        self.detached: dict[str, DetachedData] = {}
         """By ID, oldest first."""
         self.save_error = ""
         """The error from the last attempt to save the catalog, if it failed."""
         self._clock = clock
         self._purged = {"command": 0, "retention": 0}
-        self._expiries: list[tuple[float, Detached]] = []
+        self._expiries: list[tuple[float, DetachedData]] = []
         self._missing: set[str] = set()
 
     def missing(self, entry: Entry) -> None:
@@ -56,7 +56,7 @@ class Report:
         self._missing.add(entry.name)
         log.error("stored data is missing", kind=self.kind, name=entry.name, id=entry.id)
 
-    def add(self, data: Detached) -> None:
+    def add(self, data: DetachedData) -> None:
         """Record newly detached data."""
         self.detached[data.entry.id] = data
         left = format_duration(timedelta(seconds=round(self.retention_left(data))))
@@ -67,7 +67,7 @@ class Report:
         known = self.detached
         self.detached = {entry.id: known[entry.id]._replace(entry=entry) for entry in entries if entry.id in known}
 
-    def purged(self, data: Detached, reason: str) -> None:
+    def purged(self, data: DetachedData, reason: str) -> None:
         """Record that data was deleted."""
         self.detached.pop(data.entry.id, None)
         if data.empty:
@@ -77,11 +77,11 @@ class Report:
         if reason == "retention":
             self._expiries.append((self._clock.monotonic(), data))
 
-    def retention_left(self, data: Detached) -> float:
+    def retention_left(self, data: DetachedData) -> float:
         """Return the seconds of uptime until data is purged."""
         return max(0.0, self.retention - data.entry.detached_seconds)
 
-    def expired(self) -> list[Detached]:
+    def expired(self) -> list[DetachedData]:
         """Return the data whose retention has ended."""
         return [data for data in self.detached.values() if not self.retention_left(data)]
 
@@ -126,11 +126,11 @@ class Report:
             missing.add_metric([name], 1)
         yield from (messages, left, purged, missing)
 
-    def _fields(self, data: Detached) -> dict[str, object]:
+    def _fields(self, data: DetachedData) -> dict[str, object]:
         content: dict[str, object] = {"problem": data.error} if data.error else {"messages": data.messages}
         return {"kind": self.kind, "name": data.entry.name, "id": data.entry.id, **content}
 
 
-def _summarize(found: Sequence[Detached]) -> str:
+def _summarize(found: Sequence[DetachedData]) -> str:
     more = f" and {len(found) - NAMES_SHOWN} more" if len(found) > NAMES_SHOWN else ""
     return ", ".join(map(str, found[:NAMES_SHOWN])) + more

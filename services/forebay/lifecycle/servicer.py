@@ -10,9 +10,9 @@ from pydantic import ValidationError
 
 from forebay.api.v1alpha1 import Reference
 from forebay.api.violations import violations
-from forebay.lifecycle.catalog import State
+from forebay.lifecycle.catalog import DataState
 from forebay.lifecycle.manager import LifecycleManager
-from forebay.lifecycle.report import Detached
+from forebay.lifecycle.report import DetachedData
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
 from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceServicer, add_LifecycleServiceServicer_to_server
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
@@ -64,7 +64,7 @@ class LifecycleServicer(LifecycleServiceServicer):
             raise self._unavailable()
         return self._manager
 
-    def _message(self, data: Detached) -> pb.DetachedData:
+    def _message(self, data: DetachedData) -> pb.DetachedData:
         report, entry = self._manager.report, data.entry
         return pb.DetachedData(
             id=entry.id,
@@ -72,7 +72,7 @@ class LifecycleServicer(LifecycleServiceServicer):
             name=entry.name,
             messages=data.messages,
             retention_left=Duration(seconds=round(report.retention_left(data))),
-            adoptable=bool(entry.name) and entry.state is State.MISSING,
+            adoptable=bool(entry.name) and entry.state is DataState.MISSING,
             error=data.error,
         )
 

@@ -4,7 +4,7 @@ from datetime import timedelta
 from io import BytesIO
 
 from forebay.api.v1alpha1 import Outfeed
-from forebay.backup.export import Export
+from forebay.backup.export import BackupExport
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
 from forebay.outfeed.storeroom import Storeroom
@@ -25,7 +25,7 @@ async def test_the_restored_history_has_exactly_the_restored_articles(tmp_path):
 
     await accept(0)
     chunks = []
-    for chunk in Export(source.directory, source.backup_source(Outfeed.model_validate(OUTFEED))).chunks():
+    for chunk in BackupExport(source.directory, source.backup_source(Outfeed.model_validate(OUTFEED))).chunks():
         chunks.append(chunk)
         await accept(len(chunks))
     await source.close()

@@ -10,7 +10,7 @@ import pytest
 from forebay.api.v1alpha1 import Store
 from forebay.backup.archive import CHUNK_BYTES
 from forebay.backup.errors import BackupError
-from forebay.backup.export import NEGLIGIBLE_BYTES, BackupSource, Export
+from forebay.backup.export import NEGLIGIBLE_BYTES, BackupExport, BackupSource
 from forebay.backup.image import RETAINED, DirectoryImage
 from forebay.msgstore import RealDisk, replace
 
@@ -114,7 +114,7 @@ def test_a_file_replaced_by_another_program_is_detected(disk):
 def test_a_backup_gives_up_deleted_files_when_the_volume_is_full(disk):
     append(disk, "a", bytes(NEGLIGIBLE_BYTES + CHUNK_BYTES))
     store = Store.model_validate({"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "main"}, "spec": {}})
-    chunks = Export(disk.path, BackupSource(store, (), min_free_bytes=1 << 62)).chunks()
+    chunks = BackupExport(disk.path, BackupSource(store, (), min_free_bytes=1 << 62)).chunks()
     assert all(next(chunks) for _ in range(3))
     disk.unlink("a")
     with pytest.raises(BackupError, match="nearly full"):

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.lifecycle import catalogfile
-from forebay.lifecycle.catalog import Catalog, Child, State
+from forebay.lifecycle.catalog import Catalog, Child, DataState
 
 SERVICE = "Store", "default", "main"
 VERSION_1 = b"""{"version": 1, "kind": "Store", "namespace": "old", "name": "old", "uid": "s", "entries": [
@@ -85,7 +85,7 @@ def test_no_entry_is_lost_or_shared(steps):
         if target and catalog.detached():
             catalog.rename(catalog.detached()[0].id, target)
         catalog.assign(service, children(**uids), deleting=deleting)
-        names = [entry.name for entry in catalog.entries.values() if entry.state is not State.REPLACED]
+        names = [entry.name for entry in catalog.entries.values() if entry.state is not DataState.REPLACED]
         assert before <= catalog.entries.keys()
         assert served(catalog).keys() == uids.keys()
         assert len(names) == len(set(names))

@@ -63,7 +63,7 @@ def import_files(paths: Sequence[Path], to: Path, name: str, output: Output) -> 
     written = _write(imported, to)
     if output is Output.JSON:
         resources = [{"kind": kind, "name": each} for kind, each in imported.resources]
-        notes = [{"place": at, "subject": subject, "reason": reason} for at, subject, reason in imported.notes]
+        notes = [dict(zip(("place", "subject", "reason"), note, strict=True)) for note in imported.notes]
         print_json({"files": written, "resources": resources, "notes": notes})
         return
     print_table(f"{len(imported.resources)} resources in {to}", ("kind", "name"), imported.resources)

@@ -68,7 +68,7 @@ class LifecycleServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Reattach(self, request, context):
-        """Gives detached data to a queue or peer. Deletes nothing.
+        """Attaches detached data to a queue or peer. Deletes nothing.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
