@@ -385,8 +385,8 @@ def test_outfeed_takes(path, value):
         (
             "spec.listeners.nntp.address",
             "127.0.0.1:1119",
-            "spec.listeners.nntp.address: '127.0.0.1:1119' is invalid; expected an IP address or a host name, as "
-            "127.0.0.1 or ::; without a port",
+            "spec.listeners.nntp.address: '127.0.0.1:1119' is invalid; expected an IP address or host name without a "
+            "port, e.g. 127.0.0.1 or ::",
         ),
         (
             "spec.listeners.health.port",
