@@ -1,7 +1,4 @@
-"""A chat across domains. Usage: `chat.py NAME DOMAIN,DOMAIN ROUTER...`
-
-A line such as `@bob@west hello` goes only to bob. Any other line goes to everyone in the listed domains.
-"""
+"""A chat across domains: `chat.py NAME DOMAIN,DOMAIN ROUTER...`. Type `@bob@west hello` to message only bob."""
 
 import asyncio
 import sys

@@ -10,7 +10,7 @@ from .command import forebay
 
 # `--wait` limits both connecting and waiting for leases; only the second may run out.
 PATIENT_CONNECT = """
-from forebay.cli import purging
+from forebay.cli.spill import purge as purging
 
 connected = purging._connected
 purging._connected = lambda spill, wait: connected(spill, 60)

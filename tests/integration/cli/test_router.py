@@ -145,13 +145,13 @@ async def test_what_is_dropped_is_told(example):
     result = await example.router("send", "nobody@north", "m", status=1)
     assert "skal-drop-no-network" in result.err
     result = await example.router("send", "a", "m", "--field", "room", status=2)
-    assert "--field room: give NAME=VALUE" in result.err
+    assert "--field room: expected NAME=VALUE" in result.err
     shown = await example.router("threads", "--routers")
     assert "dropped: skal-drop-no-network" in shown.out
     assert "to-west" in shown.out
     assert "severity" in (await example.router("alarms")).out
     result = await example.router("alarms", "--clear", "skal-x=nobody@east", status=1)
-    assert "no alarm skal-x of nobody@east is on" in result.err
+    assert "alarm skal-x of nobody@east is not active" in result.err
 
 
 @pytest.mark.timeout(400)

@@ -26,7 +26,7 @@ EACH_ITS_OWN = SpoolSettings(rotate_bytes=1, rotate_age=0)
 async def fill(spool: Spool) -> Spool:
     """Three closed segments of the backlog, two of what is deferred, and an open one of each."""
     spool.settings = EACH_ITS_OWN
-    if not spool.tenure.run_id:
+    if not spool.lease_holder.run_id:
         await spool.load()
     for kind, segments in zip(KINDS, (BACKLOG, DEFERRED), strict=True):
         for entries in segments:
@@ -517,7 +517,7 @@ async def test_owners_of_a_cluster_are_compacted_each_where_it_is(cluster: Clust
 async def test_a_slot_that_moves_between_plan_and_commit_is_followed(cluster: Cluster):
     async with connect(cluster.url) as spill:
         spool = await fill(spill.spool("peer"))
-        slot = spool.tenure.keys.slot
+        slot = spool.lease_holder.keys.slot
         await spool.release()
     with Compactor.connect(cluster.url, "outfeed", "uid") as compactor:
         compaction = stage(compactor, "peer")

@@ -125,7 +125,7 @@ class CompactionMachine(SpoolMachine):
 
     @rule()
     def notice(self) -> None:
-        self.spool.tenure.generation = self.compactor.plan("peer").generation
+        self.spool.lease_holder.generation = self.compactor.plan("peer").generation
 
     @rule(count=st.integers(1, 5))
     def tell(self, count: int) -> None:
@@ -160,7 +160,7 @@ class CompactionMachine(SpoolMachine):
 
     @invariant()
     def the_streams_agree(self) -> None:
-        keys = self.spool.tenure.keys
+        keys = self.spool.lease_holder.keys
         fields = self.client.run("HGETALL", keys.meta)
         ledger = SpoolMetadata.parse([part for pair in fields.items() for part in pair])
         for kind, queue in ledger.queues.items():

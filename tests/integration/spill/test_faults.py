@@ -97,7 +97,7 @@ async def test_a_lease_ends_by_redis_own_clock(clients: Clients, valkey: Valkey)
 async def test_a_holder_that_could_not_renew_stops_by_its_own_clock(clients: Clients, valkey: Valkey) -> None:
     spool = await loaded(await clients(lease_ttl=600))
     valkey.freeze()
-    lease = spool.tenure.require()
+    lease = spool.lease_holder.require()
     assert lease.ttl == 600
     lease.ttl = 0.3
     await asyncio.sleep(0.4)
@@ -129,10 +129,10 @@ async def test_a_lease_is_renewed(clients: Clients, valkey: Valkey) -> None:
         spool = await loaded(spill)
 
     async def expires() -> int:
-        return int(await valkey.command("HGET", spool.tenure.keys.meta, "expires"))
+        return int(await valkey.command("HGET", spool.lease_holder.keys.meta, "expires"))
 
-    end, taken = await expires(), spool.tenure.require().renewed
-    await eventually(lambda: spool.tenure.require().renewed > taken + 1.2)
+    end, taken = await expires(), spool.lease_holder.require().renewed
+    await eventually(lambda: spool.lease_holder.require().renewed > taken + 1.2)
     assert await expires() > end
     await spool.append(Kind.BACKLOG, [b"a"])
 
@@ -147,7 +147,7 @@ async def test_a_restart_voids_the_lease_and_is_told(spool: Spool, spill: Spill,
     assert not next(event for event in events if event.change is Change.RESTARTED).empty
     with pytest.raises(LeaseLostError):
         await spool.append(Kind.BACKLOG, [b"b"])
-    before = spool.tenure.run_id
+    before = spool.lease_holder.run_id
     loaded_again = await spool.load()
     assert loaded_again.run_id != before
     assert await drain(spool) == [b"a"]

@@ -26,7 +26,7 @@ class Crashed:
     process: str
     """Name of the process."""
     threads: tuple[str, ...]
-    """Its threads, as `name@domain`."""
+    """The crashed threads, as `name@domain`."""
     reason: str
     """The way the crash was detected: `link closed` or `no heartbeat`."""
     name: str = "skal-process-crashed"

@@ -34,9 +34,9 @@ class Position(Enum):
     """The position of a parcel relative to the queued parcels of its sender."""
 
     NEXT = "next"
-    """It follows them, or it is the first."""
+    """The next in sequence, or the first."""
     DUPLICATE = "duplicate"
-    """It is a retransmission of a queued parcel."""
+    """A retransmission of a queued parcel."""
     EARLY = "early"
     """Earlier parcels were refused and must come first."""
 
