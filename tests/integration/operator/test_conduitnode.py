@@ -85,7 +85,7 @@ async def test_a_node_outside_exchanges_samples_with_both_pods(met):
         own = node.peer_id.hex()
         await asyncio.gather(one.met(own), two.met(own))
         async with one.subscribed("/lab/lamp") as first, two.subscribed("/lab/lamp") as second:
-            directory = node.participant.node.declarations.directory
+            directory = node.participant.node.declarations.routing
             await node.until(lambda: len(directory.targets_for_uri("/lab/lamp").peers) == 2)
             await node.publisher("/lab/lamp").write(NUMBERS)
             assert await asyncio.gather(first.take(COUNT), second.take(COUNT)) == [NUMBERS, NUMBERS]

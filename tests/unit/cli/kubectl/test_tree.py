@@ -128,7 +128,7 @@ def test_one_resource_comes_with_what_belongs_to_it():
     ("text", "message", "remedy"),
     [
         pytest.param("outfeed/hubb", "Outfeed hubb not found", "Did you mean hub?", id="near"),
-        pytest.param("spill/x", "Spill x not found", "Known are main", id="far"),
+        pytest.param("spill/x", "Spill x not found", "Expected one of main", id="far"),
         pytest.param("outfeeed/hub", "outfeeed is not a Forebay resource kind", "Did you mean outfeed?", id="kind"),
         pytest.param("hub", "hub is not a resource reference", "Specify KIND/NAME, e.g. outfeed/hub.", id="no kind"),
         pytest.param(
