@@ -1,4 +1,4 @@
-"""Both recovery routes of docs/operations/backup-restore.md: into another namespace, with new UIDs and an empty Valkey."""
+"""Both recovery routes of the backup guide: into another namespace, with new UIDs and an empty Valkey."""
 
 import asyncio
 from collections.abc import Iterator
