@@ -49,7 +49,7 @@ async def test_a_file_that_no_message_holds_is_named(site, tmp_path):
     (tmp_path / "huge.article").write_bytes(b"x" * 17_000_000)
     result = await site.outfeed("offer", FILES[0], tmp_path)
     assert result.status == 1
-    assert f"{tmp_path}/huge.article has 17000000 octets, more than the 16711680 that gRPC takes" in result.err
+    assert f"{tmp_path}/huge.article is 17000000 bytes, over the gRPC limit of 16711680" in result.err
 
 
 async def test_a_rejected_article_makes_the_status_1(site):
@@ -88,13 +88,13 @@ async def kept(site, entries):
 
 async def test_dead_letters_are_listed_and_replayed(site):
     assert (await site.outfeed("dead-letters", "west", "-o", "json")).json() == []
-    assert (await site.outfeed("replay", "west")).out == "0 articles queued for west again\n"
+    assert (await site.outfeed("replay", "west")).out == "0 articles requeued for west\n"
 
 
 async def test_an_unknown_peer_is_told(site):
     result = await site.outfeed("pause", "nobody")
     assert result.status == 1
-    assert result.err.startswith("Error: there is no peer nobody")
+    assert result.err.startswith("Error: peer nobody not found")
 
 
 async def test_top_shows_peers_again_and_again(site):

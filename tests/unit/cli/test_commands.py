@@ -131,7 +131,7 @@ def test_a_url_that_is_none_is_told_without_its_password(forebay, tmp_path):
     url = "http://:hidden@localhost"
     status, out, err = forebay("up", "-f", QUICKSTART, "--data", tmp_path, "--redis", url)
     assert status == 1
-    assert "its scheme is unknown" in err
+    assert "unknown scheme" in err
     assert "hidden" not in out + err
 
 

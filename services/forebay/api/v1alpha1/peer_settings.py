@@ -365,7 +365,8 @@ class FeedHours(Model):
     windows: Annotated[Items[FeedWindow], Field(min_length=1, max_length=50)]
     """Time windows during which the peer is fed."""
     zone: Annotated[
-        str, Text(r"^[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)*$", "a time zone, e.g. UTC or Europe/Berlin", max_length=64)
+        str,
+        Text(r"^[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)*$", "a time zone, e.g. UTC or Europe/Berlin", max_length=64),
     ] = "UTC"
     """Time zone of the windows."""
 

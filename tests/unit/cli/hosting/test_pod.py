@@ -44,12 +44,12 @@ def test_both_files_are_of_the_same_version(tmp_path):
 @pytest.mark.parametrize(
     ("revision", "data", "problem"),
     [
-        ("7", encode(ConfigDocument(1, MANIFESTS))[:-5], "document is cut short"),
-        ("7", b"", "document is cut short"),
-        ("7", b"{}", "document is not compressed by zlib"),
+        ("7", encode(ConfigDocument(1, MANIFESTS))[:-5], "document is truncated"),
+        ("7", b"", "document is truncated"),
+        ("7", b"{}", "document is not zlib-compressed"),
         ("", encode(ConfigDocument(1)), "revision is not a number"),
         ("seven", encode(ConfigDocument(1)), "revision is not a number"),
-        ("0", encode(ConfigDocument(1)), "revision 0 is no revision"),
+        ("0", encode(ConfigDocument(1)), "revision must be at least 1, not 0"),
     ],
 )
 def test_what_is_torn_is_told_as_such(tmp_path, revision, data, problem):

@@ -68,7 +68,9 @@ def test_reads_what_a_file_includes(files, tmp_path, capsys):
     ("name", "text", "problem"),
     [
         pytest.param("other", "nothing\n", "other has an unsupported format", id="unknown"),
-        pytest.param("innfeed.conf", "peer {", "innfeed.conf:1: 'peer' begins neither", id="faulty"),
+        pytest.param(
+            "innfeed.conf", "peer {", "innfeed.conf:1: expected KEY: VALUE, peer or group at 'peer'", id="faulty"
+        ),
     ],
 )
 def test_tells_what_it_cannot_use(tmp_path, name, text, problem):

@@ -60,7 +60,7 @@ def test_nothing_is_overwritten(tmp_path):
 
 @pytest.mark.parametrize(
     ("content", "problem"),
-    [(b"- uri: ftp://x.example/\n", "entry 1: uri"), (b"- uri: \xff\n", "entry 1: uri")],
+    [(b"- uri: ftp://x.example/\n", "entry 1: invalid uri"), (b"- uri: \xff\n", "entry 1: invalid uri")],
     ids=["no tracker", "no text"],
 )
 def test_what_cannot_be_read_names_the_file_and_leaves_nothing(tmp_path, content, problem):
