@@ -110,7 +110,7 @@ async def test_a_delivery_is_settled_once(store, scripted):
     async with store.consume("orders", settings=QUICK) as orders:
         (delivery,) = await take(orders, 1)
         delivery.ack()
-        with pytest.raises(SettledError, match="settle each once"):
+        with pytest.raises(SettledError, match="settle each delivery exactly once"):
             delivery.reject()
 
 
@@ -216,7 +216,7 @@ async def test_a_stream_that_ends_without_a_reason_is_an_error(scripted):
 
     scripted.Consume = consume
     async with serving(scripted) as port, Store.connect(f"127.0.0.1:{port}") as store, store.consume("x") as orders:
-        with pytest.raises(ProtocolError, match="does not say why"):
+        with pytest.raises(ProtocolError, match="without an error status"):
             await take(orders, 1)
 
 

@@ -121,7 +121,7 @@ async def test_a_consumer_that_is_interrupted_gives_back_what_it_holds(store, co
 
 
 async def test_a_queue_that_is_not_there_is_told(store):
-    assert "there is no queue" in (await store("get", "lorders", status=1)).err
+    assert "queue lorders does not exist" in (await store("get", "lorders", status=1)).err
 
 
 async def test_a_store_that_is_not_there_is_told():

@@ -64,10 +64,10 @@ def test_each_change_is_told_once_with_figures_and_remedy(alarms):
     alarms.check(1300, 5000)
     alarms.check(0, 5000)
     memory, both, again, calm = alarms.changes
-    assert memory.startswith("MEMORY: messages take 1200 octets")
+    assert memory.startswith("MEMORY: messages use 1200 bytes")
     assert "spec.memory.limit" in memory
     assert both.startswith(memory)
-    assert "DISK: the disk has 100 octets left" in both
+    assert "DISK: the disk has 100 bytes free" in both
     assert "spec.storage.freeLimit" in both
     assert (again, calm) == (memory, "")
 

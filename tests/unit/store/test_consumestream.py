@@ -150,7 +150,7 @@ async def test_a_wrong_settlement_ends_it(reader, requests, session):
 
 async def test_a_second_start_ends_it(reader, requests):
     requests.send(pb.ConsumeRequest(start=pb.ConsumeStart(queue="jobs")))
-    with pytest.raises(InvalidArgumentError, match="the first request alone"):
+    with pytest.raises(InvalidArgumentError, match="only in the first request"):
         await reader.task
 
 
@@ -172,7 +172,7 @@ async def test_at_the_end_of_the_service_what_was_settled_is_told_first(reader, 
     assert session.left
     assert not reader.task.done()
     session.durable()
-    with pytest.raises(UnavailableError, match="consume again"):
+    with pytest.raises(UnavailableError, match="reconnect to continue"):
         await reader.task
     assert (numbers(reader), session.settled) == ([], [])
     assert reader.got[-1].settled

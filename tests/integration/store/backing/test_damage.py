@@ -125,7 +125,7 @@ async def test_what_the_message_store_lost_is_named(site, worn, caplog):
     assert site.missing == [victim.to_bytes(16, "big")]
     await site.drain()
     assert site.queue.lost == 1
-    assert f"1 messages from {victim} on are damaged" in caplog.text
+    assert f"1 damaged messages starting at sequence number {victim}" in caplog.text
 
 
 async def test_segment_that_vanishes_under_a_running_queue_costs_its_messages(site, worn):

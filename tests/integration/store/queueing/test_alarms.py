@@ -48,7 +48,7 @@ async def test_what_consumers_hold_raises_the_memory_alarm_until_they_let_go(ala
         source.send([message("q", bytes(3000)) for _ in range(100)])
         await source.outcomes(source.next - 1)
         await tap.deliveries(source.next - 1)
-    assert told[0].startswith("MEMORY: messages take")
+    assert told[0].startswith("MEMORY: messages use")
     (alarm,) = alarmed.hub.snapshot().alarms
     assert alarm.kind == "MEMORY"
     await tap.settle_safely(1, source.next - 1)

@@ -99,7 +99,7 @@ async def test_publishers_are_told_what_may_be_lost(queues):
     source = Source(queues.hub)
     source.send([message("a", b"x")])
     assert await source.outcomes(1) == [REFUSED]
-    assert "publish again" in source.confirms[0].reason
+    assert "publish it again" in source.confirms[0].reason
     assert await queues.contents("good") == [b"x"]
 
 

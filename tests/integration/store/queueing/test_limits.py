@@ -194,5 +194,5 @@ async def test_what_cannot_change_stays_and_is_told(queues, field):
     changed = {"durable": False, "max_priority": 4, "implementation": "other"}[field]
     violations = await queues.apply(queue("q", **{field: changed}))
     assert violations["uid-q"].field.startswith("spec.")
-    assert "make another StoreQueue" in violations["uid-q"].description
+    assert "create a new StoreQueue" in violations["uid-q"].description
     assert await queues.publish("q", b"x") == [CONFIRMED]

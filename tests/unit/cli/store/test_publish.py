@@ -30,14 +30,14 @@ def test_headers_are_read_by_name():
 
 @pytest.mark.parametrize("text", ["kind", "=order", ""])
 def test_a_header_that_is_none_is_an_error(text):
-    with pytest.raises(InputError, match="give NAME=VALUE"):
+    with pytest.raises(InputError, match="expected NAME=VALUE"):
         parse_headers([text])
 
 
 def test_a_duration_has_a_unit():
     assert parse_seconds("--ttl", "1m30s") == 90
     assert parse_seconds("--ttl", "") is None
-    with pytest.raises(InputError, match="--ttl: '30' is no duration; give 30s"):
+    with pytest.raises(InputError, match="--ttl: '30' is not a duration; write 30s"):
         parse_seconds("--ttl", "30")
 
 

@@ -62,5 +62,5 @@ def test_dropping_what_is_in_excess_ends_below_the_limits_and_drops_no_more(size
 
 
 def test_the_reason_names_queue_and_limits():
-    assert "queue q is full (3 messages and 10 octets)" in limits.refusal_reason(spec(max_length=3, max_bytes=10))
-    assert "(10 octets)" in limits.refusal_reason(spec(max_bytes=10))
+    assert "queue q is full (3 messages and 10 bytes)" in limits.refusal_reason(spec(max_length=3, max_bytes=10))
+    assert "(10 bytes)" in limits.refusal_reason(spec(max_bytes=10))
