@@ -55,7 +55,7 @@ class Way:
         if not self._relay:
             return ""
         self._relay.go_on()
-        told = await self._relay.qos()
+        told = await self._relay.told()
         return f", {told['lost']:,} of {told['lost'] + told['passed']:,} datagrams lost"
 
 
@@ -67,7 +67,7 @@ async def straight(port: int) -> AsyncIterator[Way]:
 @asynccontextmanager
 async def lossy(port: int) -> AsyncIterator[Way]:
     async with program("bench.udprelay", port, LOSS) as relay:
-        yield Way((await relay.qos())["port"], relay)
+        yield Way((await relay.told())["port"], relay)
 
 
 class Rates:
@@ -84,12 +84,12 @@ class Rates:
         port = free_port()
         start = partial(program, "bench.conduitload", side)
         async with start("read", port, self._samples, self._kind) as reader:
-            await reader.qos()
+            await reader.told()
             async with self._passage(port) as way, start("write", way.port, self._samples, self._kind) as writer:
-                await writer.qos()
+                await writer.told()
                 way.lose()
                 writer.go_on()
-                told, wrote = await asyncio.gather(reader.qos(), writer.qos())
+                told, wrote = await asyncio.gather(reader.told(), writer.told())
                 note = await way.lost()
         lost = self._samples - told.get("different", told["received"])
         assert side == "rival" or told.get("ordered", True), "samples came twice, or out of order"
@@ -110,9 +110,9 @@ async def round_trip(side: str) -> tuple[float, float]:
     port = free_port()
     start = partial(program, "bench.conduitload", side)
     async with start("echo", port, ASKED, "single") as echo:
-        await echo.qos()
+        await echo.told()
         async with start("ask", port, ASKED, "single") as asker:
-            told = await asker.qos()
+            told = await asker.told()
     return told["p50"], told["p99"]
 
 
@@ -134,9 +134,9 @@ class Bench:
         port = free_port()
         start = partial(program, "bench.conduitcrowd")
         async with start("hold", port, RESOURCES, PEERS) as node:
-            await node.qos()
+            await node.told()
             async with start("join", port, RESOURCES, PEERS) as crowd:
-                holding, _ = await asyncio.gather(node.qos(), crowd.qos())
+                holding, _ = await asyncio.gather(node.told(), crowd.told())
                 used = cost(node.process.pid).rss / MIB
         print(
             f"memory ours={used:.0f} MiB with {holding['resources']:,} resources, {holding['peers']} peers "

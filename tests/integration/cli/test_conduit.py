@@ -171,7 +171,7 @@ async def test_peers_are_watched(example):
     [
         pytest.param(("pub", "/a"), 2, "there is nothing to publish", id="nothing"),
         pytest.param(("pub", "a", "x"), 1, "must start with / or **", id="uri"),
-        pytest.param(("close", "0a0b"), 1, "no session with a peer of the id 0a0b", id="peer"),
+        pytest.param(("close", "0a0b"), 1, "no session with peer ID 0a0b", id="peer"),
         pytest.param(("close", "somebody"), 2, "is not a valid peer ID", id="id"),
         pytest.param(("sub", "/a", "--join", "here"), 2, "must be udp/host:port", id="join"),
         pytest.param(
@@ -200,4 +200,4 @@ async def test_answers_are_printed_and_who_does_not_answer_is_named(node):
             "conduit", "query", "/recipe/*", "-o", "json", "--deadline", "1", "--address", node.address
         )
         assert silent.status == 1
-        assert f"1 peers have not answered, or not all of it: {edge.peer_id.hex()}" in silent.err
+        assert f"1 peers did not reply in full: {edge.peer_id.hex()}" in silent.err

@@ -122,7 +122,7 @@ async def test_a_session_that_there_is_not_cannot_be_closed(make_node):
     await press.start()
     async with press.client() as client:
         for who in ({"peer_id": b"nobody"}, {"address": "udp/127.0.0.1:9"}, {"address": "nowhere"}):
-            with pytest.raises(NotFoundError, match="no session with (a )?peer"):
+            with pytest.raises(NotFoundError, match=r"no session with (a )?peer"):
                 await client.close_session(**who)
 
 

@@ -17,12 +17,12 @@ class QuietCall:
     """A stream that says who the client is, and then nothing until it is cancelled."""
 
     def __init__(self) -> None:
-        self.qos = False
+        self.told = False
         self.cancelled = asyncio.Event()
 
     async def read(self) -> pb.AttachResponse:
-        if not self.qos:
-            self.qos = True
+        if not self.told:
+            self.told = True
             return pb.AttachResponse(client=b"me", peer_id=b"node")
         await self.cancelled.wait()
         raise asyncio.CancelledError

@@ -16,7 +16,7 @@ class Told:
     """What peers are told, and the node's owner."""
 
     def __init__(self):
-        self.qos = []
+        self.told = []
         self.events = []
         self.room = True
         self.acked = True
@@ -25,7 +25,7 @@ class Told:
         self.problem = None
 
     def send(self, peer, messages, now):
-        self.qos += [(peer.index, message) for message in messages]
+        self.told += [(peer.index, message) for message in messages]
 
     def check(self, peer, message):
         if self.problem:
@@ -84,7 +84,7 @@ class Site:
 
     def take(self):
         """Declarations that peers were told, in their order, and whether these were committed."""
-        told, self.host.qos = self.host.qos, []
+        told, self.host.told = self.host.told, []
         return [(index, *message.declarations) for index, message in told]
 
     def events(self):

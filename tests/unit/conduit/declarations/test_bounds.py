@@ -149,7 +149,7 @@ def test_queries_of_a_peer_that_programs_put_off_are_bounded(make_site):
     for number in range(5):
         site.register.receive(peer, Query(2, False, 0, number, "/a", b""), site.now)
     site.settle()
-    told = [message for _, message in site.host.qos]
+    told = [message for _, message in site.host.told]
     assert [(reply.query, reply.final, bool(reply.payload)) for reply in told] == [(3, True, True), (4, True, True)]
 
 
