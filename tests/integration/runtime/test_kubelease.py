@@ -152,7 +152,7 @@ async def test_missing_rights_are_named(server, lease):
 
 async def test_a_renewed_token_is_used_at_once(server, lease, account):
     (account / "token").write_text("expired")
-    with pytest.raises(LeaseError, match="answered 401"):
+    with pytest.raises(LeaseError, match="returned 401"):
         await lease().holder()
     (account / "token").write_text(TOKEN)
     assert await lease().holder() == ""

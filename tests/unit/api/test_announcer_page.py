@@ -1,4 +1,4 @@
-"""docs/announcer/index.md tells of every parameter with its default, and of every metric; what it names is there."""
+"""docs/announcer lists every parameter with its default, and every metric; what it names exists."""
 
 import re
 import sys
@@ -13,7 +13,7 @@ from forebay.api.v1alpha1 import KINDS, AnnouncerSpec
 from support.common.fakeclock import FakeClock
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = (DOCS / "announcer/index.md").read_text()
+PAGE = "\n".join(page.read_text() for page in sorted(DOCS.glob("announcer/*.md")))
 OBJECT = "object"
 
 
@@ -29,7 +29,7 @@ def rows(introduction):
 
 
 def described(kind):
-    return {Parameter(row[0].strip("`"), row[1].strip("`")) for row in rows(f"\nOf {kind}:\n")}
+    return {Parameter(row[0].strip("`"), row[1].strip("`")) for row in rows(f"\n## {kind}\n")}
 
 
 def modelled(kind):
@@ -46,21 +46,21 @@ def modelled(kind):
     }
 
 
-@pytest.mark.parametrize(("heading", "kind"), [("an Announcer", "Announcer"), ("a Forwarder", "Forwarder")])
-def test_every_parameter_is_there_with_its_default(heading, kind):
-    assert described(heading) == modelled(kind)
+@pytest.mark.parametrize("kind", ["Announcer", "Forwarder"])
+def test_every_parameter_is_there_with_its_default(kind):
+    assert described(kind) == modelled(kind)
 
 
-@pytest.mark.parametrize("heading", ["an Announcer", "a Forwarder"])
-def test_every_parameter_is_explained(heading):
-    table = rows(f"\nOf {heading}:\n")
+@pytest.mark.parametrize("kind", ["Announcer", "Forwarder"])
+def test_every_parameter_is_explained(kind):
+    table = rows(f"\n## {kind}\n")
     assert table
     assert all(len(row) == 3 and row[2] for row in table)
 
 
 def test_options_of_a_retracker_lead_to_fields_that_exist():
     known = {parameter.path for kind in ("Announcer", "Forwarder") for parameter in modelled(kind)}
-    named = set(re.findall(r"`(spec\.[A-Za-z.]+)`", PAGE.split("## Moving a retracker over")[1]))
+    named = set(re.findall(r"`(spec\.[A-Za-z.]+)`", (DOCS / "announcer/migration.md").read_text()))
     assert named
     assert named <= known
 

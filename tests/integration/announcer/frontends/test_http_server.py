@@ -59,11 +59,11 @@ async def connect(http):
 
 async def test_clients_of_both_families_find_each_other(connect):
     four, six = await connect("127.0.0.1"), await connect("::1")
-    first = decode((await four.request(request(1001))).body)
-    second = decode((await six.request(request(1002))).body)
+    first = decode((await four.ask(request(1001))).body)
+    second = decode((await six.ask(request(1002))).body)
     assert (first[b"external ip"], second[b"external ip"]) == (bytes([127, 0, 0, 1]), bytes(15) + b"\x01")
     assert second[b"peers"] == bytes([127, 0, 0, 1]) + (1001).to_bytes(2)
-    third = decode((await four.request(request(1001))).body)
+    third = decode((await four.ask(request(1001))).body)
     assert third[b"peers6"] == bytes(15) + b"\x01" + (1002).to_bytes(2)
 
 
@@ -78,19 +78,19 @@ async def test_a_trusted_proxy_tells_the_client(connect):
     head = "X-Forwarded-For: 192.0.2.1\r\n"
     proxy = await connect(local_addr=("127.0.0.2", 0))
     other = await connect(local_addr=("127.0.0.3", 0))
-    assert decode((await proxy.request(request(1, head=head))).body)[b"external ip"] == bytes([192, 0, 2, 1])
-    assert decode((await other.request(request(1, head=head))).body)[b"external ip"] == bytes([127, 0, 0, 3])
+    assert decode((await proxy.ask(request(1, head=head))).body)[b"external ip"] == bytes([192, 0, 2, 1])
+    assert decode((await other.ask(request(1, head=head))).body)[b"external ip"] == bytes([127, 0, 0, 3])
 
 
 async def test_the_last_answer_is_sent_before_the_connection_ends(connect):
     client = await connect()
-    assert (await client.request(request(1, head="Connection: close\r\n"))).status == 200
+    assert (await client.ask(request(1, head="Connection: close\r\n"))).status == 200
     assert await client.ended()
 
 
 async def test_what_is_no_request_ends_the_connection(connect):
     client = await connect()
-    assert (await client.request(b"\x16\x03\x01 is TLS\r\n\r\n")).status == 400
+    assert (await client.ask(b"\x16\x03\x01 is TLS\r\n\r\n")).status == 400
     assert await client.ended()
 
 
@@ -99,22 +99,22 @@ async def test_a_connection_without_whole_requests_is_closed(http, connect, cloc
     await eventually(lambda: len(http.connections) == 2)
     for _ in range(4):
         idle.writer.write(b"G")
-        await busy.request(request(1))
+        await busy.ask(request(1))
         await clock.run(25.0)
     assert await idle.ended()
-    assert (await busy.request(request(1))).status == 200
+    assert (await busy.ask(request(1))).status == 200
     assert len(http.connections) == 1
 
 
 async def test_connections_beyond_the_limit_are_closed(http, connect):
     clients = [await connect() for _ in range(http.limits.max_connections)]
     for client in clients:
-        await client.request(request(1))
+        await client.ask(request(1))
     assert await (await connect()).ended()
     assert http.site.counters.ignored == 1
     clients[0].writer.close()
     await eventually(lambda: len(http.connections) < http.limits.max_connections)
-    assert (await (await connect()).request(request(1))).status == 200
+    assert (await (await connect()).ask(request(1))).status == 200
 
 
 async def test_a_client_that_does_not_read_does_not_fill_the_memory(http, front_desk, connect):
@@ -145,7 +145,7 @@ async def test_a_client_that_does_not_read_does_not_fill_the_memory(http, front_
 async def test_it_leaves_nothing_open(http, connect):
     before = open_files()
     client = await connect()
-    await client.request(request(1))
+    await client.ask(request(1))
     await http.stop()
     assert await client.ended()
     client.writer.close()

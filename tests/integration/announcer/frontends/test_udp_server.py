@@ -28,13 +28,13 @@ class Client(asyncio.DatagramProtocol):
         return await asyncio.wait_for(self.packets.get(), 30)
 
     async def connect(self):
-        answer = await self.request(pack(">QI4s", 0x41727101980, 0, b"tran"))
+        answer = await self.ask(pack(">QI4s", 0x41727101980, 0, b"tran"))
         assert answer[:8] == b"\0\0\0\0tran"
         return answer[8:]
 
     async def announce(self, connection_id, port, torrent="torrent"):
         head = connection_id + pack(">I4s", 1, b"tran") + octets(torrent) + octets(f"peer-{port}")
-        return await self.request(head + pack(">QQQIIIiH", 0, 5, 0, 2, 0, 0, -1, port))
+        return await self.ask(head + pack(">QQQIIIiH", 0, 5, 0, 2, 0, 0, -1, port))
 
 
 @pytest.fixture
@@ -92,20 +92,20 @@ async def test_a_fault_of_ours_does_not_end_the_front(udp, client, front_desk, c
 
     it = await client("127.0.0.1")
     connection_id = await it.connect()
-    wanted, front_desk.wanted = front_desk.wanted, fail
+    wanted, front_desk.numwant = front_desk.numwant, fail
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(0.2):
             await it.announce(connection_id, 1001)
-    front_desk.wanted = wanted
+    front_desk.numwant = wanted
     assert (await it.announce(connection_id, 1001))[3] == 1
 
 
 async def test_packets_that_the_system_does_not_take_are_lost(udp, client):
     it = await client("127.0.0.1")
-    answer, udp.handler.answer = udp.handler.answer, lambda packet, address, now: bytes(70_000)
+    answer, udp.handler.handle = udp.handler.handle, lambda packet, address, now: bytes(70_000)
     it.transport.sendto(pack(">QI4s", 0x41727101980, 0, b"lost"))
     await eventually(lambda: udp.handler.counters.ignored)
-    udp.handler.answer = answer
+    udp.handler.handle = answer
     assert len(await it.connect()) == 8
     assert it.packets.empty()
 

@@ -93,7 +93,7 @@ async def test_too_much_at_once_is_refused(server):
     async with server.client() as client:
         with pytest.raises(InvalidArgumentError, match="announces must have 1 to 1000 entries, not 1001"):
             await client.announce([told()] * 1001)
-        with pytest.raises(InvalidArgumentError, match="info_hashes are 0"):
+        with pytest.raises(InvalidArgumentError, match="info_hashes must have 1 to 1000 entries, not 0"):
             await client.scrape()
         with pytest.raises(InvalidArgumentError, match="info_hashes\\[1\\] must be 20 bytes, not 3"):
             await client.scrape(octets("torrent"), b"abc")

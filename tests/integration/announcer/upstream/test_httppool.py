@@ -63,7 +63,7 @@ async def test_an_answer_that_breaks_off_is_not_asked_for_again(pool):
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
         origin = Origin(False, "127.0.0.1", server.sockets[0].getsockname()[1])
         assert (await pool.request(origin, b"GET / HTTP/1.1\r\n\r\n")).body == b"hello"
-        with pytest.raises(HttpError, match="closed within"):
+        with pytest.raises(HttpError, match="closed during"):
             await pool.request(origin, b"GET / HTTP/1.1\r\n\r\n")
     assert len(requests) == 2
 
