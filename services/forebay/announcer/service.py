@@ -38,10 +38,10 @@ class AnnouncerService(BaseService[Announcer, Selection]):
     watched = (f"{SERVICE}/ListForwarders", f"{SERVICE}/GetQueue")
 
     def __init__(
-        self, identity: NamespacedName, directory: Path, surroundings: Surroundings, clock: Clock | None = None
+        self, identity: NamespacedName, directory: Path, environment: Surroundings, clock: Clock | None = None
     ) -> None:
         super().__init__(identity, directory, clock)
-        self._surroundings = surroundings
+        self._environment = environment
         self._servicer = AnnouncerServicer(self._clock)
         self._tracker: Tracker | None = None
         self._spill = SpillBinding(self.name, directory)
@@ -57,7 +57,7 @@ class AnnouncerService(BaseService[Announcer, Selection]):
         return [SERVICE]
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
-        managed_url = self._surroundings.managed_url
+        managed_url = self._environment.managed_url
         return select(document, self._identity, planned_url(managed_url) if dry_run else managed_url)
 
     async def _configure(self, resource: Announcer, selection: Selection) -> Sequence[ResourceResult]:
@@ -76,11 +76,14 @@ class AnnouncerService(BaseService[Announcer, Selection]):
         persist_jobs = partial(tracker.persist_jobs, tasks=self._tasks)
         if problem := self._spill.apply(selection.url, selection.durability, resource.metadata.uid, persist_jobs):
             violations["Spill", spec.spill_ref.name if spec.spill_ref else ""] = [FieldViolation("spec", problem)]
-        for protocol, problem in (await tracker.listen(self._surroundings.address)).items():
+        for protocol, problem in (await tracker.listen(self._environment.address)).items():
             found = violations.setdefault(("Announcer", self._identity[1]), [])
             found.append(FieldViolation(f"spec.listeners.{protocol}", problem))
         self._applied = resource
         return selection.results_with(violations)
+
+    def quiesce(self) -> None:
+        """Do nothing: announces are accepted until `drain` closes the listeners."""
 
     async def drain(self) -> None:
         """Stop listening, finish in-flight requests and persist all state."""

@@ -15,7 +15,6 @@ from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.data_directory import DataFolder
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
-from forebay.runtime.readings import result_of
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.runtime.tasks import Supervisor
@@ -142,3 +141,16 @@ class BaseService(ResourceService, Generic[R, S]):
     @abstractmethod
     async def _configure(self, resource: R, selection: S) -> Sequence[ResourceResult]:
         """Bring the service in line with a selection, set `_applied`, and return the results."""
+
+
+def result_of(reading: Reading, faults: Sequence[FieldViolation]) -> ResourceResult:
+    """Build the result for a manifest and its violations."""
+    return ResourceResult(
+        kind=reading.kind,
+        namespace=reading.namespace,
+        name=reading.name,
+        uid=reading.uid,
+        generation=reading.generation,
+        violations=tuple(faults),
+        warnings=tuple(reading.warnings),
+    )

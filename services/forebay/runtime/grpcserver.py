@@ -68,7 +68,7 @@ def keepalive_options(interval: float, timeout: float) -> list[tuple[str, int]]:
     return [
         ("grpc.keepalive_time_ms", int(interval * 1000)),
         ("grpc.keepalive_timeout_ms", int(timeout * 1000)),
-        # gRPC waits for the answer to a probe by this option (default 60 s), not by the one above.
+        # gRPC uses this option (default 60 s), not the one above, as the timeout for a ping's reply.
         ("grpc.http2.ping_timeout_ms", int(timeout * 1000)),
         # By default a client throttles its probes after two, as long as it sends no data.
         ("grpc.http2.max_pings_without_data", 0),

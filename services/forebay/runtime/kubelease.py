@@ -7,7 +7,7 @@ from typing import Any, Protocol
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import LeaseError
 from forebay.runtime.kubeapi import Answer
-from forebay.runtime.lease import Standing
+from forebay.runtime.lease import LeaseStatus
 
 NOTE = "forebay.dev/note"
 """Annotation that stores the holder's note."""
@@ -65,11 +65,11 @@ class KubeLease:
             spec = {**found["spec"], "holderIdentity": "", "renewTime": self._now(), "leaseDurationSeconds": 1}
             self._epoch(await self._write(found, spec))
 
-    async def standing(self) -> Standing:
+    async def standing(self) -> LeaseStatus:
         """Return the Lease's holder, epoch and note."""
         found = await self._read() or {}
         annotations = found.get("metadata", {}).get("annotations") or {}
-        return Standing(
+        return LeaseStatus(
             str(found.get("spec", {}).get("holderIdentity") or ""), transitions(found), annotations.get(NOTE, "")
         )
 
@@ -101,30 +101,30 @@ class KubeLease:
         return unchanged > float(spec.get("leaseDurationSeconds") or 0) + patience
 
     async def _read(self) -> dict[str, Any] | None:
-        answer = await self._api.request("GET", self._path)
-        if answer.status == MISSING:
+        response = await self._api.request("GET", self._path)
+        if response.status == MISSING:
             return None
-        return self._checked(answer, FOUND).body
+        return self._checked(response, FOUND).body
 
     async def _write(self, found: dict[str, Any], spec: dict[str, Any]) -> Answer:
         return await self._api.request("PUT", self._path, {**found, "spec": spec})
 
-    def _epoch(self, answer: Answer) -> int | None:
+    def _epoch(self, response: Answer) -> int | None:
         """Return the epoch after a write, or None if the write conflicted."""
-        if answer.status == CONFLICT:
+        if response.status == CONFLICT:
             return None
-        return transitions(self._checked(answer, FOUND, CREATED).body)
+        return transitions(self._checked(response, FOUND, CREATED).body)
 
-    def _checked(self, answer: Answer, *wanted: int) -> Answer:
-        if answer.status in wanted:
-            return answer
+    def _checked(self, response: Answer, *wanted: int) -> Answer:
+        if response.status in wanted:
+            return response
         remedy = (
             "; the service account needs permission to get, create and update leases"
-            if answer.status == FORBIDDEN
+            if response.status == FORBIDDEN
             else ""
         )
-        message = str(answer.body.get("message", ""))[:200]
-        raise LeaseError(f"Lease {self.name}: the Kubernetes API returned {answer.status} {message}{remedy}")
+        message = str(response.body.get("message", ""))[:200]
+        raise LeaseError(f"Lease {self.name}: the Kubernetes API returned {response.status} {message}{remedy}")
 
     def _spec(self, holder: str, seconds: float, epoch: int) -> dict[str, Any]:
         now = self._now()

@@ -18,7 +18,7 @@ from forebay.runtime.errors import LeaseError
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Standing(NamedTuple):
+class LeaseStatus(NamedTuple):
     """The state of a lease record at one instant."""
 
     holder: str = ""

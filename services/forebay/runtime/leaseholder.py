@@ -4,7 +4,7 @@ import secrets
 from pathlib import Path
 
 NAME = "holder"
-OCTETS = 8
+ID_BYTES = 8
 
 
 def holder(directory: Path) -> str:
@@ -12,7 +12,7 @@ def holder(directory: Path) -> str:
     file = directory / NAME
     if file.exists() and (text := file.read_text()):
         return text
-    text = secrets.token_hex(OCTETS)
+    text = secrets.token_hex(ID_BYTES)
     temporary = file.with_suffix(".new")
     temporary.write_text(text)
     temporary.replace(file)

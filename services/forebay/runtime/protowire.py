@@ -33,9 +33,9 @@ def varints(first: int, count: int, before: bytes = b"") -> list[bytes]:
         upto = min(0x80, low + stop - number)
         if high:
             end = varint(high)
-            found += [before + octet + end for octet in _MORE[low:upto]]
+            found += [before + byte + end for byte in _MORE[low:upto]]
         else:
-            found += [before + octet for octet in _LAST[low:upto]]
+            found += [before + byte for byte in _LAST[low:upto]]
         number += upto - low
     return found
 

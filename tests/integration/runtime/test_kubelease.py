@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from forebay.runtime import KubeApi, KubeLease, Lease, LeaseError, SettingsError, in_cluster
-from forebay.runtime.lease import Standing
+from forebay.runtime.lease import LeaseStatus
 from support.common.fakeclock import FakeClock
 from support.kube.standin import TOKEN, KubeStandIn
 
@@ -209,7 +209,7 @@ async def test_a_note_stays_over_renewals_and_holders(lease):
     assert await mine.renew("pod-1", 15)
     await mine.release("pod-1")
     await other.take("pod-2", 15)
-    assert await other.standing() == Standing("pod-2", 2, "a,b")
+    assert await other.standing() == LeaseStatus("pod-2", 2, "a,b")
 
 
 async def test_only_the_holder_writes_a_note(lease):
@@ -228,5 +228,5 @@ async def test_a_note_is_written_over_what_was_changed_meanwhile(server, lease):
 
 
 async def test_nothing_stands_in_a_lease_that_nobody_made(lease):
-    assert await lease().standing() == Standing()
+    assert await lease().standing() == LeaseStatus()
     assert not await lease().write_note("pod-1", "a")

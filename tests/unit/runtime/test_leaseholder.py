@@ -4,12 +4,12 @@ import re
 
 import pytest
 
-from forebay.runtime.leaseholder import NAME, OCTETS, holder
+from forebay.runtime.leaseholder import ID_BYTES, NAME, holder
 
 
 def test_a_name_is_made_and_stays(tmp_path):
     name = holder(tmp_path)
-    assert re.fullmatch(rf"[0-9a-f]{{{2 * OCTETS}}}", name)
+    assert re.fullmatch(rf"[0-9a-f]{{{2 * ID_BYTES}}}", name)
     assert holder(tmp_path) == name
     assert [path.name for path in tmp_path.iterdir()] == [NAME]
 

@@ -111,7 +111,7 @@ async def test_connections_beyond_the_limit_are_closed(http, connect):
     for client in clients:
         await client.ask(request(1))
     assert await (await connect()).ended()
-    assert http.site.counters.ignored == 1
+    assert http.handler.counters.ignored == 1
     clients[0].writer.close()
     await eventually(lambda: len(http.connections) < http.limits.max_connections)
     assert (await (await connect()).ask(request(1))).status == 200
@@ -157,7 +157,7 @@ async def test_it_leaves_nothing_open(http, connect):
 
 
 async def test_a_port_that_is_taken_is_an_error(http):
-    front = HttpServer(http.site, TrustedProxies(), HttpLimits(), http.clock)
+    front = HttpServer(http.handler, TrustedProxies(), HttpLimits(), http.clock)
     with pytest.raises(AddressError, match="HTTP announces"):
         await front.start(Address("::", http.port))
     await front.stop()

@@ -73,7 +73,7 @@ async def test_an_id_is_good_for_all_sockets_of_its_address_and_for_two_minutes(
     clock.advance(119.0)
     assert (await second.announce(connection_id, 1001))[3] == 1
     clock.advance(2.0)
-    assert await second.announce(connection_id, 1001) == b"\0\0\0\3tranconnect anew"
+    assert await second.announce(connection_id, 1001) == b"\0\0\0\3tranreconnect"
     assert (await second.announce(await second.connect(), 1001))[3] == 1
 
 
