@@ -20,7 +20,7 @@ def test_an_address_is_read_and_written_alike(text, address):
 
 @pytest.mark.parametrize("text", ["", "host", ":80", "host:", "host:http", "host:65536", "host:-1", "host:٣"])
 def test_what_is_no_address_is_refused_by_name(text):
-    with pytest.raises(AddressError, match="invalid address .*: expected host:port"):
+    with pytest.raises(AddressError, match=r"invalid address .*: expected host:port"):
         parse_address(text)
 
 
