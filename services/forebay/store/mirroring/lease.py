@@ -96,7 +96,7 @@ class StoreLease(KubeLease):
             spec["acquireTime"] = self._field("acquireTime") or spec["acquireTime"]
         ours = {NOTE: ",".join(record.members), CLUSTER: record.cluster, FLOOR: "{}.{}".format(*record.floor)}
         metadata = {**body["metadata"], "annotations": {**(body["metadata"].get("annotations") or {}), **ours}}
-        method, path = ("PUT", self._path) if self._body else ("POST", self._folder)
+        method, path = ("PUT", self._path) if self._body else ("POST", self._collection)
         answer = await self._api.request(method, path, {**body, "metadata": metadata, "spec": spec})
         if (self._body and answer.status == MISSING) or self._epoch(answer) is None:
             return False

@@ -178,7 +178,7 @@ class Storage:
             names = self.disk.names(directory)
             if names and not any(name.endswith(kind.value) for name in names for kind in Kind):
                 raise FormatError(f"{directory} was written by another queue implementation")
-            yield replace(self.site, directory=directory)
+            yield replace(self.site, folder=directory)
 
     async def close(self) -> None:
         """Commit pending contents and stop the threads."""
