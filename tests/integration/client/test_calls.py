@@ -73,5 +73,5 @@ async def test_a_folder_of_certificates_makes_it_tls(tmp_path):
 
 
 async def test_an_address_without_a_port_is_an_error():
-    with pytest.raises(AddressError, match="give host:port"):
+    with pytest.raises(AddressError, match="expected host:port"):
         OutfeedClient.connect("localhost")

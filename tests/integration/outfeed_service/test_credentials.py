@@ -59,7 +59,7 @@ async def test_a_password_that_comes_late_mends_what_is_degraded_meanwhile(spill
 
     async def is_locked_out():
         problem = (await spilling.problems()).get("SpillUnavailable", "")
-        return "Redis refuses it or its password" in problem
+        return "Redis rejects this user or its password" in problem
 
     await eventually(is_locked_out)
     await spilling.offer(synthetic(100, 500, start=100))

@@ -50,7 +50,7 @@ async def test_a_name_of_no_patterns_is_a_fault_of_its_peer(outfeed, peer):
     results = (await outfeed.apply()).values()
     [violation] = [violation for each in results for violation in each.violations]
     assert violation.field == "spec.groups[0]"
-    assert "the Outfeed has no patterns gone" in violation.description
+    assert "the Outfeed has no pattern list named gone" in violation.description
 
 
 @pytest.mark.parametrize("streams", [True, False], ids=["streaming", "ihave"])

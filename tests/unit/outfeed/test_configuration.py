@@ -101,7 +101,9 @@ def test_a_managed_spill_is_a_fault_where_no_server_is_run():
     selection = select(spill(managed={}), outfeed(), managed=None)
     assert selection.url == ""
     assert faults(selection) == {
-        ("Spill", "main"): [("spec.managed", "no server is run for it here: give url or urlFrom instead")]
+        ("Spill", "main"): [
+            ("spec.managed", "this process cannot run a managed server: specify url or urlFrom instead")
+        ]
     }
 
 
@@ -119,7 +121,9 @@ def test_a_missing_secret_is_told_by_name(secrets):
     selection = select(spill(urlFrom={"secretRef": {"name": "redis", "key": "url"}}), outfeed(), secrets=secrets)
     assert selection.url == ""
     assert faults(selection) == {
-        ("Spill", "main"): [("spec.urlFrom.secretRef", "there is no key url in a Secret redis: add it")]
+        ("Spill", "main"): [
+            ("spec.urlFrom.secretRef", "key url not found in Secret redis: create the Secret or add the key")
+        ]
     }
 
 
@@ -128,7 +132,7 @@ def test_a_url_that_is_none_is_told_without_it():
     selection = select(spill(urlFrom={"secretRef": {"name": "redis", "key": "url"}}), outfeed(), secrets=secrets)
     ((field, problem),) = faults(selection)["Spill", "main"]
     assert (selection.url, field) == ("", "spec.urlFrom.secretRef")
-    assert "its scheme is unknown" in problem
+    assert "unknown scheme" in problem
     assert "hush" not in problem
 
 
@@ -146,8 +150,11 @@ def test_the_password_of_a_peer_comes_from_a_secret(saved):
 @pytest.mark.parametrize(
     ("secrets", "problem"),
     [
-        ({}, "there is no key password in a Secret east: add it"),
-        ({f"{NAMESPACE}/east": {"other": Secret("x")}}, "there is no key password in a Secret east: add it"),
+        ({}, "key password not found in Secret east: create the Secret or add the key"),
+        (
+            {f"{NAMESPACE}/east": {"other": Secret("x")}},
+            "key password not found in Secret east: create the Secret or add the key",
+        ),
         ({f"{NAMESPACE}/east": {"password": Secret("hush\nhush")}}, "the value contains a space, line break"),
         ({f"{NAMESPACE}/east": {"password": Secret("")}}, "the value is empty"),
     ],
@@ -184,7 +191,7 @@ def test_tls_needs_no_authorities_of_its_own():
 @pytest.mark.parametrize(
     ("secrets", "problem"),
     [
-        ({}, "there is no key ca.crt in a Secret ca: add it"),
+        ({}, "key ca.crt not found in Secret ca: create the Secret or add the key"),
         ({f"{NAMESPACE}/ca": {"ca.crt": Secret("nonsense")}}, "the value is not a PEM certificate"),
     ],
     ids=["missing", "no certificate"],

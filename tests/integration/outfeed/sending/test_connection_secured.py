@@ -56,7 +56,7 @@ def feed():
 
 @pytest.fixture
 def trusting(authority):
-    return {"authorities": authority.pem.decode()}
+    return {"ca_bundle": authority.pem.decode()}
 
 
 @pytest.mark.parametrize("starttls", [False, True], ids=["implicit", "starttls"])
