@@ -12,7 +12,7 @@ from forebay.spill import Spill
 class OutfeedComponents:
     """The objects that exist once the service has a valid configuration."""
 
-    storeroom: Storeroom
+    storage: Storeroom
     masterfeed: Masterfeed
     spill: Spill
     peers: PeerManager

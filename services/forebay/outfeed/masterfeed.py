@@ -63,7 +63,7 @@ class IntakeCounts:
 class Masterfeed:
     """Accepts articles. A verdict is returned only once it is durable."""
 
-    def __init__(self, storeroom: Storeroom, clock: Clock) -> None:
+    def __init__(self, storage: Storeroom, clock: Clock) -> None:
         self.limits = ArticleLimits()
         self.reject_old = True
         self.routing = Routing([])
@@ -74,8 +74,8 @@ class Masterfeed:
         self.closed = ""
         """Reason for refusing all articles; empty while intake is open."""
         self.counts = IntakeCounts()
-        self.front = FanOutPosition(storeroom.feedlog.head)
-        self._storeroom = storeroom
+        self.front = FanOutPosition(storage.feedlog.head)
+        self._storeroom = storage
         self._clock = clock
         self._pending: dict[bytes, Batch] = {}
         self._budget = ByteBudget(MAX_INTAKE_BYTES)
@@ -207,18 +207,18 @@ class Masterfeed:
 
     async def _write(self, batch: Batch) -> None:
         """Write the bodies and then the log, so that the log never refers to a missing body."""
-        storeroom, now = self._storeroom, self._now()
-        storeroom.feedlog.capacity.check()
-        storeroom.history.reserve(len(batch.articles), now)
+        storage, now = self._storeroom, self._now()
+        storage.feedlog.capacity.check()
+        storage.history.reserve(len(batch.articles), now)
         puts, records = [], []
         for article, peers in zip(batch.articles, batch.peers, strict=True):
             puts.append(Put(article.key, (article.wire,), peers.bit_count()))
             records.append(LogRecord(article.message_id, now, len(article.wire), article.groups[0], peers))
-        await storeroom.store.put(puts)
+        await storage.store.put(puts)
         try:
-            first = await storeroom.feedlog.append(records)
+            first = await storage.feedlog.append(records)
         except Exception:
-            storeroom.store.remove([put.id for put in puts for _ in range(put.refs)])
+            storage.store.remove([put.id for put in puts for _ in range(put.refs)])
             raise
         self._remember([put.id for put in puts], now)
         self._fan_out(batch, first, now)

@@ -29,18 +29,18 @@ class PeerManager:
     """The running peers, by name."""
 
     def __init__(
-        self, storeroom: Storeroom, masterfeed: Masterfeed, spill: Spill, tasks: Supervisor, clock: Clock
+        self, storage: Storeroom, masterfeed: Masterfeed, spill: Spill, tasks: Supervisor, clock: Clock
     ) -> None:
-        self._storeroom = storeroom
+        self._storeroom = storage
         self._masterfeed = masterfeed
         self._spill = spill
         self._tasks = tasks
         self._clock = clock
         self._shared = PeerContext(
-            storeroom.feedlog,
+            storage.feedlog,
             masterfeed.front,
-            storeroom.bodies,
-            storeroom.outcomes,
+            storage.bodies,
+            storage.outcomes,
             lambda: int(clock.wall() * 1000),
         )
         self._peers: dict[str, Peer] = {}
@@ -133,7 +133,7 @@ class PeerManager:
                 peer = Peer(option, numbers[option.data_id], self._shared, self._spill, self._clock)
                 self._peers[option.name] = peer
                 peer.start(self._tasks)
-                log.info("peer added", peer=option.name, number=peer.number, owed=peer.feed.ledger.owed)
+                log.info("peer added", peer=option.name, number=peer.number, owed=peer.feed.counters.owed)
             elif peer.options != option:
                 log.info("peer changed", peer=option.name)
                 peer.change(option)

@@ -126,11 +126,11 @@ class OutfeedService(BaseService[Outfeed, Selection]):
 
     async def _open(self, selection: Selection, outfeed: Outfeed) -> OutfeedComponents:
         spec = outfeed.spec
-        storeroom = await Storeroom.open(self.directory, spec.storage.log_limit, spec.history.remember, self._clock)
+        storage = await Storeroom.open(self.directory, spec.storage.log_limit, spec.history.remember, self._clock)
         spill = self._spill.open(selection.url, selection.durability, outfeed.metadata.uid)
-        masterfeed = Masterfeed(storeroom, self._clock)
-        peers = PeerManager(storeroom, masterfeed, spill, self._tasks, self._clock)
-        self._components = OutfeedComponents(storeroom, masterfeed, spill, peers)
+        masterfeed = Masterfeed(storage, self._clock)
+        peers = PeerManager(storage, masterfeed, spill, self._tasks, self._clock)
+        self._components = OutfeedComponents(storage, masterfeed, spill, peers)
         self._backend.peers = peers
         components = self._components
         self._tasks.spawn("outfeed periodic tasks", lambda: self._run_periodic_tasks(components))
@@ -169,15 +169,15 @@ class OutfeedService(BaseService[Outfeed, Selection]):
                 raise components.masterfeed.failure
             await components.peers.poll()
             front = components.masterfeed.front.head
-            await components.storeroom.flush(components.peers.checkpoints)
+            await components.storage.flush(components.peers.checkpoints)
             if polls % MAINTENANCE_POLLS == 0:
-                await components.storeroom.maintain(front, int(self._clock.wall() * 1000))
+                await components.storage.maintain(front, int(self._clock.wall() * 1000))
             if polls % SAMPLE_POLLS == 1:
                 for peer in components.peers:
-                    components.storeroom.outcomes.sample(peer.options.name, backlog_sample(peer))
+                    components.storage.outcomes.sample(peer.options.name, backlog_sample(peer))
 
     def _backup_source(self) -> BackupSource | None:
-        return self._components.storeroom.backup_source(self._applied) if self._components and self._applied else None
+        return self._components.storage.backup_source(self._applied) if self._components and self._applied else None
 
     def quiesce(self) -> None:
         """Stop accepting articles."""
@@ -195,8 +195,8 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             await self._lifecycle.close()
             await components.peers.stop(SHUTDOWN_GRACE)
             await self._tasks.close()
-            await components.storeroom.flush(components.peers.checkpoints)
-            await components.storeroom.close()
+            await components.storage.flush(components.peers.checkpoints)
+            await components.storage.close()
             await components.spill.close()
         await super().drain()
 
@@ -237,7 +237,7 @@ def spill_degradations(components: OutfeedComponents, name: str) -> list[Degrada
     elif not components.spill.available:
         problem = f"Redis cannot be used ({components.spill.problem})"
         found.append(Degradation("SpillUnavailable", f"{problem}; no backlog is affected yet", "Spill", name))
-    if UNAUDITED in components.storeroom.store.stats.holds:
+    if UNAUDITED in components.storage.store.stats.holds:
         found.append(Degradation("DeletionHeld", "no bodies are deleted until every backlog has been audited"))
     return found
 
@@ -254,11 +254,11 @@ def peer_degradations(components: OutfeedComponents) -> list[Degradation]:
 def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
     """Return the degradations caused by the disk or the feed log limit."""
     found = []
-    if components.storeroom.feedlog.capacity.is_full:
+    if components.storage.feedlog.capacity.is_full:
         remedy = "restore Redis or the lagging peers, or raise spec.storage.logLimit"
         found.append(Degradation("FeedLogFull", f"new articles are refused: {remedy}"))
-    if components.storeroom.disk_full:
+    if components.storage.disk_full:
         found.append(Degradation("DiskFull", "new articles are refused: free disk space or enlarge the volume"))
-    if damaged := len(components.storeroom.feedlog.damage) + components.storeroom.store.stats.damaged:
+    if damaged := len(components.storage.feedlog.damage) + components.storage.store.stats.damaged:
         found.append(Degradation("Damage", f"{damaged} corrupt records on disk were skipped: see the log"))
     return found

@@ -18,7 +18,7 @@ def service_metrics(components: OutfeedComponents, listener: Listener | None, no
     return chain(
         peer_metrics(components.peers, now),
         _intake(components.masterfeed.counts),
-        _storage(components.storeroom),
+        _storage(components.storage),
         _spill(components.spill),
         _listener(listener) if listener else (),
     )
@@ -34,8 +34,8 @@ def _intake(counts: IntakeCounts) -> Iterable[Metric]:
     yield _counter("forebay_outfeed_taken_bytes", "Bytes of articles accepted by this outfeed.", counts.accepted_bytes)
 
 
-def _storage(storeroom: Storeroom) -> Iterable[Metric]:
-    stats = storeroom.store.stats
+def _storage(storage: Storeroom) -> Iterable[Metric]:
+    stats = storage.store.stats
     prefix = "forebay_outfeed_store"
     yield _gauge(f"{prefix}_messages", "Article bodies in the message store.", stats.messages)
     yield _gauge(f"{prefix}_live_bytes", "Bytes of bodies that are still needed.", stats.live_bytes)
@@ -44,16 +44,16 @@ def _storage(storeroom: Storeroom) -> Iterable[Metric]:
     yield _counter(f"{prefix}_syncs", "Syncs of message store files.", stats.syncs)
     yield _counter(f"{prefix}_sync_seconds", "Time spent syncing message store files.", stats.sync_seconds)
     yield _counter(f"{prefix}_damaged", "Corrupt message store records that were skipped.", stats.damaged)
-    yield _gauge("forebay_outfeed_log_bytes", "Size of the feed log.", storeroom.feedlog.size_bytes)
+    yield _gauge("forebay_outfeed_log_bytes", "Size of the feed log.", storage.feedlog.size_bytes)
     yield _gauge(
         "forebay_outfeed_log_backlog_bytes",
         "Feed log bytes not yet delivered or moved to Redis.",
-        storeroom.feedlog.capacity.backlog,
+        storage.feedlog.capacity.backlog,
     )
-    yield _gauge("forebay_outfeed_log_limit_bytes", "Limit on the feed log backlog.", storeroom.feedlog.capacity.limit)
-    yield _gauge("forebay_outfeed_disk_free_bytes", "Free space on the data volume.", storeroom.disk_free)
-    yield _gauge("forebay_outfeed_history", "Message IDs in the duplicate history.", len(storeroom.history))
-    outcomes = storeroom.outcomes
+    yield _gauge("forebay_outfeed_log_limit_bytes", "Limit on the feed log backlog.", storage.feedlog.capacity.limit)
+    yield _gauge("forebay_outfeed_disk_free_bytes", "Free space on the data volume.", storage.disk_free)
+    yield _gauge("forebay_outfeed_history", "Message IDs in the duplicate history.", len(storage.history))
+    outcomes = storage.outcomes
     lost = outcomes.lost + outcomes.unwritten
     yield _counter("forebay_outfeed_outcomes_lost", "Outcomes that could not be written to the outcome log.", lost)
     deleted = outcomes.deleted_files

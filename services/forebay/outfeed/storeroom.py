@@ -14,7 +14,7 @@ from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreSetting
 from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.incoming.history import History
 from forebay.outfeed.log.feedlog import FeedLog, FeedLogSettings
-from forebay.outfeed.log.outcomefiles import FOLDER as OUTCOMES
+from forebay.outfeed.log.outcomefiles import DIRECTORY as OUTCOMES
 from forebay.outfeed.log.outcomefiles import OutcomeLogSettings
 from forebay.outfeed.log.outcomelog import OutcomeLog
 from forebay.runtime.clock import Clock

@@ -30,7 +30,7 @@ KINDS = [
     (badpeers.LongLines, TOO_LONG),
     (badpeers.EndlessLine, TOO_LONG),
     (badpeers.Unasked, "unsolicited reply: 239 <nobody@asked.example>"),
-    (badpeers.CutsArticles, "closed the connection|the connection broke"),
+    (badpeers.CutsArticles, "closed the connection|the connection was lost"),
     (badpeers.Hangs, TIMEOUT.format("MODE STREAM")),
     (badpeers.Floods, "unsolicited reply|expected the reply for"),
     (badpeers.EndlessGreeting, TOO_LONG),

@@ -22,7 +22,7 @@ async def test_lost_articles_are_requeued_from_the_feed_log(redis, damage, lost)
 
     def accepted_all():
         peer.settle(Outcome.ACCEPTED, peer.take())
-        return peer.feed.ledger.accepted == 20
+        return peer.feed.counters.accepted == 20
 
     await redis.command("CONFIG", "SET", "appendfsync", "always")
     async with connect(redis.url, durability="always") as spill:
@@ -35,7 +35,7 @@ async def test_lost_articles_are_requeued_from_the_feed_log(redis, damage, lost)
             await until(lambda: peer.feed.checkpoint == 19)
             await (on_keys(redis, *damage) if damage else roll_back())
             await spill.verify()
-            await until(lambda: peer.feed.ledger.restored == lost)
+            await until(lambda: peer.feed.counters.restored == lost)
             peer.up()
             await until(accepted_all)
             assert peer.log.count_owed(peer.number) == 0

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from forebay.outfeed.sending.ending import Cause, Ending
+from forebay.outfeed.sending.ending import Cause, CloseReason
 from forebay.outfeed.sending.feed import Outcome
 from support.outfeed.recordingfeed import tokens
 
@@ -55,7 +55,7 @@ class FakeConnection:
     def end(self, reason: str = "the connection broke", cause: Cause = Cause.CONNECTION_LOST) -> None:
         """The connection is gone."""
         self.capacity = 0
-        self.feed.down(self, Ending(cause, reason))
+        self.feed.down(self, CloseReason(cause, reason))
 
 
 @dataclass

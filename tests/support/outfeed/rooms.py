@@ -18,15 +18,15 @@ from support.spill.memoryspool import MemoryRedis, MemorySpill
 class House:
     """All rooms. `apply` sets the peers, `second` lets one second pass."""
 
-    def __init__(self, storeroom, clock: FakeClock) -> None:
+    def __init__(self, storage, clock: FakeClock) -> None:
         self.clock = clock
         self.redis = MemoryRedis(clock)
         self.spill = MemorySpill(self.redis)
-        self.storeroom = storeroom
-        self.masterfeed = Masterfeed(storeroom, clock)
+        self.storage = storage
+        self.masterfeed = Masterfeed(storage, clock)
         self.tasks = Supervisor(clock)
-        self.peers = PeerManager(storeroom, self.masterfeed, self.spill, self.tasks, clock)
-        self.rooms = OutfeedComponents(storeroom, self.masterfeed, self.spill, self.peers)
+        self.peers = PeerManager(storage, self.masterfeed, self.spill, self.tasks, clock)
+        self.rooms = OutfeedComponents(storage, self.masterfeed, self.spill, self.peers)
 
     async def apply(self, *options):
         """Make these the peers; returns the violations."""
@@ -52,8 +52,8 @@ class House:
 @asynccontextmanager
 async def house(folder: Path) -> AsyncIterator[House]:
     clock = FakeClock()
-    async with opened(folder, clock) as storeroom:
-        house = House(storeroom, clock)
+    async with opened(folder, clock) as storage:
+        house = House(storage, clock)
         try:
             yield house
         finally:

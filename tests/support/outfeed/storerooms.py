@@ -14,12 +14,12 @@ LOG_LIMIT = 1 << 30
 @asynccontextmanager
 async def opened(folder: Path, clock, *, log_limit: int = LOG_LIMIT) -> AsyncIterator[Storeroom]:
     """A storeroom that is closed at the end, whatever the test did to it."""
-    storeroom = await Storeroom.open(folder, log_limit, timedelta(days=10), clock)
+    storage = await Storeroom.open(folder, log_limit, timedelta(days=10), clock)
     try:
-        yield storeroom
+        yield storage
     finally:
         with suppress(OSError, MessageStoreError):
-            await storeroom.close()
+            await storage.close()
 
 
 def content(name: str, *, group: str = "misc.test", size: int = 100) -> bytes:

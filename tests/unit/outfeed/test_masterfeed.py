@@ -39,14 +39,14 @@ class Taker:
 async def intake(tmp_path):
     """A masterfeed with a peer for misc.* (0) and one for everything but comp.* (1)."""
     clock = FakeClock()
-    async with opened(tmp_path, clock) as storeroom:
+    async with opened(tmp_path, clock) as storage:
         for number in range(2):
-            assert await storeroom.feedlog.add_peer(f"uid-{number}") == number
-        masterfeed = Masterfeed(storeroom, clock)
+            assert await storage.feedlog.add_peer(f"uid-{number}") == number
+        masterfeed = Masterfeed(storage, clock)
         masterfeed.routing = Routing([PeerRules(0, "misc.*"), PeerRules(1, "*,!comp.*")])
         masterfeed.peerfeeds = {0: Taker(), 1: Taker()}
         yield SimpleNamespace(
-            clock=clock, storeroom=storeroom, masterfeed=masterfeed, peers=masterfeed.peerfeeds, feed=storeroom.feedlog
+            clock=clock, storage=storage, masterfeed=masterfeed, peers=masterfeed.peerfeeds, feed=storage.feedlog
         )
 
 
@@ -155,7 +155,7 @@ async def test_a_long_batch_lets_others_have_their_turn(intake):
 async def test_bodies_are_stored_once_with_a_reference_for_each_peer(intake):
     await offer(intake, content("a"), content("b", group="sci.test"))
     assert dict(intake.feed.references()) == {message_key(message_id("a")): 2, message_key(message_id("b")): 1}
-    stored = intake.storeroom.store.read([message_key(message_id("a"))])
+    stored = intake.storage.store.read([message_key(message_id("a"))])
     assert [bytes(body) for body in stored] == [wire("a")]
 
 
@@ -171,7 +171,7 @@ async def test_each_peer_is_offered_what_it_wants(intake):
 
 async def test_new_bodies_are_in_memory(intake):
     await offer(intake, content("a"))
-    loaded = intake.storeroom.bodies.load(intake.peers[0].offered, None)
+    loaded = intake.storage.bodies.load(intake.peers[0].offered, None)
     assert loaded == [wire("a")]
 
 
@@ -274,18 +274,18 @@ async def test_an_article_on_its_way_is_wanted_later(intake):
 async def test_without_room_nothing_is_kept_and_all_can_be_offered_again(intake, part, method, error, later):
     with pytest.MonkeyPatch.context() as patch:
         fail = failing_later(error) if later else failing(error)
-        patch.setattr(attrgetter(part)(intake.storeroom), method, fail)
+        patch.setattr(attrgetter(part)(intake.storage), method, fail)
         with pytest.raises(IntakeFullError, match=str(error)):
             await offer(intake, content("a"), content("b"))
     assert not intake.peers[0].offered
-    assert intake.storeroom.store.stats.messages == 0
+    assert intake.storage.store.stats.messages == 0
     assert intake.masterfeed.counts.accepted == 0
     assert verdicts(await offer(intake, content("a"), content("b"))) == [ACCEPTED, ACCEPTED]
 
 
 async def test_a_full_history_is_no_room_for_what_no_peer_wants_either(intake):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(intake.storeroom.history, "add_batch", failing(HistoryFullError("history full")))
+        patch.setattr(intake.storage.history, "add_batch", failing(HistoryFullError("history full")))
         with pytest.raises(IntakeFullError, match="history full"):
             await offer(intake, content("a"), content("b", group="comp.test"))
     assert verdicts(await offer(intake, content("a"), content("b", group="comp.test"))) == [ACCEPTED, NO_PEER]
@@ -293,7 +293,7 @@ async def test_a_full_history_is_no_room_for_what_no_peer_wants_either(intake):
 
 async def test_what_is_logged_is_fanned_out_though_the_history_fills_up_meanwhile(intake):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(intake.storeroom.history, "add_batch", failing(HistoryFullError("history full")))
+        patch.setattr(intake.storage.history, "add_batch", failing(HistoryFullError("history full")))
         try:
             await offer(intake, content("a"))
         except IntakeFullError:
@@ -304,7 +304,7 @@ async def test_what_is_logged_is_fanned_out_though_the_history_fills_up_meanwhil
 
 async def test_a_failed_disk_ends_the_intake(intake):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(intake.storeroom.store, "put", failing_later(StoreFailedError("sync failed")))
+        patch.setattr(intake.storage.store, "put", failing_later(StoreFailedError("sync failed")))
         with pytest.raises(StoreFailedError):
             await offer(intake, content("a"))
     assert intake.masterfeed.failure

@@ -20,7 +20,7 @@ def names(house):
 
 
 def holds(house):
-    return house.storeroom.store.stats.holds
+    return house.storage.store.stats.holds
 
 
 async def test_peers_are_listed_by_name(house):
@@ -39,7 +39,7 @@ async def test_a_new_peer_gets_what_comes_from_now_on(house, made):
     await house.offer("one")
     await house.add("a", "b")
     await house.offer("two")
-    assert [peer.feed.ledger.offered for peer in house.peers] == [2, 1]
+    assert [peer.feed.counters.offered for peer in house.peers] == [2, 1]
 
 
 async def test_a_changed_peer_stays_the_same_one(house, made):
@@ -65,27 +65,27 @@ async def test_a_removed_peer_keeps_its_bodies_and_streams_until_it_is_erased(ho
     assert (names(house), house.peers.count(a), set(house.redis.owners)) == ([], 1, {a, b})
     await house.peers.erase(a)
     await house.second()
-    assert (house.storeroom.store.stats.messages, list(house.redis.owners)) == (1, [b])
+    assert (house.storage.store.stats.messages, list(house.redis.owners)) == (1, [b])
     await house.peers.erase(b)
     await house.second()
-    assert (house.storeroom.store.stats.messages, list(house.redis.owners)) == (0, [])
+    assert (house.storage.store.stats.messages, list(house.redis.owners)) == (0, [])
 
 
 async def test_a_renamed_peer_keeps_its_articles(house, made):
     await house.add("a")
     await house.offer("one")
     await house.apply(replace(peer_options("b"), adopted_id=peer_options("a").uid))
-    assert (names(house), house.peers["b"].feed.ledger.queued) == (["b"], 1)
+    assert (names(house), house.peers["b"].feed.counters.queued) == (["b"], 1)
 
 
 async def test_a_detached_peer_does_not_fill_the_feed_log(house, made):
     house.redis.away = True
     await house.add("a")
     await house.offer("one")
-    await house.storeroom.flush(house.peers.checkpoints)
-    assert house.storeroom.feedlog.capacity.backlog
+    await house.storage.flush(house.peers.checkpoints)
+    assert house.storage.feedlog.capacity.backlog
     await house.apply()
-    assert not house.storeroom.feedlog.capacity.backlog
+    assert not house.storage.feedlog.capacity.backlog
 
 
 async def test_a_peer_that_was_made_anew_inherits_nothing(house, made):
@@ -93,12 +93,12 @@ async def test_a_peer_that_was_made_anew_inherits_nothing(house, made):
     await house.offer("one")
     option = peer_options("a")
     await house.apply(replace(option, name="a", uid="another-uid"))
-    assert house.peers["a"].feed.ledger.offered == 0
+    assert house.peers["a"].feed.counters.offered == 0
     assert house.peers.count(option.uid) == 1
 
 
 async def test_only_spools_that_the_feed_log_lacks_are_deleted(house, made):
-    await house.storeroom.feedlog.add_peer("detached")
+    await house.storage.feedlog.add_peer("detached")
     for owner in ("detached", "purged"):
         house.redis.owners[owner] = type(house.spill.spool(owner).streams)()
     await house.add("a")
@@ -171,8 +171,8 @@ async def test_what_is_owed_at_a_start_is_counted_as_offered(house, made):
     await house.add("a")
     await house.offer("one", "two")
     await house.peers.stop(5.0)
-    again = PeerManager(house.storeroom, house.masterfeed, house.spill, house.tasks, house.clock)
+    again = PeerManager(house.storage, house.masterfeed, house.spill, house.tasks, house.clock)
     await again.apply([peer_options("a")])
     await settle(IDLE)
-    ledger = again["a"].feed.ledger
-    assert (ledger.offered, ledger.queued, ledger.imbalance) == (2, 2, 0)
+    counters = again["a"].feed.counters
+    assert (counters.offered, counters.queued, counters.imbalance) == (2, 2, 0)

@@ -289,9 +289,9 @@ async def test_bodies_that_are_held_are_a_degradation(world, service):
 
 
 async def test_a_full_log_a_full_disk_and_damage_are_degradations(house, monkeypatch):
-    monkeypatch.setattr(type(house.storeroom), "disk_full", True)
-    monkeypatch.setattr(type(house.storeroom.feedlog.capacity), "is_full", True)
-    monkeypatch.setattr(type(house.storeroom.feedlog), "damage", ["log/0 at 16"])
+    monkeypatch.setattr(type(house.storage), "disk_full", True)
+    monkeypatch.setattr(type(house.storage.feedlog.capacity), "is_full", True)
+    monkeypatch.setattr(type(house.storage.feedlog), "damage", ["log/0 at 16"])
     found = {each.reason: each.message for each in disk_degradations(house.rooms)}
     assert {"FeedLogFull", "DiskFull", "Damage"} <= set(found)
     assert "1 corrupt records" in found["Damage"]
@@ -320,11 +320,11 @@ async def test_every_second_peers_are_polled_and_what_was_settled_is_let_go(worl
     polls = made.last.polls
     await seconds(world, 2)
     assert made.last.polls >= polls + 1
-    assert rooms.storeroom.store.stats.messages == 1
+    assert rooms.storage.store.stats.messages == 1
     feed = made.last.feed
     feed.settle(Outcome.ACCEPTED, feed.take(9), "239")
     await seconds(world, 2)
-    assert rooms.storeroom.store.stats.messages == 0
+    assert rooms.storage.store.stats.messages == 0
 
 
 async def test_a_failed_disk_ends_the_service(world, service):
@@ -339,7 +339,7 @@ async def test_a_failed_disk_ends_the_service(world, service):
 async def test_backlogs_are_sampled_once_a_minute(world, service, monkeypatch):
     await apply(world, service, spill(), outfeed(), peerfeed("a"))
     sampled = []
-    monkeypatch.setattr(service._components.storeroom.outcomes, "sample", lambda *sample: sampled.append(sample))
+    monkeypatch.setattr(service._components.storage.outcomes, "sample", lambda *sample: sampled.append(sample))
     await seconds(world, 62)
     assert [name for name, _ in sampled] == ["a", "a"]
 
@@ -361,8 +361,8 @@ async def test_it_ends_in_order_and_gives_the_folder_free(world, service):
     again = world.new()
     await again.start(world.tasks)
     await apply(world, again, spill(), outfeed(), peerfeed("a"))
-    assert again._components.storeroom.feedlog.was_clean
-    assert again._components.peers["a"].feed.ledger.queued == 1
+    assert again._components.storage.feedlog.was_clean
+    assert again._components.peers["a"].feed.counters.queued == 1
     await again.drain()
 
 

@@ -52,12 +52,12 @@ async def test_articles_are_counted_by_verdict(house):
     assert found["forebay_outfeed_store_messages",] == 2
     assert found["forebay_outfeed_history",] == 2
     assert found["forebay_outfeed_log_bytes",] > 0
-    assert found["forebay_outfeed_log_limit_bytes",] == house.storeroom.feedlog.capacity.limit
+    assert found["forebay_outfeed_log_limit_bytes",] == house.storage.feedlog.capacity.limit
     assert found["forebay_outfeed_disk_free_bytes",] > 0
 
 
 async def test_what_the_outcome_log_lacks_shows(house):
-    outcomes = house.storeroom.outcomes
+    outcomes = house.storage.outcomes
     outcomes.lost, outcomes.unwritten, outcomes._files.deleted = 2, 3, 4
     found = samples(house)
     assert found["forebay_outfeed_outcomes_lost_total",] == 5

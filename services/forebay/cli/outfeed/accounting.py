@@ -80,7 +80,7 @@ def peer_problems(peer: pb.PeerStatus) -> Iterator[str]:
     columns, offered = peer_columns(peer), peer.counters.offered
     if sum(columns.values()) != offered:
         yield f"{peer.name}: the columns add up to {sum(columns.values())}, not to the {offered} offered"
-    lacking = {name: count for name, count in columns.items() if count and name not in REACHED}
-    if lacking:
-        parts = ", ".join(f"{count} {name.replace('_', ' ')}" for name, count in lacking.items())
-        yield f"{peer.name}: {sum(lacking.values())} of {offered} articles did not reach it: {parts}"
+    undelivered = {name: count for name, count in columns.items() if count and name not in REACHED}
+    if undelivered:
+        parts = ", ".join(f"{count} {name.replace('_', ' ')}" for name, count in undelivered.items())
+        yield f"{peer.name}: {sum(undelivered.values())} of {offered} articles did not reach it: {parts}"

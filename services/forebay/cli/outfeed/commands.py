@@ -35,7 +35,7 @@ def offer(
     ],
     address: AddressOption = DEFAULT_ADDRESS,
     tls: TlsOption = None,
-    patience: Annotated[
+    retry_timeout: Annotated[
         float,
         typer.Option(
             "--patience", metavar="SECONDS", min=0, help="How long to retry if the service is unavailable or full."
@@ -46,7 +46,7 @@ def offer(
     """Offer articles and print the results. Exits with status 1 if any article is rejected."""
     from forebay.cli.outfeed.offer import offer_articles
 
-    _run(offer_articles(paths, address, tls, patience, output))
+    _run(offer_articles(paths, address, tls, retry_timeout, output))
 
 
 @group.command(epilog="Example: `forebay outfeed peers --output json`")

@@ -61,13 +61,13 @@ def verdict_counts(tally: Tally) -> dict[str, int]:
 
 
 async def offer_articles(
-    paths: Sequence[Path], address: str, tls: Path | None, patience: float, output: Output
+    paths: Sequence[Path], address: str, tls: Path | None, retry_timeout: float, output: Output
 ) -> None:
     """Offer files and print the results. Raises `UndoneError` if any article is rejected."""
     files = article_files(paths)
     report = Report(files)
     async with OutfeedClient.connect(address, tls) as client:
-        await report.follow(client.offer(read_articles(files), OfferSettings(patience=patience)))
+        await report.follow(client.offer(read_articles(files), OfferSettings(patience=retry_timeout)))
     if output is Output.JSON:
         print_json(report.plain())
     else:

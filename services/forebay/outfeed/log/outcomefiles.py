@@ -11,9 +11,9 @@ from forebay.msgstore.disk import Disk, File
 from forebay.outfeed.log.diskfiles import read_file
 from forebay.runtime.clock import Clock
 
-FOLDER = "outcomes"
+DIRECTORY = "outcomes"
 PART = ".part"
-WHOLE = ".jsonl"
+COMPLETE = ".jsonl"
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,10 +46,10 @@ class OutcomeFiles:
 
     def recover(self) -> None:
         """Complete the files that the last run left open, truncating them after the last full line."""
-        self._disk.make_folder(FOLDER)
-        for name in self._disk.names(FOLDER):
+        self._disk.make_folder(DIRECTORY)
+        for name in self._disk.names(DIRECTORY):
             if name.endswith(PART):
-                self._recover(f"{FOLDER}/{name}")
+                self._recover(f"{DIRECTORY}/{name}")
 
     def write(self, lines: bytes) -> None:
         """Append complete lines."""
@@ -96,30 +96,30 @@ class OutcomeFiles:
 
     def _create(self) -> File:
         now = int(self._clock.wall() * 1000)
-        stems = (f"{FOLDER}/{now + later:013d}" for later in count())
-        stem = next(s for s in stems if not self._disk.exists(s + PART) and not self._disk.exists(s + WHOLE))
+        stems = (f"{DIRECTORY}/{now + later:013d}" for later in count())
+        stem = next(s for s in stems if not self._disk.exists(s + PART) and not self._disk.exists(s + COMPLETE))
         return self._disk.create(stem + PART)
 
     def _publish(self, name: str) -> None:
-        self._disk.rename(name, name.removesuffix(PART) + WHOLE)
-        self._disk.sync_folder(FOLDER)
+        self._disk.rename(name, name.removesuffix(PART) + COMPLETE)
+        self._disk.sync_folder(DIRECTORY)
 
     def _delete_oldest(self) -> None:
-        files = [(name, self._size(name)) for name in self._disk.names(FOLDER) if name.endswith(WHOLE)]
+        files = [(name, self._size(name)) for name in self._disk.names(DIRECTORY) if name.endswith(COMPLETE)]
         surplus = sum(size for _, size in files) - self._settings.total_size
         for name, size in files:
             if surplus <= 0:
                 break
             surplus -= size
             try:
-                self._disk.unlink(f"{FOLDER}/{name}")
+                self._disk.unlink(f"{DIRECTORY}/{name}")
             except FileNotFoundError:
                 continue  # another program has archived it
             self.deleted += 1
 
     def _size(self, name: str) -> int:
         try:
-            file = self._disk.open(f"{FOLDER}/{name}")
+            file = self._disk.open(f"{DIRECTORY}/{name}")
         except FileNotFoundError:  # removed by another program since it was listed
             return 0
         try:

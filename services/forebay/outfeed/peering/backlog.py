@@ -36,7 +36,7 @@ MAX_BACKOFF_EXPONENT = 100
 class BacklogOwner(Protocol):
     """The peerfeed, as seen by its backlog."""
 
-    ledger: PeerCounters
+    counters: PeerCounters
     queue: PeerQueue
 
     def needs(self, seq: int) -> bool:
@@ -171,7 +171,7 @@ class ResendReader:
             return False
         self._resend_index.add_all(seqs, entry_ids)
         self._owner.queue.resent.extend(tokens)
-        self._owner.ledger.unspooled += len(tokens)
+        self._owner.counters.unspooled += len(tokens)
         return True
 
     def _enqueue_one(self, entry: Entry) -> bytes:
@@ -183,7 +183,7 @@ class ResendReader:
             return self._resend_index.find(token.seq, entry.id)
         self._resend_index.add(token.seq, entry.id)
         self._owner.queue.resent.append(token)
-        self._owner.ledger.unspooled += 1
+        self._owner.counters.unspooled += 1
         return b""
 
     def _is_redundant(self, seq: int) -> bool:
@@ -445,7 +445,7 @@ class Backlog:
         promotion = await self.spool.promote(self.deferral_backoff.after(self._min_tries))
         if promotion.recalled:
             self._min_tries = 0
-        self._owner.ledger.recall(promotion.recalled)
+        self._owner.counters.recall(promotion.recalled)
         if promotion.done:
             self._resend_index.promoted()
         return promotion.done

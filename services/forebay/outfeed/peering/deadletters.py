@@ -76,7 +76,7 @@ async def _replay(peer: Peer, letters: list[tuple[bytes, Token]]) -> int:
         await peer.spool.replay([(letter_id, token._replace(tries=0).encode()) for letter_id, token in letters])
     except SpillError as error:
         raise UnavailableError(f"peer {peer.options.name}: {error}", retry_after=RETRY_SECONDS) from error
-    peer.feed.ledger.replay(count)
+    peer.feed.counters.replay(count)
     return count
 
 

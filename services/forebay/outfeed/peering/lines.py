@@ -13,7 +13,7 @@ import structlog
 from forebay.outfeed.peering.connection_scaler import ConnectionScaler, GrowthSettings
 from forebay.outfeed.peering.poison import DisconnectTracker
 from forebay.outfeed.sending.connection import Connection, ConnectionSettings
-from forebay.outfeed.sending.ending import Cause, Ending
+from forebay.outfeed.sending.ending import Cause, CloseReason
 from forebay.outfeed.sending.feed import Bodies, FeedConnection, OnLoaded, Outcome
 from forebay.outfeed.sending.handshake import Login
 from forebay.outfeed.token import Token
@@ -126,8 +126,8 @@ class PooledConnection:
     def up(self, connection: FeedConnection) -> None:  # noqa: D102
         self._pool.up(self)
 
-    def down(self, connection: FeedConnection, ending: Ending) -> None:  # noqa: D102
-        self._pool.down(self, ending)
+    def down(self, connection: FeedConnection, close_reason: CloseReason) -> None:  # noqa: D102
+        self._pool.down(self, close_reason)
 
 
 class ConnectionPool:
@@ -260,7 +260,7 @@ class ConnectionPool:
 
     def fail(self, reason: str) -> None:
         """Record that the peer is failing on every article, close all connections and back off."""
-        self._record_error(Ending(Cause.ARTICLES_FAILED, reason))
+        self._record_error(CloseReason(Cause.ARTICLES_FAILED, reason))
         self._backoff.fail()
         for pooled in list(self._connections):
             pooled.connection.close(reason)
@@ -282,24 +282,28 @@ class ConnectionPool:
             self.source.connected()
         pooled.connection.wake()
 
-    def down(self, pooled: PooledConnection, ending: Ending) -> None:
+    def down(self, pooled: PooledConnection, close_reason: CloseReason) -> None:
         """Handle a closed connection. After a failure, back off and move to the next host."""
         self._connections.remove(pooled)
         self._ended.set()
         if not pooled.connection.close_requested:
-            self._record_error(ending)
+            self._record_error(close_reason)
             self._backoff.fail()
-            if ending.cause is not Cause.INTERNAL_ERROR:
+            if close_reason.cause is not Cause.INTERNAL_ERROR:
                 self._host += 1
         log.info(
-            "connection closed", peer=self._peer, connection=pooled.number, address=pooled.address, reason=ending.reason
+            "connection closed",
+            peer=self._peer,
+            connection=pooled.number,
+            address=pooled.address,
+            reason=close_reason.reason,
         )
         if pooled.is_up and not self.is_up:
             self.source.disconnected()
 
-    def _record_error(self, ending: Ending) -> None:
-        self.last_error = ending.reason
-        self._cause = ending.cause
+    def _record_error(self, close_reason: CloseReason) -> None:
+        self.last_error = close_reason.reason
+        self._cause = close_reason.cause
         self.last_error_at = self._clock.wall()
 
     def _open(self) -> None:

@@ -54,7 +54,7 @@ class Peerfeed:
         self.number = number
         self.queue = queue
         self.poison = poison
-        self.ledger = PeerCounters()
+        self.counters = PeerCounters()
         self.replies = ReplyCounter()
         self.occupancy = QueueOccupancy()
         self.pool: ConnectionPool
@@ -80,7 +80,7 @@ class Peerfeed:
             Outcome.MISSING: self._missing,
         }
         # Articles beyond the front are counted when they are offered.
-        self.ledger.offer(self._log.count_owed(number) - self._log.count_owed(number, context.front.head))
+        self.counters.offer(self._log.count_owed(number) - self._log.count_owed(number, context.front.head))
 
     @property
     def checkpoint(self) -> int:
@@ -108,7 +108,7 @@ class Peerfeed:
 
     def offer(self, tokens: list[Token]) -> None:
         """Receive newly logged articles that are routed to this peer."""
-        self.ledger.offer(len(tokens), sum(token.size for token in tokens))
+        self.counters.offer(len(tokens), sum(token.size for token in tokens))
         if self.live and not self.queue.overflowing:
             self._dispatch(tokens)
         else:
@@ -173,7 +173,7 @@ class Peerfeed:
 
     def _overflowed(self, count: int) -> None:
         if self._flow.keeps_backlog:
-            self.ledger.spooled["overflow" if self.pool.is_up else "sleeping"] += count
+            self.counters.spooled["overflow" if self.pool.is_up else "sleeping"] += count
             self.backlog.wake()
         else:
             self._discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
@@ -186,7 +186,7 @@ class Peerfeed:
 
     def poll(self) -> None:
         """Sample statistics, poll the pool and wake the background tasks. Call once per second."""
-        self.rate.sample(self.ledger.settled)
+        self.rate.sample(self.counters.settled)
         self.occupancy.sample(len(self.queue.fresh), self.queue.size)
         self.pool.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
         self._behind.set()
@@ -195,8 +195,8 @@ class Peerfeed:
     def _waiting(self) -> int:
         """Return the number of articles that could be sent now."""
         held_back = self._log.count_owed(self.number, self.cursor) if self._delay.holds_some else 0
-        queued = max(0, self.ledger.queued - held_back)
-        return queued or self.ledger.deferred
+        queued = max(0, self.counters.queued - held_back)
+        return queued or self.counters.deferred
 
     # The `BacklogOwner` and `SpoolOwner` protocols
 
@@ -260,7 +260,7 @@ class Peerfeed:
         resent_first = self._flow.backlog_first or self.pool.disconnects.isolating
         tokens = self.queue.take(limit, spilling_too=spilling_too, resent_first=resent_first)
         self._rate_limiter.spend(len(tokens))
-        self.ledger.send(len(tokens))
+        self.counters.send(len(tokens))
         if self.queue.running_low:
             self.backlog.wake()
             if not self.live:
@@ -283,7 +283,7 @@ class Peerfeed:
 
     def requeue(self, tokens: list[Token]) -> None:
         """Return a closed connection's unanswered articles to the queue."""
-        self.ledger.requeue(len(tokens))
+        self.counters.requeue(len(tokens))
         fresh, resent = self.backlog.by_origin(tokens)
         self.queue.put_back(fresh, resent)
         self.pool.wake()
@@ -296,7 +296,7 @@ class Peerfeed:
     def disconnected(self) -> None:
         """Spill the memory queue when the last connection closes. Tokens read from Redis are still stored there."""
         if self._flow.keeps_backlog:
-            self.ledger.spooled["on-close"] += len(self.queue.fresh)
+            self.counters.spooled["on-close"] += len(self.queue.fresh)
             self.queue.spill_all()
             self.backlog.wake()
 
@@ -307,12 +307,12 @@ class Peerfeed:
         self._handlers[outcome](tokens, reply)
         self.replies.add(outcome, reply, len(tokens))
         if reply:
-            self.ledger.answers[reply[:3]] += len(tokens)
+            self.counters.answers[reply[:3]] += len(tokens)
         self._context.outcomes.add(self.name, outcome.value, reply, tokens)
 
     def _discard(self, tokens: list[Token], reason: str) -> None:
         """Drop queued articles."""
-        self.ledger.drop(len(tokens), reason)
+        self.counters.drop(len(tokens), reason)
         self._finish(tokens)
         self._context.outcomes.add(self.name, "dropped", reason, tokens)
 
@@ -320,25 +320,25 @@ class Peerfeed:
         tokens = self._log.release(self.number, tokens)
         if not tokens:
             return
-        ledger, expired = self.ledger, dropped.reason == "limit-age"
+        counters, expired = self.counters, dropped.reason == "limit-age"
         if dropped.kind is Kind.DEFERRED:
-            ledger.recall(len(tokens))
+            counters.recall(len(tokens))
         if expired:
-            ledger.expire(len(tokens))
+            counters.expire(len(tokens))
         else:
-            ledger.drop(len(tokens), dropped.reason)
+            counters.drop(len(tokens), dropped.reason)
         self._context.outcomes.add(self.name, "expired" if expired else "dropped", dropped.reason, tokens)
 
     def _accepted(self, tokens: list[Token], reply: str) -> None:
-        self.ledger.accept(len(tokens), _total_size(tokens))
+        self.counters.accept(len(tokens), _total_size(tokens))
         self._answered(tokens)
 
     def _refused(self, tokens: list[Token], reply: str) -> None:
-        self.ledger.refuse(len(tokens), _total_size(tokens))
+        self.counters.refuse(len(tokens), _total_size(tokens))
         self._answered(tokens)
 
     def _rejected(self, tokens: list[Token], reply: str) -> None:
-        self.ledger.reject(len(tokens), _total_size(tokens))
+        self.counters.reject(len(tokens), _total_size(tokens))
         if reply.startswith("431"):
             log.warning("a 431 to TAKETHIS counts as rejected", peer=self.name, articles=len(tokens), reply=reply)
         self._answered(tokens)
@@ -352,7 +352,7 @@ class Peerfeed:
         self._log.release(self.number, tokens)
 
     def _missing(self, tokens: list[Token], reply: str) -> None:
-        self.ledger.lose(len(tokens), "missing")
+        self.counters.lose(len(tokens), "missing")
         names = [token.message_id.decode("ascii", "replace") for token in tokens[:10]]
         log.error(
             "article bodies are missing; dropping the articles", peer=self.name, articles=len(tokens), first=names
@@ -382,12 +382,12 @@ class Peerfeed:
     def _dead_letter(self, tokens: list[Token], reply: str) -> None:
         if tokens:
             log.warning("articles dead-lettered", peer=self.name, articles=len(tokens), reply=reply)
-            self.ledger.dead_letter(len(tokens))
+            self.counters.dead_letter(len(tokens))
             self.backlog.dead_letter(tokens, reply)
             self._context.outcomes.add(self.name, "dead-lettered", reply, tokens)
 
     def _defer(self, tokens: list[Token]) -> None:
-        self.ledger.defer(len(tokens), _total_size(tokens))
+        self.counters.defer(len(tokens), _total_size(tokens))
         self.backlog.defer(tokens)
 
 

@@ -29,13 +29,13 @@ def peer_metrics(peers: Iterable[Peer], now: float) -> Iterable[Metric]:
         "forebay_outfeed_dropped", "Articles that will never be sent to a peer, by reason.", labels=["peer", "reason"]
     )
     for peer in peers:
-        for reason, count in peer.feed.ledger.dropped.items():
+        for reason, count in peer.feed.counters.dropped.items():
             dropped.add_metric([peer.options.name, reason], count)
     yield dropped
     for gauge in _GAUGES:
         family = GaugeMetricFamily(f"forebay_outfeed_{gauge}", f"Articles {gauge.replace('_', ' ')}.", labels=["peer"])
         for peer in peers:
-            family.add_metric([peer.options.name], getattr(peer.feed.ledger, gauge))
+            family.add_metric([peer.options.name], getattr(peer.feed.counters, gauge))
         yield family
     yield from _connections(peers)
     yield from _backlog_depths(peers)
@@ -50,7 +50,7 @@ def _family(column: str, peers: list[Peer]) -> Metric:
         f"forebay_outfeed_{column}", f"Articles {column.replace('_', '-')}, by peer.", labels=["peer"]
     )
     for peer in peers:
-        family.add_metric([peer.options.name], getattr(peer.feed.ledger, column))
+        family.add_metric([peer.options.name], getattr(peer.feed.counters, column))
     return family
 
 
@@ -68,7 +68,7 @@ def _connections(peers: list[Peer]) -> Iterable[Metric]:
     for peer in peers:
         name, (state, _) = [peer.options.name], peer_state(peer)
         up.add_metric(name, len(peer.pool.open))
-        requeued.add_metric(name, peer.feed.ledger.requeued)
+        requeued.add_metric(name, peer.feed.counters.requeued)
         for number, word in _STATES.items():
             states.add_metric([*name, word], number == state)
         if peer.pool.error_cause:
@@ -95,7 +95,7 @@ def _byte_counters(peers: list[Peer]) -> Iterable[Metric]:
     for column, documentation in _BYTES.items():
         family = CounterMetricFamily(f"forebay_outfeed_{column}_bytes", documentation, labels=["peer"])
         for peer in peers:
-            family.add_metric([peer.options.name], getattr(peer.feed.ledger, f"bytes_{column}"))
+            family.add_metric([peer.options.name], getattr(peer.feed.counters, f"bytes_{column}"))
         yield family
 
 
@@ -106,7 +106,7 @@ def _answers(peers: list[Peer]) -> Metric:
         labels=["peer", "code"],
     )
     for peer in peers:
-        for code, count in peer.feed.ledger.answers.items():
+        for code, count in peer.feed.counters.answers.items():
             family.add_metric([peer.options.name, code], count)
     return family
 
@@ -123,12 +123,12 @@ def _spooling(peers: list[Peer]) -> Iterable[Metric]:
         "forebay_outfeed_restored", "Articles missing in Redis that were requeued from the feed log.", labels=["peer"]
     )
     for peer in peers:
-        name, ledger = [peer.options.name], peer.feed.ledger
-        restored.add_metric(name, ledger.restored)
-        deferrals.add_metric(name, ledger.deferrals)
-        unspooled.add_metric(name, ledger.unspooled)
+        name, counters = [peer.options.name], peer.feed.counters
+        restored.add_metric(name, counters.restored)
+        deferrals.add_metric(name, counters.deferrals)
+        unspooled.add_metric(name, counters.unspooled)
         for reason in SPOOL_REASONS:
-            spooled.add_metric([*name, reason], ledger.spooled[reason])
+            spooled.add_metric([*name, reason], counters.spooled[reason])
     yield from (deferrals, spooled, unspooled, restored)
 
 

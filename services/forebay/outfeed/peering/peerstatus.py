@@ -77,7 +77,7 @@ def peer_status(peer: Peer, now: float) -> pb.PeerStatus:
         state=state,
         reason=reason,
         connections=[_connection(pooled) for pooled in peer.pool.open],
-        counters=_counters(peer.feed.ledger),
+        counters=_counters(peer.feed.counters),
         backlog=_backlog(peer),
         window=peer.options.spec.window,
         queue_length=len(peer.feed.queue),
@@ -87,7 +87,7 @@ def peer_status(peer: Peer, now: float) -> pb.PeerStatus:
         max_connections=peer.pool.settings.max_connections,
         queue_fullness=_fullness(peer.feed),
     )
-    for drop_reason, count in peer.feed.ledger.dropped.items():
+    for drop_reason, count in peer.feed.counters.dropped.items():
         status.dropped_by_reason.add(reason=drop_reason, articles=count)
     ages = waiting_ages(peer.feed, now)
     for place, age in ages.items():
@@ -119,30 +119,30 @@ def _connection(pooled: PooledConnection) -> pb.ConnectionStatus:
     )
 
 
-def _counters(ledger: PeerCounters) -> pb.PeerCounters:
+def _counters(counters: PeerCounters) -> pb.PeerCounters:
     return pb.PeerCounters(
-        offered=ledger.offered,
-        accepted=ledger.accepted,
-        refused=ledger.refused,
-        rejected=ledger.rejected,
-        deferred=ledger.deferred,
-        expired=ledger.expired,
-        dropped=ledger.dropped.total(),
-        dead_lettered=ledger.dead_lettered,
-        queued=ledger.queued,
-        in_flight=ledger.in_flight,
-        accepted_bytes=ledger.bytes_accepted,
-        rejected_bytes=ledger.bytes_rejected,
-        requeued=ledger.requeued,
-        offered_bytes=ledger.bytes_offered,
-        refused_bytes=ledger.bytes_refused,
-        put_off_bytes=ledger.bytes_deferred,
-        put_offs=ledger.deferrals,
-        missing=ledger.dropped["missing"],
-        spooled_overflow=ledger.spooled["overflow"],
-        spooled_on_close=ledger.spooled["on-close"],
-        spooled_sleeping=ledger.spooled["sleeping"],
-        unspooled=ledger.unspooled,
+        offered=counters.offered,
+        accepted=counters.accepted,
+        refused=counters.refused,
+        rejected=counters.rejected,
+        deferred=counters.deferred,
+        expired=counters.expired,
+        dropped=counters.dropped.total(),
+        dead_lettered=counters.dead_lettered,
+        queued=counters.queued,
+        in_flight=counters.in_flight,
+        accepted_bytes=counters.bytes_accepted,
+        rejected_bytes=counters.bytes_rejected,
+        requeued=counters.requeued,
+        offered_bytes=counters.bytes_offered,
+        refused_bytes=counters.bytes_refused,
+        put_off_bytes=counters.bytes_deferred,
+        put_offs=counters.deferrals,
+        missing=counters.dropped["missing"],
+        spooled_overflow=counters.spooled["overflow"],
+        spooled_on_close=counters.spooled["on-close"],
+        spooled_sleeping=counters.spooled["sleeping"],
+        unspooled=counters.unspooled,
     )
 
 
@@ -186,5 +186,5 @@ def _timestamp(seconds: float) -> Timestamp:
 
 def backlog_sample(peer: Peer) -> dict[str, int]:
     """Return a peer's pending article counts, for the outcome log."""
-    ledger = peer.feed.ledger
-    return {"queued": ledger.queued, "deferred": ledger.deferred, "in_flight": ledger.in_flight}
+    counters = peer.feed.counters
+    return {"queued": counters.queued, "deferred": counters.deferred, "in_flight": counters.in_flight}

@@ -52,7 +52,7 @@ class SpoolOwner(Protocol):
 
     name: str
     number: int
-    ledger: PeerCounters
+    counters: PeerCounters
 
     @property
     def cursor(self) -> int:
@@ -210,12 +210,12 @@ class SpoolSupervisor:
         orphans = self._orphans(inventory.found, doubtful)
         await self._restore(spool, orphans)
         owner.mark_handed_off(doubtful.intersection(orphans))
-        owner.ledger.recover(
+        owner.counters.recover(
             inventory.deferred + self._backlog.pending_deferrals, inventory.dead + self._backlog.pending_dead_letters
         )
         log.info("backlog audited", peer=owner.name, restored=len(orphans), deferred=inventory.deferred)
         if orphans:
-            owner.ledger.restored += len(orphans)
+            owner.counters.restored += len(orphans)
             log.warning(
                 "articles missing in Redis were requeued from the feed log", peer=owner.name, count=len(orphans)
             )

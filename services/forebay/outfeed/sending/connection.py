@@ -12,7 +12,7 @@ import structlog
 from forebay.msgstore.disk import Buffer
 from forebay.outfeed.errors import CompressionError
 from forebay.outfeed.sending.dialer import NetworkSettings, dial
-from forebay.outfeed.sending.ending import Cause, Ending
+from forebay.outfeed.sending.ending import Cause, CloseReason
 from forebay.outfeed.sending.feed import Feed
 from forebay.outfeed.sending.feedwindow import FeedWindow
 from forebay.outfeed.sending.handshake import Handshake, HandshakeOptions, Login
@@ -340,4 +340,4 @@ class Connection(asyncio.Protocol):
             self._securing.cancel()
         if tokens := self._window.abandon():
             self._feed.requeue(tokens)
-        self._feed.down(self, Ending(cause, reason))
+        self._feed.down(self, CloseReason(cause, reason))

@@ -29,7 +29,7 @@ class Cause(StrEnum):
     """Forebay itself failed, for example to read a body. Neither the peer nor an article is at fault."""
 
 
-class Ending(NamedTuple):
+class CloseReason(NamedTuple):
     """The reason that a connection closed."""
 
     cause: Cause

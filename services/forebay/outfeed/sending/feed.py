@@ -5,7 +5,7 @@ from enum import Enum
 from typing import Protocol
 
 from forebay.msgstore.disk import Buffer
-from forebay.outfeed.sending.ending import Ending
+from forebay.outfeed.sending.ending import CloseReason
 from forebay.outfeed.token import Token
 
 Bodies = Sequence[Buffer | None]
@@ -70,7 +70,7 @@ class Feed(Protocol):
     def up(self, connection: FeedConnection) -> None:
         """Report that the handshake is complete."""
 
-    def down(self, connection: FeedConnection, ending: Ending) -> None:
+    def down(self, connection: FeedConnection, close_reason: CloseReason) -> None:
         """Report that the connection closed, whether or not it was ever up. Called once, after `requeue`.
 
         This is the last call, unless the feed closes the connection from within `settle`; the remaining outcomes of the

@@ -17,7 +17,7 @@ from forebay.outfeed.sending.token_run import SentRun, TokenRun, flatten_tokens,
 from forebay.outfeed.token import Token
 
 if TYPE_CHECKING:
-    from forebay.outfeed.sending.ending import Ending
+    from forebay.outfeed.sending.ending import CloseReason
 
 BATCH_BYTES = 1 << 17
 """Bytes of bodies to load at once. The last article may exceed it."""
@@ -38,7 +38,7 @@ class FeedWindow:
         self.nocheck = nocheck
         self.taking = True
         """Set to False to drain the window."""
-        self.error: Ending | None = None
+        self.error: CloseReason | None = None
         """The reason that the connection must close; set by `receive`."""
         self.unanswered = 0
         self._unsent = 0

@@ -7,7 +7,7 @@ trips.
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from forebay.outfeed.sending.ending import Cause, Ending
+from forebay.outfeed.sending.ending import Cause, CloseReason
 from forebay.outfeed.sending.replies import FATAL_CODES, fatal_reply, is_reply, printable
 from forebay.runtime.secret import Secret
 
@@ -75,7 +75,7 @@ class Handshake:
         self.done = False
         self.streams = False
         """Whether the peer supports CHECK and TAKETHIS, or only IHAVE."""
-        self.refusal: Ending | None = None
+        self.refusal: CloseReason | None = None
         self.awaiting = "the greeting"
         """The step that awaits a reply, for error messages."""
         self.securing = False
@@ -201,7 +201,7 @@ class Handshake:
         return b""
 
     def _refuse(self, cause: Cause, reason: str, line: bytes) -> bytes:
-        self.refusal = Ending(cause, f"{reason}: {printable(line)[:200]}")
+        self.refusal = CloseReason(cause, f"{reason}: {printable(line)[:200]}")
         return b""
 
     def _without_password(self, line: bytes) -> bytes:

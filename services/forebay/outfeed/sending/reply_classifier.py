@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby
 
-from forebay.outfeed.sending.ending import Cause, Ending
+from forebay.outfeed.sending.ending import Cause, CloseReason
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.nocheck import NoCheckFilter
 from forebay.outfeed.sending.replies import (
@@ -64,7 +64,7 @@ class ReplyClassifier:
 
     def __init__(self, nocheck: NoCheckFilter, isolated: IsolatedFailureDetector) -> None:
         self.wanted: list[TokenRun] = []
-        self.error: Ending | None = None
+        self.error: CloseReason | None = None
         self._nocheck = nocheck
         self._isolated = isolated
         self._now_wanted: list[Token] = []
@@ -111,7 +111,7 @@ class ReplyClassifier:
         """Record a reply that arrived while no command was outstanding."""
         self.error = self._fatal_error(line, line, b"") or _protocol_error("unsolicited reply", line)
 
-    def _fatal_error(self, line: bytes, form: bytes, message_id: bytes) -> Ending | None:
+    def _fatal_error(self, line: bytes, form: bytes, message_id: bytes) -> CloseReason | None:
         """Return the close reason if the reply is fatal. Depends only on `form`, so one check per form suffices."""
         if len(form) > MAX_LINE:
             return TOO_LONG
@@ -145,5 +145,5 @@ class ReplyClassifier:
             self._nocheck.declined(len(tokens))
 
 
-def _protocol_error(problem: str, line: bytes) -> Ending:
-    return Ending(Cause.PROTOCOL_ERROR, f"{problem}: {printable(line)[:200]}")
+def _protocol_error(problem: str, line: bytes) -> CloseReason:
+    return CloseReason(Cause.PROTOCOL_ERROR, f"{problem}: {printable(line)[:200]}")

@@ -98,7 +98,7 @@ async def test_json_has_the_same_exactly(house, page, fed):
     told = json.loads(await shown(page, "?format=json"))
     (peer,) = told["peers"]
     assert (told["outfeed"], peer["name"], peer["offered"], peer["missing"]) == ("hub", "west", 6, 1)
-    assert peer["accepted_bytes"] == house.peers["west"].feed.ledger.bytes_accepted
+    assert peer["accepted_bytes"] == house.peers["west"].feed.counters.bytes_accepted
     assert peer["connections"] == {"active": 1, "idle": 0, "sleeping": 0, "most": peer["connections"]["most"]}
     assert list(peer["queue"]["looks"]) == ["empty", "below 25 %", "below 50 %", "below 75 %", "below 100 %", "full"]
     assert {"outcome": "put_off", "text": "439 deferred <id>", "articles": 1} in peer["refusals"]
@@ -106,8 +106,8 @@ async def test_json_has_the_same_exactly(house, page, fed):
 
 async def test_limits_of_the_backlog_and_what_they_cost_are_told(house, page, made):
     await house.apply(peer_options("west", backlog={"maxBytes": "5MB", "maxAge": "2h"}))
-    ledger = house.peers["west"].feed.ledger
-    ledger.dropped["limit-bytes"] = 7
+    counters = house.peers["west"].feed.counters
+    counters.dropped["limit-bytes"] = 7
     outline = Outline(await shown(page))
     (spooled,) = outline.rows("Spooled to the backlog")
     assert (spooled["max bytes"], spooled["max age, s"]) == ("5,000,000", "7,200.0")

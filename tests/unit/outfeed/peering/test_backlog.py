@@ -117,7 +117,7 @@ async def test_what_is_put_off_out_of_the_backlog_moves_in_one_command(peer):
     assert peer.spilled(Kind.DEFERRED) == [1]
     assert peer.spilled(Kind.RESEND) == [0, 2]
     assert [decode(entry.data).tries for _, entries in peer.spool.streams.seen()[1:2] for entry in entries] == [1]
-    assert peer.feed.ledger.deferred == 1
+    assert peer.feed.counters.deferred == 1
 
 
 async def test_what_is_given_up_out_of_the_backlog_moves_in_one_command():
@@ -222,7 +222,7 @@ async def test_an_article_whose_append_was_not_answered_is_sent_once(peer, outco
     assert peer.spilled() == [0, 1, 0, 1]
     await ripen(peer)
     assert await peer.send_all() == [0, 1]
-    assert (peer.feed.ledger.accepted, peer.feed.ledger.owed) == (2, 0)
+    assert (peer.feed.counters.accepted, peer.feed.counters.owed) == (2, 0)
 
 
 async def test_what_is_in_flight_when_the_spool_is_taken_over_anew_keeps_its_place(peer):
@@ -355,9 +355,9 @@ async def test_a_letter_whose_append_was_not_answered_is_replayed_as_one_article
     peer.on_redis_available()
     await peer.rest()
     await deadletters.replay(peer, deadletters.DeadLetterFilter())
-    assert peer.feed.ledger.dead_kept == 0
+    assert peer.feed.counters.dead_kept == 0
     assert await peer.send_all() == [0]
-    assert peer.feed.ledger.owed == 0
+    assert peer.feed.counters.owed == 0
     await peer.close()
 
 
@@ -387,5 +387,5 @@ async def test_a_limit_does_not_drop_what_is_in_memory_as_well(peer):
     peer.spool.settings = peer.spool.settings.__class__(limit_age=60)
     await peer.rest()
     peer.settle(Outcome.ACCEPTED)
-    ledger = peer.feed.ledger
-    assert (ledger.accepted, ledger.expired, ledger.queued) == (1, 0, 0)
+    counters = peer.feed.counters
+    assert (counters.accepted, counters.expired, counters.queued) == (1, 0, 0)

@@ -51,8 +51,8 @@ async def flush(peer: OnePeer) -> list[bytes]:
 async def test_articles_that_were_dropped_for_their_age_have_expired(peer):
     await spill(peer)
     await compact(peer)
-    ledger = peer.feed.ledger
-    assert (ledger.expired, ledger.queued, ledger.imbalance) == (SIZE, 2 * SIZE, 0)
+    counters = peer.feed.counters
+    assert (counters.expired, counters.queued, counters.imbalance) == (SIZE, 2 * SIZE, 0)
     assert list(peer.log.owed(peer.number)) == REST
     assert peer.outcomes.lines == [("expired", "limit-age", FIRST)]
 
@@ -67,18 +67,18 @@ async def test_what_is_left_is_sent_in_order(peer):
     await spill(peer)
     await compact(peer)
     assert await peer.send_all() == REST
-    assert (peer.feed.ledger.accepted, peer.feed.ledger.owed, peer.feed.ledger.imbalance) == (2 * SIZE, 0, 0)
+    assert (peer.feed.counters.accepted, peer.feed.counters.owed, peer.feed.counters.imbalance) == (2 * SIZE, 0, 0)
 
 
 async def test_the_ledger_adds_up_before_it_is_noticed_and_afterwards(peer):
     await spill(peer)
     peer.redis.compact(peer.uid, OLD)
-    assert peer.feed.ledger.imbalance == 0
+    assert peer.feed.counters.imbalance == 0
     for _ in range(50):
         peer.backlog.wake()
         await peer.rest(1)
-        assert peer.feed.ledger.imbalance == 0
-    assert peer.feed.ledger.expired == SIZE
+        assert peer.feed.counters.imbalance == 0
+    assert peer.feed.counters.expired == SIZE
 
 
 async def test_of_an_article_that_came_twice_one_is_sent_and_one_dropped(peer):
@@ -88,10 +88,10 @@ async def test_of_an_article_that_came_twice_one_is_sent_and_one_dropped(peer):
         peer.fan_out()
         await peer.rest()
     await compact(peer, of_articles())
-    ledger = peer.feed.ledger
-    assert dict(ledger.dropped) == {"duplicate": SIZE}
+    counters = peer.feed.counters
+    assert dict(counters.dropped) == {"duplicate": SIZE}
     assert await peer.send_all() == [*FIRST, *range(2 * SIZE, 3 * SIZE)]
-    assert (ledger.owed, ledger.imbalance) == (0, 0)
+    assert (counters.owed, counters.imbalance) == (0, 0)
 
 
 async def test_a_repeat_of_the_very_article_releases_nothing(peer):
@@ -99,7 +99,7 @@ async def test_a_repeat_of_the_very_article_releases_nothing(peer):
     stream = peer.spool.streams.queues[Kind.BACKLOG][0]
     stream.entries += stream.entries
     await compact(peer, of_articles())
-    assert not peer.feed.ledger.dropped
+    assert not peer.feed.counters.dropped
     assert await peer.send_all() == FIRST + REST
 
 
@@ -108,8 +108,8 @@ async def test_what_was_put_off_is_taken_from_what_is_deferred(peer):
         await defer(peer, SIZE)
     assert len(peer.spool.streams.queues[Kind.DEFERRED]) == 3
     await compact(peer)
-    ledger = peer.feed.ledger
-    assert (ledger.expired, ledger.deferred, ledger.queued) == (SIZE, 2 * SIZE, 0)
+    counters = peer.feed.counters
+    assert (counters.expired, counters.deferred, counters.queued) == (SIZE, 2 * SIZE, 0)
 
 
 async def test_what_is_recalled_is_what_was_in_the_segment_and_not_what_a_compaction_took(peer):
@@ -119,10 +119,10 @@ async def test_what_is_recalled_is_what_was_in_the_segment_and_not_what_a_compac
     peer.redis.compact(peer.uid, OLD)
     peer.feed.poll()
     await peer.rest()
-    ledger = peer.feed.ledger
-    assert (ledger.expired, ledger.queued, ledger.deferred) == (SIZE, SIZE, SIZE)
+    counters = peer.feed.counters
+    assert (counters.expired, counters.queued, counters.deferred) == (SIZE, SIZE, SIZE)
     assert await peer.send_all() == REST
-    assert (ledger.owed, ledger.imbalance) == (0, 0)
+    assert (counters.owed, counters.imbalance) == (0, 0)
 
 
 async def test_an_article_that_is_on_its_way_is_not_let_go_of(peer):
@@ -135,10 +135,10 @@ async def test_an_article_that_is_on_its_way_is_not_let_go_of(peer):
     peer.spool.streams.castoffs.append(Dropped("limit-age", data, Kind.BACKLOG))
     peer.feed.poll()
     await peer.rest()
-    assert peer.feed.ledger.expired == 0
+    assert peer.feed.counters.expired == 0
     peer.settle(Outcome.ACCEPTED)
     assert taken == [0, 1, 2, 3]
-    assert peer.feed.ledger.accepted == 4
+    assert peer.feed.counters.accepted == 4
 
 
 async def test_what_was_settled_meanwhile_is_not_counted_again(peer):
@@ -148,7 +148,7 @@ async def test_what_was_settled_meanwhile_is_not_counted_again(peer):
     peer.spool.streams.castoffs = [Dropped("limit-age", data, Kind.BACKLOG)]
     peer.feed.poll()
     await peer.rest()
-    assert (peer.feed.ledger.expired, peer.feed.ledger.imbalance) == (0, 0)
+    assert (peer.feed.counters.expired, peer.feed.counters.imbalance) == (0, 0)
 
 
 async def test_redis_forgets_what_was_dropped_once_that_is_durable(peer):
@@ -166,8 +166,8 @@ async def test_a_power_loss_in_between_drops_the_same_again(peer):
     await peer.crash()
     await peer.start()
     await peer.rest()
-    ledger = peer.feed.ledger
-    assert (ledger.offered, ledger.expired, ledger.queued) == (3 * SIZE, SIZE, 2 * SIZE)
+    counters = peer.feed.counters
+    assert (counters.offered, counters.expired, counters.queued) == (3 * SIZE, SIZE, 2 * SIZE)
     assert peer.spilled() == REST
     await flush(peer)
     assert peer.castoffs() == []
@@ -180,7 +180,7 @@ async def test_a_power_loss_afterwards_leaves_it_dropped(peer):
     await peer.crash()
     await peer.start()
     await peer.rest()
-    assert (peer.feed.ledger.offered, peer.feed.ledger.expired) == (2 * SIZE, 0)
+    assert (peer.feed.counters.offered, peer.feed.counters.expired) == (2 * SIZE, 0)
     assert await peer.send_all() == REST
 
 
@@ -190,8 +190,8 @@ async def test_what_was_dropped_while_the_service_was_away_is_not_put_back(peer)
     peer.redis.compact(peer.uid, OLD)
     await peer.start()
     await peer.rest()
-    assert peer.feed.ledger.restored == 0
-    assert peer.feed.ledger.expired == SIZE
+    assert peer.feed.counters.restored == 0
+    assert peer.feed.counters.expired == SIZE
     assert await peer.send_all() == REST
 
 
@@ -219,7 +219,7 @@ async def test_a_compaction_during_an_audit_is_no_loss(peer, turns, gone):
     await compact(peer, of_articles(lambda token: token.seq in gone))
     kept = [seq for seq in FIRST + REST if seq not in gone]
     assert sorted(peer.spilled()) == kept
-    assert (peer.feed.ledger.queued, peer.feed.ledger.imbalance) == (len(kept), 0)
+    assert (peer.feed.counters.queued, peer.feed.counters.imbalance) == (len(kept), 0)
     assert sorted(await peer.send_all()) == kept
     assert peer.spool.commands.count("append") == 1
 
@@ -241,7 +241,7 @@ async def test_what_is_dropped_before_it_is_known_to_be_on_disk_is_dropped_all_t
     await spill(peer)
     assert peer.feed.checkpoint == -1
     await compact(peer)
-    assert peer.feed.ledger.expired == SIZE
+    assert peer.feed.counters.expired == SIZE
     peer.redis.restart(lost="unsynced")
     peer.on_redis_available()
     await peer.rest()

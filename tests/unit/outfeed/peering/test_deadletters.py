@@ -56,8 +56,8 @@ async def test_all_letters_are_sent_again_with_no_tries_counted(house, peer, mad
         (message_id(name), 0) for name in ("one", "two", "three")
     ]
     assert await deadletters.page(peer, 9, "") == []
-    ledger = peer.feed.ledger
-    assert (ledger.offered, ledger.dead_lettered, ledger.dead_kept, ledger.in_flight) == (6, 3, 0, 3)
+    counters = peer.feed.counters
+    assert (counters.offered, counters.dead_lettered, counters.dead_kept, counters.in_flight) == (6, 3, 0, 3)
 
 
 async def test_chosen_letters_are_sent_again(house, peer, made):

@@ -101,8 +101,8 @@ class Day:
         await settle(turns)
         self.converse()
         await settle(turns)
-        ledger = self.peer.feed.ledger
-        assert ledger.imbalance == 0
+        counters = self.peer.feed.counters
+        assert counters.imbalance == 0
         assert len(self.peer.feed.queue) <= QUEUE + WINDOW
 
     def flip(self) -> None:
@@ -215,10 +215,10 @@ async def drain(day) -> None:
         day.flip()
     day.flip_at = float("inf")
     for _ in range(3000):
-        if not day.peer.feed.ledger.owed:
+        if not day.peer.feed.counters.owed:
             return
         await day.step(0)
-    raise AssertionError(f"{day.peer.feed.ledger} was owed for ever")
+    raise AssertionError(f"{day.peer.feed.counters} was owed for ever")
 
 
 @pytest.mark.slow
@@ -233,17 +233,17 @@ async def test_a_peer_that_comes_and_goes_for_a_day_gets_every_article_once_and_
             await day.keep_house()
             tables.append(day.tables)
             day.flip_at = day.clock.now
-    ledger = day.peer.feed.ledger
+    counters = day.peer.feed.counters
     poison = day.offered // POISON
     assert day.flips > 100
     assert day.offered > 5000
-    assert (ledger.owed, ledger.dropped.total(), ledger.dead_lettered) == (0, 0, poison)
-    assert ledger.accepted + ledger.refused + ledger.rejected == day.offered - poison
-    assert ledger.refused > 20, "answers were lost with the connection"
+    assert (counters.owed, counters.dropped.total(), counters.dead_lettered) == (0, 0, poison)
+    assert counters.accepted + counters.refused + counters.rejected == day.offered - poison
+    assert counters.refused > 20, "answers were lost with the connection"
     assert len(day.settled) == day.offered - poison
     assert set(day.settled.values()) == {1}
     assert set(day.failures.values()) == {TRIES}
-    assert day.outcomes.counts["accepted"] == ledger.accepted
+    assert day.outcomes.counts["accepted"] == counters.accepted
     assert day.outcomes.counts["dead-lettered"] == poison
     # 1,500 s are at the most 2 + 4 + ... + 256 s, then 300 s each, of which chance takes away a quarter.
     assert max(day.tries) <= 14

@@ -48,7 +48,7 @@ async def test_an_article_rests_until_its_time_has_come(make):
     await pass_second(peer, 59)
     assert peer.take() == []
     assert peer.pool.polled[-1] == 0, "nothing to send now, so no line is needed"
-    assert peer.feed.ledger.queued == 5
+    assert peer.feed.counters.queued == 5
     await pass_second(peer, 1.1)
     assert peer.take() == [0, 1, 2, 3, 4]
 
@@ -180,10 +180,10 @@ async def test_without_a_backlog_what_memory_cannot_take_is_dropped_and_counted(
     peer = await make(flow=FlowSettings(keeps_backlog=False), size=8)
     await peer.offer(20)
     await peer.rest()
-    ledger = peer.feed.ledger
+    counters = peer.feed.counters
     assert peer.spilled() == []
-    assert ledger.dropped == {"no-backlog": 20 - len(peer.feed.queue)}
-    assert (ledger.imbalance, ledger.queued) == (0, len(peer.feed.queue))
+    assert counters.dropped == {"no-backlog": 20 - len(peer.feed.queue)}
+    assert (counters.imbalance, counters.queued) == (0, len(peer.feed.queue))
     assert peer.log.count_owed(peer.number) == len(peer.feed.queue)
     assert ("dropped", "no-backlog") in [line[:2] for line in peer.outcomes.lines]
     sent = await peer.send_all()

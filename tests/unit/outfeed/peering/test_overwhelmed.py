@@ -45,18 +45,18 @@ async def test_limits_hold_the_newest_is_kept_and_every_drop_is_counted(peer):
         await peer.rest()
         assert kept_on_redis(peer) <= LIMIT + ENTRY
         assert len(peer.feed.queue) <= QUEUE + COMING_IN
-        assert peer.feed.ledger.imbalance == 0
-    ledger = peer.feed.ledger
+        assert peer.feed.counters.imbalance == 0
+    counters = peer.feed.counters
     offered = COMING_IN * SECONDS
-    waiting = ledger.queued
-    assert ledger.offered == offered
-    assert ledger.dropped == {"limit-bytes": offered - len(accepted) - waiting}
+    waiting = counters.queued
+    assert counters.offered == offered
+    assert counters.dropped == {"limit-bytes": offered - len(accepted) - waiting}
     assert waiting >= LIMIT // ENTRY
     sent = await peer.send_all()
     oldest = min(sent)
     newest = [*sent, *(seq for seq in accepted if seq > oldest)]
     assert sorted(newest) == list(range(oldest, offered)), "what is newer than the oldest that was kept was kept"
-    assert (len(sent), ledger.accepted) == (waiting, waiting + len(accepted))
+    assert (len(sent), counters.accepted) == (waiting, waiting + len(accepted))
     dropped = [seq for outcome, _, seqs in peer.outcomes.lines if outcome == "dropped" for seq in seqs]
     assert sorted([*dropped, *accepted, *sent]) == list(range(offered)), "each has one outcome"
     assert peer.log.count_owed(peer.number) == 0

@@ -63,7 +63,7 @@ async def test_a_lost_line_sends_all_to_the_backlog_in_order(peer):
     peer.down()
     await peer.rest()
     assert peer.spilled() == [0, 1, 2, 3, 4, 5]
-    assert peer.feed.ledger.requeued == 2
+    assert peer.feed.counters.requeued == 2
 
 
 async def test_what_came_from_the_backlog_goes_back_to_its_own_place(peer):
@@ -103,7 +103,7 @@ async def test_without_redis_and_without_a_line_nothing_is_held_in_memory(peer):
         peer.feed.poll()
         await peer.rest()
     assert len(peer.feed.queue) == 8
-    assert (peer.feed.ledger.queued, peer.feed.checkpoint) == (58, -1)
+    assert (peer.feed.counters.queued, peer.feed.checkpoint) == (58, -1)
 
 
 async def test_what_overflowed_while_redis_is_away_is_sent_first(peer):
@@ -221,9 +221,9 @@ async def test_a_final_outcome_gives_the_body_up_and_is_counted(peer, outcome, c
     peer.settle(outcome, reply="439 no")
     assert not list(peer.log.owed(peer.number))
     assert len(await peer.flush()) == 2
-    ledger = peer.feed.ledger
-    assert (ledger.dropped["missing"] if column == "missing" else getattr(ledger, column)) == 2
-    assert (ledger.owed, ledger.imbalance) == (0, 0)
+    counters = peer.feed.counters
+    assert (counters.dropped["missing"] if column == "missing" else getattr(counters, column)) == 2
+    assert (counters.owed, counters.imbalance) == (0, 0)
     assert peer.outcomes.lines == [(outcome.value, "439 no", [0, 1])]
 
 
@@ -248,7 +248,7 @@ async def test_a_431_to_takethis_counts_as_rejected_and_is_never_put_off(peer):
     peer.take()
     peer.settle(Outcome.REJECTED, reply="431 not now")
     await peer.rest()
-    assert (peer.feed.ledger.rejected, peer.feed.ledger.deferred) == (1, 0)
+    assert (peer.feed.counters.rejected, peer.feed.counters.deferred) == (1, 0)
     assert not peer.spilled()
 
 
@@ -267,7 +267,7 @@ async def test_what_was_put_off_is_sent_again_in_order_once_it_is_old_enough(pee
     peer.clock.advance(1)
     peer.feed.poll()
     assert await peer.send_all() == [0, 1, 2, 3, 4]
-    assert peer.feed.ledger.accepted == 5
+    assert peer.feed.counters.accepted == 5
 
 
 async def test_an_article_that_fails_too_often_is_given_up_and_the_rest_flows(peer):
@@ -285,7 +285,7 @@ async def test_an_article_that_fails_too_often_is_given_up_and_the_rest_flows(pe
     peer.settle(Outcome.FAILED, reply="501 what?")
     await peer.rest()
     assert peer.spilled() == peer.spilled(Kind.DEAD) == [1]
-    assert (peer.feed.ledger.accepted, peer.feed.ledger.dead_lettered, peer.feed.ledger.owed) == (2, 1, 0)
+    assert (peer.feed.counters.accepted, peer.feed.counters.dead_lettered, peer.feed.counters.owed) == (2, 1, 0)
     (letter,) = await peer.spool.dead_letters(9)
     assert (letter.reason, letter.tries) == ("501 what?", 2)
     assert peer.feed.needs(1)
@@ -303,7 +303,7 @@ async def test_a_peer_that_fails_at_everything_is_left_alone_and_nothing_is_give
     assert peer.pool.failures == ["the peer replies only with errors: 502 go away"]
     await peer.rest()
     assert not peer.spilled(Kind.DEAD)
-    assert peer.feed.ledger.deferred == MAX_CONSECUTIVE_FAILURES
+    assert peer.feed.counters.deferred == MAX_CONSECUTIVE_FAILURES
     await peer.close()
 
 
@@ -338,11 +338,11 @@ async def test_what_a_limit_removes_is_counted_by_reason_and_its_body_given_up(p
     peer.spool.settings = settings
     peer.feed.poll()
     await peer.rest()
-    ledger = peer.feed.ledger
-    gone = ledger.expired if column == "expired" else ledger.dropped[reason]
+    counters = peer.feed.counters
+    gone = counters.expired if column == "expired" else counters.dropped[reason]
     assert gone == 4 - len(peer.spilled()) > 0
     assert list(peer.log.owed(peer.number)) == peer.spilled()
-    assert ledger.imbalance == 0
+    assert counters.imbalance == 0
     assert peer.outcomes.lines == [(column, reason, list(range(gone)))]
 
 
@@ -358,8 +358,8 @@ async def test_a_limit_on_what_was_put_off_is_taken_from_what_is_deferred(peer):
     peer.clock.advance(61)
     peer.feed.poll()
     await peer.rest()
-    ledger = peer.feed.ledger
-    assert (ledger.deferred, ledger.queued, ledger.expired) == (0, 0, 2)
+    counters = peer.feed.counters
+    assert (counters.deferred, counters.queued, counters.expired) == (0, 0, 2)
 
 
 # What it shows

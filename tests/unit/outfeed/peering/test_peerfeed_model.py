@@ -200,11 +200,11 @@ class OwnershipMachine(RuleBasedStateMachine):
 
     @invariant()
     def the_ledger_adds_up(self) -> None:
-        ledger = self.peer.feed.ledger
-        assert ledger.imbalance == 0
-        columns = [ledger.queued, ledger.deferred, ledger.in_flight, ledger.dead_kept, ledger.dead_lettered]
-        assert min(columns) >= 0, ledger
-        assert ledger.in_flight == len(self.peer.in_flight)
+        counters = self.peer.feed.counters
+        assert counters.imbalance == 0
+        columns = [counters.queued, counters.deferred, counters.in_flight, counters.dead_kept, counters.dead_lettered]
+        assert min(columns) >= 0, counters
+        assert counters.in_flight == len(self.peer.in_flight)
 
     @invariant()
     def the_bits_are_of_what_is_not_settled(self) -> None:
@@ -259,7 +259,7 @@ class OwnershipMachine(RuleBasedStateMachine):
                 self.end(Outcome.ACCEPTED, taken)
                 await peer.rest()
         assert not list(peer.log.owed(peer.number))
-        assert not peer.feed.ledger.owed, peer.feed.ledger
+        assert not peer.feed.counters.owed, peer.feed.counters
         await peer.rest()
         assert peer.feed.checkpoint == peer.log.head - 1
         assert not peer.spilled(Kind.BACKLOG, Kind.DEFERRED, Kind.RESEND)

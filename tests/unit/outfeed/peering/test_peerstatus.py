@@ -139,7 +139,7 @@ async def test_limits_of_the_backlog_are_told_where_there_are_any(house, peer):
 
 
 async def test_what_was_dropped_is_told_by_reason(house, peer):
-    peer.feed.ledger.dropped.update({"limit-bytes": 3, "missing": 1})
+    peer.feed.counters.dropped.update({"limit-bytes": 3, "missing": 1})
     shown = status(house, peer)
     assert {each.reason: each.articles for each in shown.dropped_by_reason} == {"limit-bytes": 3, "missing": 1}
     assert shown.counters.dropped == 4
@@ -207,7 +207,7 @@ async def test_octets_are_counted_by_what_became_of_them(house, peer, made):
 
 
 async def test_octets_beyond_what_a_float_can_tell_stay_exact(house, peer):
-    peer.feed.ledger.bytes_accepted = 2**53 + 1
+    peer.feed.counters.bytes_accepted = 2**53 + 1
     assert status(house, peer).counters.accepted_bytes == 2**53 + 1
 
 

@@ -23,7 +23,7 @@ class Owner:
 
     needed: set[int] = field(default_factory=lambda: set(SEQS))
     in_log: set[int] = field(default_factory=set)
-    ledger: PeerCounters = field(default_factory=PeerCounters)
+    counters: PeerCounters = field(default_factory=PeerCounters)
     queue: PeerQueue = field(default_factory=lambda: PeerQueue(10, 0.5))
 
     def needs(self, seq):
@@ -62,7 +62,7 @@ def test_what_is_needed_is_queued_in_order_and_its_place_known():
     assert readback(owner, places).enqueue(entries(2, 0, 1)) == []
     assert list(owner.queue.resent) == [TOKENS[2], TOKENS[0], TOKENS[1]]
     assert [places[token.seq] for token in TOKENS[:3]] == [b"2-0", b"3-0", b"1-0"]
-    assert owner.ledger.unspooled == 3
+    assert owner.counters.unspooled == 3
 
 
 def test_nothing_is_made_of_nothing():
@@ -117,5 +117,5 @@ def test_all_at_once_is_as_one_by_one(numbers, needed, in_log, unsure_seqs, held
         reader, batch, spare = readback(owner, places, unsynced), entries(*numbers), []
         for first in range(0, len(batch), size):
             spare += reader.enqueue(batch[first : first + size])
-        results.append((spare, queued(owner), [places[seq] for seq in SEQS], owner.ledger.unspooled))
+        results.append((spare, queued(owner), [places[seq] for seq in SEQS], owner.counters.unspooled))
     assert results[0] == results[1]

@@ -35,7 +35,7 @@ class Ward:
     cursor = 8
 
     def __init__(self) -> None:
-        self.ledger = PeerCounters()
+        self.counters = PeerCounters()
 
     def needs(self, seq):
         return seq < 10 and seq != 5
@@ -98,9 +98,9 @@ async def test_after_a_stop_in_order_the_audit_requeues_nothing(peer):
     await peer.offer(4)
     await peer.rest()
     await restarted(peer)
-    assert (peer.spilled(), peer.feed.ledger.restored) == ([0, 1, 2, 3], 0)
+    assert (peer.spilled(), peer.feed.counters.restored) == ([0, 1, 2, 3], 0)
     assert peer.supervisor.audited
-    assert (peer.feed.ledger.queued, peer.feed.checkpoint) == (4, 3)
+    assert (peer.feed.counters.queued, peer.feed.checkpoint) == (4, 3)
 
 
 async def test_after_a_stop_in_order_it_is_known_what_was_put_off_and_given_up():
@@ -113,8 +113,8 @@ async def test_after_a_stop_in_order_it_is_known_what_was_put_off_and_given_up()
     peer.settle(Outcome.DEFERRED, [0, 1, 2])
     peer.settle(Outcome.FAILED, [3], "501 bad")
     await restarted(peer)
-    ledger = peer.feed.ledger
-    assert (ledger.offered, ledger.queued, ledger.deferred, ledger.dead_lettered) == (6, 2, 3, 1)
+    counters = peer.feed.counters
+    assert (counters.offered, counters.queued, counters.deferred, counters.dead_lettered) == (6, 2, 3, 1)
     await peer.close()
 
 
@@ -139,7 +139,7 @@ async def test_what_redis_lost_while_the_service_was_down_is_put_back(peer, cras
     await peer.start()
     await peer.rest()
     assert peer.spilled() == [0, 1, 2, 3]
-    assert peer.feed.ledger.queued == 4
+    assert peer.feed.counters.queued == 4
 
 
 async def test_after_a_dirty_stop_what_redis_has_is_not_handed_out_by_the_log_as_well(peer):
@@ -148,7 +148,7 @@ async def test_after_a_dirty_stop_what_redis_has_is_not_handed_out_by_the_log_as
     await restarted(peer, crash=True)
     assert peer.spilled() == [0, 1, 2, 3]
     assert await peer.send_all() == [0, 1, 2, 3]
-    assert peer.feed.ledger.accepted == 4
+    assert peer.feed.counters.accepted == 4
 
 
 async def test_what_a_lost_data_folder_left_on_redis_is_not_taken_for_new_articles(peer):
@@ -159,7 +159,7 @@ async def test_what_a_lost_data_folder_left_on_redis_is_not_taken_for_new_articl
     await peer.start()
     await peer.rest()
     assert peer.spilled() == []
-    assert peer.feed.ledger.owed == 0
+    assert peer.feed.counters.owed == 0
     peer.up()
     await peer.offer(2)
     assert await peer.send_all() == [0, 1]
@@ -187,8 +187,8 @@ async def test_after_a_dirty_stop_dead_letters_stay_dead():
     await peer.flush()
     await restarted(peer, crash=True)
     assert peer.spilled() == peer.spilled(Kind.DEAD) == [1]
-    ledger = peer.feed.ledger
-    assert (ledger.offered, ledger.queued, ledger.dead_lettered, ledger.dead_kept) == (2, 1, 1, 1)
+    counters = peer.feed.counters
+    assert (counters.offered, counters.queued, counters.dead_lettered, counters.dead_kept) == (2, 1, 1, 1)
     assert await peer.send_all() == [0]
     await peer.close()
 
@@ -220,8 +220,8 @@ async def test_what_is_sent_while_the_audit_goes_on_is_counted_once():
         await peer.rest(1)
         peer.take()
         peer.settle(Outcome.ACCEPTED)
-        ledger = peer.feed.ledger
-        assert min(ledger.queued, ledger.deferred, ledger.in_flight) >= 0, ledger
+        counters = peer.feed.counters
+        assert min(counters.queued, counters.deferred, counters.in_flight) >= 0, counters
     await peer.close()
 
 
@@ -277,7 +277,7 @@ async def test_what_a_restarted_redis_lost_is_put_back(peer):
     peer.on_redis_available()
     await peer.rest()
     assert peer.spilled() == list(range(30))
-    assert peer.feed.ledger.queued == 30
+    assert peer.feed.counters.queued == 30
 
 
 async def test_what_a_restarted_redis_still_has_is_not_put_back(peer):
@@ -305,7 +305,7 @@ async def test_what_was_put_off_and_lost_is_queued_again(peer):
     peer.down()
     await peer.rest()
     assert peer.spilled() == [0, 1]
-    assert (peer.feed.ledger.queued, peer.feed.ledger.deferred) == (2, 0)
+    assert (peer.feed.counters.queued, peer.feed.counters.deferred) == (2, 0)
 
 
 async def test_a_spool_counts_as_not_audited_while_the_audit_goes_on(peer, monkeypatch):
