@@ -20,13 +20,13 @@ ROOM = 64 * MIB
 WAVES, WAVE = 3, 200
 """So many times so many articles are offered, each time in front of another connection of the bad peer."""
 TIMEOUT = r"no answer to {} within 1 s"
-TOO_LONG = "a line that is too long for a reply"
+TOO_LONG = "a reply line that is too long"
 KINDS = [
     (badpeers.NeverReads, TIMEOUT.format("CHECK <.*>")),
     (badpeers.OctetByOctet, TIMEOUT.format("CHECK <.*>")),
     (badpeers.WrongIds, "expected the reply for <.*>, got: 238 <wrong-0@id.example>"),
     # Alone, an article has its CHECK answered in order; but then its TAKETHIS gets a 238 too.
-    (badpeers.OutOfOrder, "expected the reply for <.*>, got: 238 <.*>|nothing but errors: 238"),
+    (badpeers.OutOfOrder, "expected the reply for <.*>, got: 238 <.*>|only with errors: 238"),
     (badpeers.LongLines, TOO_LONG),
     (badpeers.EndlessLine, TOO_LONG),
     (badpeers.Unasked, "unsolicited reply: 239 <nobody@asked.example>"),
