@@ -48,7 +48,7 @@ from forebay.store.standby.volume import RETAINED, Volume, leave_cluster
 log = structlog.stdlib.get_logger(__name__)
 
 FLUSH_SECONDS = 5.0
-"""How long a handover waits for the last commit."""
+"""Timeout for the last commit before a handover."""
 
 
 class StoreService(BaseService[Store, Selection]):
@@ -245,7 +245,7 @@ def degradations(hub: QueueHub) -> list[Degradation]:
     for queue in hub.list():
         found += _problems(queue)
     if damaged := snapshot.persistent.damaged:
-        found.append(Degradation("Damage", f"{damaged} damaged records on disk were skipped: see the log"))
+        found.append(Degradation("Damage", f"{damaged} damaged records on disk were discarded: see the log"))
     elif missing := snapshot.persistent.missing:
         found.append(Degradation("Damage", f"{missing} message bodies are missing on disk: {_RESTORE}"))
     if UNCOUNTED in snapshot.persistent.holds:

@@ -119,7 +119,7 @@ def _storage(snapshot: Figures) -> Iterable[Metric]:
     seconds = stats.sync_seconds + snapshot.index_sync_seconds
     yield _counter("io_sync_time_seconds", "Time spent syncing message files and indexes.", seconds)
     yield _counter("gc_bytes", "Bytes copied by garbage collection.", stats.gc_bytes)
-    yield _counter("damaged", "Damaged records that were skipped.", stats.damaged)
+    yield _counter("damaged", "Damaged records that were discarded.", stats.damaged)
     yield _gauge("missing_bodies", "Message bodies that were missing at startup, across all queues.", stats.missing)
 
 

@@ -103,11 +103,11 @@ async def publish_messages(
     identity: PublisherIdentity,
     address: str,
     tls: Path | None,
-    patience: float,
+    retry_timeout: float,
     output: Output,
 ) -> None:
     """Publish messages and print the outcome counts. Raises `UndoneError` if any was not stored."""
-    settings = PublishSettings(patience=patience)
+    settings = PublishSettings(patience=retry_timeout)
     problem = ""
     async with Store.connect(address, tls) as store:
         publisher = store.publisher(identity.publisher, identity.first, settings)

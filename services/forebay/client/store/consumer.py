@@ -23,7 +23,7 @@ from forebay.runtime.closing import Closing
 Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
 
 CLOSE_SECONDS = 5.0
-"""How long `close` waits for the store to commit the settlements and end the stream."""
+"""Time that `close` waits for the store to commit the settlements and end the stream."""
 
 
 class Consumer(Closing):

@@ -25,12 +25,12 @@ from forebay.runtime import Clock, SystemClock, protowire
 Call = grpc.aio.StreamStreamCall[Any, pb.PublishResponse]
 
 CLOSE_SECONDS = 5.0
-"""How long `close` waits for the store to end the stream."""
+"""Time that `close` waits for the store to end the stream."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-KEPT = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
+STORED_OUTCOMES = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
 
 Waiter = asyncio.Future[pb.Confirm | None]
 
@@ -68,7 +68,7 @@ class ConfirmWaiters:
             claimed += claims
             if not waiter.done():
                 waiter.set_result(confirm if claims else None)
-        if confirm.outcome not in KEPT and claimed < confirm.count:
+        if confirm.outcome not in STORED_OUTCOMES and claimed < confirm.count:
             self._failed += confirm.count - claimed
             self._first = self._first or confirm
 
@@ -309,7 +309,7 @@ class Publisher:
         self._has_work.set()
         confirm = await waiter
         assert confirm is not None  # noqa: S101 - guaranteed by `wait_for_outcome`
-        if confirm.outcome not in KEPT:
+        if confirm.outcome not in STORED_OUTCOMES:
             raise not_kept(1, confirm)
         return confirm.outcome
 

@@ -37,7 +37,7 @@ class IndexPager:
 
     def refresh_soonest(self, seqs: range) -> None:
         """Set `soonest` to the earliest expiry among these sequence numbers."""
-        self.soonest = self._index.soonest(seqs)
+        self.soonest = self._index.next_expiry(seqs)
 
     def _publish(self, run: Run) -> None:
         self._index.publish_batch(run_to_batch(run))

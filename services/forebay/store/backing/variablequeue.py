@@ -277,7 +277,7 @@ class VariableQueue:
     def ram_octets(self) -> int:
         """See `BackingQueue`."""
         size = self._stages.ram_bytes + self._pending.ram_bytes + self._uncommitted.size_bytes
-        return max(size, self._index.unsaved_octets)
+        return max(size, self._index.unsaved_bytes)
 
     def insides(self) -> list[Insides]:
         """See `BackingQueue`."""
@@ -307,7 +307,7 @@ class VariableQueue:
     @property
     def checkpoint_due(self) -> bool:
         """See `BackingQueue`."""
-        under_pressure = self._paging.under_pressure and self._index.unsaved_octets >= MAX_UNSAVED_BYTES_WHILE_PAGING
+        under_pressure = self._paging.under_pressure and self._index.unsaved_bytes >= MAX_UNSAVED_BYTES_WHILE_PAGING
         return under_pressure or self._index.checkpoint_due
 
     def checkpoint(self) -> None:
@@ -324,7 +324,7 @@ class VariableQueue:
 
     async def unmarked(self) -> list[Run]:
         """See `BackingQueue`."""
-        runs = [run for seqs in self._index.behind_marks() for run in await self._loader.read_range(seqs)]
+        runs = [run for seqs in self._index.seqs_after_marks() for run in await self._loader.read_range(seqs)]
         return await self._loader.contents(runs)
 
     def references(self) -> Iterator[tuple[bytes, int]]:

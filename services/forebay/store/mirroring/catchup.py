@@ -181,7 +181,7 @@ def message_id(index: QueueIndex | None, seq: int) -> bytes:
 
 
 def _unsent(pending: Sequence[pb.QueueChange]) -> dict[tuple[str, int], int]:
-    """Return the first number in each level that the next round will send."""
+    """Return the first number in each level that the next commit will send."""
     return {(each.uid, each.level): each.published.first for each in reversed(pending) if each.HasField("published")}
 
 

@@ -19,7 +19,7 @@ class Followers:
         """The index of each priority level of every durable queue. That of a detached queue is closed, but readable."""
         self.catalog = catalog
         self.pending: list[pb.QueueChange] = []
-        """Changes since the last round."""
+        """Changes since the last commit."""
         self.catch_up_bytes = 0
         self.restarts = 0
         """Number of times that a queue was reopened after possibly losing changes that mirrors have."""
@@ -49,7 +49,7 @@ class Followers:
             self.pending.append(changes.removed(uid))
 
     def ship(self, puts: Sequence[Put]) -> None:
-        """Send the changes of a round, with the bodies that it writes."""
+        """Send the changes of a commit, with the bodies that it writes."""
         self._writing = list(puts)
         if self.pending or puts:
             connected = bool(self.in_sync.links)
@@ -65,7 +65,7 @@ class Followers:
     async def replicate_catalog(self, content: bytes) -> None:
         """Send the catalog, and return when every in-sync mirror has stored it."""
         self.catalog = content
-        # New queues go with it, or a mirror that restarts before the next round would report their data as missing.
+        # New queues go with it, or a mirror that restarts before the next commit would report their data as missing.
         opened = [change for change in self.pending if change.HasField("opened")]
         self.in_sync.broadcast([pb.FollowRequest(catalog=content, changes=opened)])
         await self.in_sync.commit()

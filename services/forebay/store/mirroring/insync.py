@@ -27,7 +27,7 @@ log = structlog.stdlib.get_logger(__name__)
 HEARTBEAT_SECONDS = 1.0
 """Interval of heartbeats, checkpoints and Lease renewals."""
 REJOIN_SECONDS = 2.0
-"""How long commits wait for a member to reconnect and catch up before it is removed."""
+"""Time that commits wait for a member to reconnect and catch up before it is removed."""
 LEASE_SAFE_FRACTION = LeaseSettings.safe_part
 """Fraction of the Lease's duration that a primary without in-sync mirrors relies on."""
 WINDOW_BYTES = 32 << 20

@@ -10,7 +10,7 @@ REQUEST_BYTES = 1 << 20
 
 
 def to_contents(puts: Sequence[Put]) -> list[pb.MirrorContent]:
-    """Convert the bodies that a round writes to the message store."""
+    """Convert the bodies that a commit writes to the message store."""
     return [pb.MirrorContent(id=put.id, data=b"".join(map(bytes, put.parts))) for put in puts]
 
 

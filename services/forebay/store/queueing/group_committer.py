@@ -1,6 +1,6 @@
 """Group commit: the changes of all queues are made durable together, then become visible and are confirmed.
 
-One commit (a "round") runs at a time. Changes made meanwhile accumulate for the next, so batches grow with load.
+One commit runs at a time. Changes made meanwhile accumulate for the next, so batches grow with load.
 Contents are written before any index refers to them.
 """
 

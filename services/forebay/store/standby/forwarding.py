@@ -18,11 +18,11 @@ from forebay.runtime.status import DETAILS_KEY
 
 SERVICES = ("forebay.store.v1.StoreService", "forebay.lifecycle.v1.LifecycleService", "forebay.backup.v1.BackupService")
 WAIT_SECONDS = 10.0
-"""How long a call waits for a primary to be elected."""
+"""Time that a call waits for a primary to be elected."""
 LOCAL_WAIT_SECONDS = 2.0
-"""How long a call that must not be forwarded waits for this pod to finish its promotion."""
+"""Time that a local-only call waits for this pod to finish its promotion."""
 UNARY_GRACE_SECONDS = 10.0
-"""How long a forwarded call with one response may take once its connection is to be closed."""
+"""Grace period for forwarded unary calls when their connection is closed."""
 PASSED_METADATA = (REQUEST_ID, "traceparent", "tracestate")
 
 

@@ -21,7 +21,7 @@ from forebay.store.standby.volume import Volume, boot_id
 log = structlog.stdlib.get_logger(__name__)
 
 FAILOVER_SECONDS = 10.0
-"""How long an in-sync mirror stays ready without a primary. Its clients wait for the next one meanwhile."""
+"""Time that an in-sync mirror stays ready without a primary. Its clients wait for the next one meanwhile."""
 STALE_RENEWAL_SECONDS = 2.0
 """A renewal that is seen this soon after the primary fell silent may have been its last."""
 RESERVE_BYTES = 64 << 20
