@@ -3,6 +3,7 @@
 import asyncio
 from collections import deque
 from contextvars import ContextVar
+from itertools import count
 
 PROCESS = ContextVar("process", default=None)
 """The simulated process that the running code belongs to."""
@@ -32,6 +33,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         super().__init__()
         self.random = random
         self.now = 0.0
+        self.task_numbers = count()
         self._ready = _Ready(self)
         self._selector = self
 

@@ -14,5 +14,6 @@ def test_no_confirmed_message_is_lost(batch):
     assert sum(schedule.run(seed)["confirmed"] for seed in range(first, first + BATCH)) > BATCH
 
 
-def test_a_seed_repeats_its_schedule():
-    assert schedule.run(3) == schedule.run(3)
+@pytest.mark.parametrize("seed", [3, 32])
+def test_a_seed_repeats_its_schedule(seed):
+    assert schedule.run(seed) == schedule.run(seed)
