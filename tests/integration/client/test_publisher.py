@@ -73,7 +73,7 @@ async def test_leaving_waits_for_all_outcomes(store, scripted):
 
 
 async def test_leaving_tells_what_was_not_kept(store):
-    with pytest.raises(NotKeptError, match=r"message 1 was not kept \(and 2 more like it\)"):
+    with pytest.raises(NotKeptError, match=r"message 1 was not stored \(and 2 more like it\)"):
         async with store.publisher(settings=QUICK) as publisher:
             await publisher.send(messages(3, "full"))
 
@@ -167,7 +167,7 @@ async def test_one_who_waits_is_told_when_the_publisher_is_closed(store, scripte
     await publisher.close()
     scripted.open.set()
     for ended in (waiting, publisher.flush(), publisher.send(messages(1))):
-        with pytest.raises(ClosedError, match="has ended"):
+        with pytest.raises(ClosedError, match="is closed"):
             await ended
 
 

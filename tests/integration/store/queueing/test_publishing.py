@@ -131,7 +131,7 @@ async def test_a_number_that_is_not_the_next_is_refused(queues, number):
     await queues.open(queue("q"))
     source = Source(queues.hub)
     source.send([message("q", b"1"), message("q", b"2")])
-    with pytest.raises(InvalidArgumentError, match="3 is"):
+    with pytest.raises(InvalidArgumentError, match="expected 3"):
         source.session.publish(number, Messages.of([message("q", b"x")]))
     assert await source.outcomes(2) == [CONFIRMED] * 2
 

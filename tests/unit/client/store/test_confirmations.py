@@ -36,7 +36,7 @@ async def test_what_nobody_took_care_of_and_is_not_kept_is_told_once(confirmatio
     confirmations.confirm(confirm(1, 5))
     confirmations.confirm(confirm(6, 2, pb.OUTCOME_REFUSED, "the queue jobs is full"))
     confirmations.confirm(confirm(8, 1, pb.OUTCOME_UNROUTED))
-    with pytest.raises(NotKeptError, match=r"message 6 was not kept \(and 2 more like it\): the queue jobs is full"):
+    with pytest.raises(NotKeptError, match=r"message 6 was not stored \(and 2 more like it\): the queue jobs is full"):
         confirmations.raise_if_failed()
     confirmations.raise_if_failed()
 

@@ -128,5 +128,5 @@ def test_an_outcome_of_what_was_not_sent_again_yet_is_an_error(window):
     window.add(messages(b"1"))
     taken(window)
     window.rewind()
-    with pytest.raises(ProtocolError, match="from 1"):
+    with pytest.raises(ProtocolError, match="starting at 1"):
         window.settle(confirmed(1, 1))
