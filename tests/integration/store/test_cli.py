@@ -106,7 +106,7 @@ async def test_the_queues_and_the_store_are_shown(store):
     assert sorted(rows) == ["few", "jobs", "orders", "rejects"]
     assert (rows["orders"]["state"], rows["orders"]["ready"]) == ("running", 1)
     assert "orders" in (await store("queues")).out
-    assert "Inside" in (await store("queue", "jobs")).out
+    assert "Internal state" in (await store("queue", "jobs")).out
     status = (await store("status", "--output", "json")).json()
     assert status["disk_free"] > 0
     assert status["alarms"] == []

@@ -28,7 +28,7 @@ async def test_calls_and_their_errors_pass_through_a_mirror(pods):
         with pytest.raises(AioRpcError) as missing:
             await stub.Consume(iter([pb.ConsumeRequest(start=pb.ConsumeStart(queue="ordres"))])).read()
         assert missing.value.code() is grpc.StatusCode.NOT_FOUND
-        with pytest.raises(AioRpcError, match=f"ask {pods.holder}"):
+        with pytest.raises(AioRpcError, match=f"connect to the primary, {pods.holder}"):
             await stub.GetStore(pb.GetStoreRequest(), metadata=((LOCAL, "1"),))
 
 

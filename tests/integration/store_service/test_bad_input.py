@@ -129,7 +129,7 @@ async def test_a_delivery_is_not_settled_twice(stub, client):
 
 
 async def test_too_many_at_once_are_told_the_bound(client):
-    with pytest.raises(InvalidArgumentError, match="1001 is above 1000"):
+    with pytest.raises(InvalidArgumentError, match="1001 exceeds the maximum of 1000"):
         await client.get("orders", 1001)
 
 
