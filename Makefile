@@ -79,7 +79,7 @@ docs: venv ## Generate the reference pages of docs/
 
 .PHONY: manual
 manual: venv ## Build the manual into build/manual; a broken link is an error
-	$(BIN)/mkdocs build
+	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 
 .PHONY: bench-outfeed
 bench-outfeed: venv ## Measure outfeed against innfeed (root, Debian's inn2; SCALE=10 for the full sizes)

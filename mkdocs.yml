@@ -42,9 +42,11 @@ nav:
   - performance.md
   - Store:
       - store/index.md
+      - store/queues.md
       - store/replication.md
   - Outfeed:
       - outfeed/index.md
+      - outfeed/peers.md
       - outfeed/operations.md
       - outfeed/durability.md
       - outfeed/inn.md
@@ -52,6 +54,9 @@ nav:
       - outfeed/reports.md
   - Announcer:
       - announcer/index.md
+      - announcer/forwarding.md
+      - announcer/configuration.md
+      - announcer/migration.md
   - Router:
       - router/index.md
   - Conduit:

@@ -19,7 +19,7 @@ INTRODUCTION = """\
 
 <!-- Generated from protos/ by `make docs`. Do not edit. -->
 
-Any gRPC client can call Forebay. Generate stubs from the files in `protos/`, which also document every message and field.
+Any gRPC client can call Forebay. Generate stubs from the files in `protos/`, which document every message and field.
 Each service serves its own API, `ConfigService` and the standard health service on one port.
 
 - **Security.** Without TLS a service listens on loopback only. With TLS it requires a client certificate; see

@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 from forebay.runtime import Clock, KubeLease, Lease, LeaseError
-from forebay.runtime.kubeapi import Answer
+from forebay.runtime.kubeapi import ApiResponse
 from forebay_operator.errors import KubeError
 from forebay_operator.kube import KubeClient
 
@@ -21,14 +21,14 @@ class LeaseApi:
     def __init__(self, kube: KubeClient) -> None:
         self._kube = kube
 
-    async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Answer:
+    async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> ApiResponse:
         """Send one request and return the response, whatever its status. Raises `LeaseError` if there is none."""
         try:
-            return Answer(201 if method == "POST" else 200, await self._kube.call(method, path, dict(body or {})))
+            return ApiResponse(201 if method == "POST" else 200, await self._kube.call(method, path, dict(body or {})))
         except KubeError as error:
             if not error.status:
                 raise LeaseError(str(error)) from error
-            return Answer(error.status, {"message": str(error)})
+            return ApiResponse(error.status, {"message": str(error)})
 
 
 def leadership(kube: KubeClient, namespace: str, clock: Clock) -> Lease:

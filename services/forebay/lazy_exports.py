@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from importlib import import_module
 
 
-def late_names(package: str, modules: Mapping[str, str]) -> Callable[[str], object]:
+def lazy_exports(package: str, modules: Mapping[str, str]) -> Callable[[str], object]:
     """Return a package `__getattr__` that imports each name from its module, which may be relative."""
 
     def load(name: str) -> object:

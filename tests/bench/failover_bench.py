@@ -19,7 +19,7 @@ import psutil
 
 from bench import storeload
 from bench.loads import Load
-from forebay.cli.hosting.storecluster import LEASE_SECONDS
+from forebay.cli.hosting.replicas import LEASE_SECONDS
 from forebay.runtime import configure_logs
 from support.common.eventually import eventually
 from support.store.pods import StorePods

@@ -119,7 +119,7 @@ async def main(entries: int) -> None:
         log.history_mark = log.head
         await log.append(records(entries, 1, 0))
         with timed("tidy: delete all segments", entries):
-            await log.tidy()
+            await log.maintain()
         await log.close()
 
 

@@ -20,7 +20,7 @@ from redis import Redis
 
 from bench import verify_bench
 from bench.sparkjobs import job, warmed_up
-from forebay.spill.keys import Kind, OwnerKeys, owner_of, registry_key
+from forebay.spill.keys import Kind, OwnerKeys, decode_owner, registry_key
 from support.peers.valkey import Valkey, run_valkey
 from support.spill.contents import SERVICE, UID, Segment, fill, streams, token
 
@@ -98,7 +98,7 @@ def compacted(server: Valkey, contender: Callable[[Valkey], Run]) -> Run:
         for key in source.scan_iter(count=1000):
             source.copy(key, key, destination_db=WORK)
         run = contender(server)
-        owners = map(owner_of, work.smembers(registry_key(SERVICE, UID)))
+        owners = map(decode_owner, work.smembers(registry_key(SERVICE, UID)))
         left = sum(work.xlen(stream) for owner in owners for stream in streams(work, owner)[Kind.BACKLOG])
     return run._replace(left=left)
 
@@ -132,7 +132,7 @@ def plain(server: Valkey) -> Run:
         client.set_response_callback("XRANGE", lambda reply, **_: reply)
         gc.disable()
         began = time.perf_counter()
-        for owner in map(owner_of, client.smembers(registry_key(SERVICE, UID))):
+        for owner in map(decode_owner, client.smembers(registry_key(SERVICE, UID))):
             compact(client, owner)
         seconds = time.perf_counter() - began
         gc.enable()

@@ -79,7 +79,7 @@ def cli_surface() -> Iterator[str]:
     for script in distribution("forebay").entry_points.select(group="console_scripts"):
         yield from _commands(script.name, get_command(script.load()))
     jobs = import_module("forebay_spark.__main__")
-    for name, parser in jobs.parser_of(jobs.JOBS)._subparsers._group_actions[0].choices.items():
+    for name, parser in jobs.build_parser(jobs.JOBS)._subparsers._group_actions[0].choices.items():
         words = (word + "=" * (not each.required) for each in parser._actions for word in each.option_strings)
         yield " ".join([f"forebay_spark/{name}", *words])
 

@@ -97,7 +97,7 @@ def test_the_main_job_runs_after_following_the_advice_to_install_spark(installed
     assert "pyspark" in installed.remedy("python -m forebay_spark --help", 1)
     installed(installed.remedy("forebay spark verify --data .forebay", 2))
     output = installed(f"{MAIN_JOB} --compact").stdout
-    assert "All accounts add up" in output
+    assert "Delivery complete" in output
     assert "compacted in" in output
 
 
@@ -105,6 +105,6 @@ def test_pip_installs_from_a_git_url_and_adds_an_extra(tmp_path):
     shell = Shell(tmp_path)
     shell.environment["PIP_COMPILE"] = "no"
     shell('"$PYTHON" -m venv venv && pip install --quiet "git+file://$CHECKOUT" && forebay init outfeed demo')
-    assert "All accounts add up" in shell(MAIN_JOB).stdout
+    assert "Delivery complete" in shell(MAIN_JOB).stdout
     shell(shell.remedy("forebay conduit bridge --peer udp/127.0.0.1:7448", 2))
     shell("python -c 'import forebay.client.bridge'")

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from forebay.api.v1alpha1 import ConduitNode
-from forebay.api.v1alpha1.conduitnode import MOST_NODES
+from forebay.api.v1alpha1.conduitnode import MAX_REPLICAS
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE
@@ -102,4 +102,4 @@ def peer_service(node: ConduitNode, pod: int, outside: Sequence[Listener]) -> Bo
 def conduitnode_leftovers(node: ConduitNode) -> list[tuple[Kind, str]]:
     """Return the per-pod Services that are unused after a scale-down or a move to the host network."""
     names = ServiceNames.of(node)
-    return [(SERVICE, names.conduit(pod)) for pod in range(peer_service_count(node), MOST_NODES)]
+    return [(SERVICE, names.conduit(pod)) for pod in range(peer_service_count(node), MAX_REPLICAS)]

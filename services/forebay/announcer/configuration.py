@@ -9,7 +9,7 @@ from forebay.announcer.settings import forwarder_spec
 from forebay.api import read_objects
 from forebay.api.v1alpha1 import Announcer, Forwarder, Spill
 from forebay.runtime.baseservice import BaseSelection
-from forebay.spill.resource import ManagedUrl, is_used, url_of
+from forebay.spill.resource import ManagedUrl, is_used, spill_url
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class AnnouncerEnvironment:
     """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: ManagedUrl | None
@@ -52,7 +52,7 @@ def select(document: ConfigDocument, identity: NamespacedName, managed_url: Mana
     def accept(resource: object) -> None:
         if isinstance(resource, Spill) and is_used(resource, selection.resource):
             selection.durability = resource.spec.durability
-            selection.url = url_of(resource, document, managed_url)
+            selection.url = spill_url(resource, document, managed_url)
         if isinstance(resource, Forwarder) and _parent(resource) == identity:
             (selection.paused if resource.spec.pause else selection.forwarders).append(forwarder_spec(resource))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from forebay.announcer.configuration import Selection, Surroundings, select
+from forebay.announcer.configuration import AnnouncerEnvironment, Selection, select
 from forebay.announcer.servicemetrics import service_metrics
 from forebay.announcer.servicer import SERVICE, AnnouncerServicer
 from forebay.announcer.tracker import Tracker
@@ -15,7 +15,7 @@ from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
-from forebay.spill.planning import planned_url
+from forebay.spill.resource import planned_url
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -38,7 +38,7 @@ class AnnouncerService(BaseService[Announcer, Selection]):
     watched = (f"{SERVICE}/ListForwarders", f"{SERVICE}/GetQueue")
 
     def __init__(
-        self, identity: NamespacedName, directory: Path, environment: Surroundings, clock: Clock | None = None
+        self, identity: NamespacedName, directory: Path, environment: AnnouncerEnvironment, clock: Clock | None = None
     ) -> None:
         super().__init__(identity, directory, clock)
         self._environment = environment

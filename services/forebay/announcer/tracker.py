@@ -17,9 +17,9 @@ from forebay.announcer.frontends.announce_handler import AnnounceHandler
 from forebay.announcer.frontends.grpc_handler import GrpcHandler
 from forebay.announcer.frontends.listeners import ListenAddresses, Listeners
 from forebay.announcer.frontends.statspage import PATH, StatsPage, TrackerStatus
-from forebay.announcer.lasting.forwarder_store import ForwarderStore
-from forebay.announcer.lasting.job_store import JobStore
-from forebay.announcer.lasting.swarm_store import SwarmStore
+from forebay.announcer.persistence.forwarder_store import ForwarderStore
+from forebay.announcer.persistence.job_store import JobStore
+from forebay.announcer.persistence.swarm_store import SwarmStore
 from forebay.announcer.settings import (
     access_list,
     announce_settings,

@@ -13,7 +13,7 @@ from forebay.api.errors import UidsError
 from forebay.api.manifests import Manifests
 from forebay.api.v1alpha1 import Resource
 
-NAME = "uids"
+UIDS_FILE = "uids"
 
 
 def with_uids(manifests: Manifests, folder: Path, make: Callable[[], str] = lambda: str(uuid4())) -> Manifests:
@@ -22,10 +22,10 @@ def with_uids(manifests: Manifests, folder: Path, make: Callable[[], str] = lamb
     New UIDs are on disk when this returns. Raises `UidsError` if the file in `folder` is corrupt, and `OSError` if it
     cannot be written.
     """
-    path = folder / NAME
+    path = folder / UIDS_FILE
     known = read_uids(path)
     uids = known | {
-        title(resource): resource.metadata.uid or known.get(title(resource)) or make()
+        resource_key(resource): resource.metadata.uid or known.get(resource_key(resource)) or make()
         for resource in manifests.resources
     }
     if uids != known:
@@ -33,14 +33,14 @@ def with_uids(manifests: Manifests, folder: Path, make: Callable[[], str] = lamb
     return Manifests(tuple(with_uid(resource, uids) for resource in manifests.resources), manifests.secrets)
 
 
-def title(resource: Resource) -> str:
+def resource_key(resource: Resource) -> str:
     """Return `Kind/namespace/name`."""
     return "/".join(resource.identity)
 
 
 def with_uid(resource: Resource, uids: dict[str, str]) -> Resource:
     """Return a copy of the resource with its UID from `uids`."""
-    metadata = resource.metadata.model_copy(update={"uid": uids[title(resource)]})
+    metadata = resource.metadata.model_copy(update={"uid": uids[resource_key(resource)]})
     return resource.model_copy(update={"metadata": metadata})
 
 

@@ -8,7 +8,7 @@ TRACEBACK = "FOREBAY_TRACEBACK"
 """Environment variable that makes errors print a traceback."""
 FAILED = 1
 """Exit status: the command failed, entirely or in part."""
-MISUSED = 2
+USAGE_ERROR = 2
 """Exit status: the arguments are invalid."""
 UNREACHABLE = 3
 """Exit status: the service is unreachable."""
@@ -30,14 +30,14 @@ class CliError(Exception):
 class InputError(CliError):
     """An argument or input file is invalid."""
 
-    status = MISUSED
+    status = USAGE_ERROR
 
 
 class ConfigurationError(CliError):
     """The configuration of a pod is missing or invalid."""
 
 
-class AwayError(CliError):
+class UnreachableError(CliError):
     """A required server is unreachable."""
 
     status = UNREACHABLE
@@ -47,7 +47,7 @@ class ValkeyError(CliError):
     """The embedded Valkey failed to start or exited."""
 
 
-class UndoneError(CliError):
+class IncompleteError(CliError):
     """Part of the requested work was not done. The command's output has the details."""
 
 

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from forebay.lazy_exports import late_names
+from forebay.lazy_exports import lazy_exports
 
 if TYPE_CHECKING:
     from forebay.client.announcer import AnnouncerClient
@@ -18,10 +18,10 @@ if TYPE_CHECKING:
     )
     from forebay.client.lifecycle import LifecycleClient
     from forebay.client.outfeed.client import OutfeedClient
-    from forebay.client.outfeed.offer_stream import Offering
+    from forebay.client.outfeed.offer_stream import Offering, OfferStream
     from forebay.client.settings import ConsumeSettings, OfferSettings, PublishSettings
     from forebay.client.store.client import Store, make_message
-    from forebay.client.store.consumer import Consumption
+    from forebay.client.store.consumer import Consumer, Consumption
     from forebay.client.store.delivery import Delivery
     from forebay.client.store.publisher import Publisher
     from forebay.client.tally import PublishTally, Tally
@@ -56,6 +56,7 @@ __all__ = [
     "ClosedError",
     "ConfigClient",
     "ConsumeSettings",
+    "Consumer",
     "Consumption",
     "DeadLetter",
     "DeadlineExceededError",
@@ -68,6 +69,7 @@ __all__ = [
     "NotFoundError",
     "NotKeptError",
     "OfferSettings",
+    "OfferStream",
     "Offering",
     "Outcome",
     "OutfeedClient",
@@ -104,6 +106,7 @@ _MODULES = {
     "ClosedError": ".errors",
     "ConfigClient": ".config",
     "ConsumeSettings": ".settings",
+    "Consumer": ".store.consumer",
     "Consumption": ".store.consumer",
     "DeadLetter": "forebay.pb.outfeed.v1.outfeed_pb2",
     "DeadlineExceededError": "forebay.runtime.errors",
@@ -116,6 +119,7 @@ _MODULES = {
     "NotFoundError": "forebay.runtime.errors",
     "NotKeptError": ".errors",
     "OfferSettings": ".settings",
+    "OfferStream": ".outfeed.offer_stream",
     "Offering": ".outfeed.offer_stream",
     "Outcome": "forebay.pb.outfeed.v1.outfeed_pb2",
     "OutfeedClient": ".outfeed.client",
@@ -144,7 +148,7 @@ _MODULES = {
 
 if not TYPE_CHECKING:  # so that type checkers still report unknown names
     # Lazy, because an embedded conduit node must be importable without gRPC.
-    __getattr__ = late_names(__name__, _MODULES)
+    __getattr__ = lazy_exports(__name__, _MODULES)
 
 
 def __dir__() -> list[str]:

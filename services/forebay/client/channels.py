@@ -13,7 +13,7 @@ from forebay.runtime.grpcserver import MESSAGE_LIMIT
 
 
 @dataclass(frozen=True)
-class PromptSettings(ChannelSettings):
+class FastReconnectSettings(ChannelSettings):
     """Channel settings that reconnect soon after a service returns."""
 
     longest_backoff: float = 3.0
@@ -39,7 +39,7 @@ def open_channel(address: str, tls: Path | None = None, limit: int = MESSAGE_LIM
     name, _, location = ("", "", address) if address.startswith("unix:") else address.rpartition("@")
     parsed = parse_address(location)
     target = str(parsed) if parsed.is_unix else f"dns:///{parsed}"
-    settings = PromptSettings(server_name=name, receive_limit=limit, send_limit=limit)
+    settings = FastReconnectSettings(server_name=name, receive_limit=limit, send_limit=limit)
     return ClientChannel(target, CertificateFolder(tls) if tls else None, settings)
 
 

@@ -10,13 +10,15 @@ from grpc.aio import AioRpcError
 from forebay.runtime import Backoff, BackoffSettings, Clock, ServiceError, from_rpc_error
 from forebay.runtime.cancellation import is_cancelled
 
-RETRIED = frozenset({grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED})
+RETRYABLE_CODES = frozenset(
+    {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED}
+)
 """Status codes of a service that is unavailable, full or shutting down."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Retrying:
+class StreamRetry:
     """Backoff state of one stream."""
 
     def __init__(self, operation: str, backoff: BackoffSettings, timeout: float, clock: Clock) -> None:
@@ -45,7 +47,7 @@ class Retrying:
         if is_cancelled():  # as with `cancellable`
             raise asyncio.CancelledError from error
         failure = from_rpc_error(error)
-        if error.code() not in RETRIED and not is_torn(error.code(), failure):
+        if error.code() not in RETRYABLE_CODES and not is_transport_error(error.code(), failure):
             raise failure from error
         if led and self._waited:
             self._waited = False
@@ -61,7 +63,7 @@ class Retrying:
         await self._clock.sleep(delay)
 
 
-def is_torn(code: grpc.StatusCode, failure: ServiceError) -> bool:
+def is_transport_error(code: grpc.StatusCode, failure: ServiceError) -> bool:
     """Return whether an INTERNAL error comes from gRPC itself. A service's own always has an error ID.
 
     gRPC also reports INTERNAL in place of the service's status if that arrives during a write.

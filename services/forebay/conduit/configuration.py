@@ -9,7 +9,7 @@ from forebay.api import read_objects
 from forebay.api.v1alpha1 import ConduitNode, Spill
 from forebay.conduit.specs import derive_peer_id, node_settings, transport_settings
 from forebay.runtime.baseservice import BaseSelection
-from forebay.spill.resource import ManagedUrl, is_used, url_of
+from forebay.spill.resource import ManagedUrl, is_used, spill_url
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -27,7 +27,7 @@ def no_other_pods(_: ConduitNode) -> list[str]:
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class ConduitEnvironment:
     """Settings that come from the hosting process rather than from the configuration."""
 
     managed_url: ManagedUrl | None = None
@@ -64,7 +64,7 @@ class Selection(BaseSelection[ConduitNode]):
     """The Spill's Redis URL; empty if there is no Spill or the URL cannot be resolved."""
 
 
-def select(document: ConfigDocument, identity: NamespacedName, environment: Surroundings) -> Selection:
+def select(document: ConfigDocument, identity: NamespacedName, environment: ConduitEnvironment) -> Selection:
     """Select the resources of one node. Each validation error is reported in the result of its resource."""
     selection = Selection(document)
 
@@ -72,7 +72,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Surr
         node = selection.resource
         if isinstance(resource, Spill) and is_used(resource, node):
             selection.durability = resource.spec.durability
-            selection.url = url_of(resource, document, environment.managed_url)
+            selection.url = spill_url(resource, document, environment.managed_url)
         if resource is node and node is not None:
             selection.config = build_config(node, document, environment)
 
@@ -80,7 +80,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Surr
     return selection
 
 
-def build_config(node: ConduitNode, document: ConfigDocument, environment: Surroundings) -> NodeConfig:
+def build_config(node: ConduitNode, document: ConfigDocument, environment: ConduitEnvironment) -> NodeConfig:
     """Derive a node's settings. Raises `FieldError`."""
     spec = node.spec
     transport = transport_settings(spec, environment.address, environment.others(node))

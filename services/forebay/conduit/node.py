@@ -11,7 +11,7 @@ import structlog
 
 from forebay.conduit.clients.attachments import Attachments
 from forebay.conduit.clients.publisher import Publisher
-from forebay.conduit.clients.tally import Tally
+from forebay.conduit.clients.sample_counters import SampleCounters
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.declarations.events import DeclarationChange
 from forebay.conduit.core.errors import ConduitError, UnknownDeclarationError
@@ -75,7 +75,7 @@ class ServiceNode(Listener):
         self.attachments = Attachments()
         self.peers: EventBroadcaster[PeerEvent] = EventBroadcaster(MAX_PEER_EVENTS)
         """Session events."""
-        self.counters = Tally()
+        self.counters = SampleCounters()
         self.spill_manager: SpillManager | None = None
         """None if the node has no Spill."""
         self._resources: dict[DeclaredResource, Definition] = {}

@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.api.v1alpha1 import ConduitNode
-from forebay.conduit.configuration import Selection, Surroundings, select
+from forebay.conduit.configuration import ConduitEnvironment, Selection, select
 from forebay.conduit.core.errors import ConduitError
 from forebay.conduit.node import ServiceNode
 from forebay.conduit.servicemetrics import service_metrics
 from forebay.conduit.servicer import SERVICE, ConduitServicer
-from forebay.conduit.specs import client_settings, lasting
+from forebay.conduit.specs import client_settings, restart_only_fields
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
-from forebay.spill.planning import planned_url
+from forebay.spill.resource import planned_url
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -46,7 +46,7 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
     watched = (f"{SERVICE}/GetNode",)
 
     def __init__(
-        self, identity: NamespacedName, directory: Path, environment: Surroundings, clock: Clock | None = None
+        self, identity: NamespacedName, directory: Path, environment: ConduitEnvironment, clock: Clock | None = None
     ) -> None:
         super().__init__(identity, directory, clock)
         self._environment = environment
@@ -111,12 +111,12 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
                 "spec.listeners", f"{error.strerror or error}: choose another port or stop the process that is using it"
             )
         self.node = self._servicer.node = node
-        self._startup_spec = lasting(resource.spec)
+        self._startup_spec = restart_only_fields(resource.spec)
         return None
 
     def _restart_violations(self, resource: ConduitNode) -> Iterable[FieldViolation]:
         """Yield an error for each changed field that requires a restart."""
-        for name, value in lasting(resource.spec).items():
+        for name, value in restart_only_fields(resource.spec).items():
             if value != self._startup_spec[name]:
                 yield FieldViolation(
                     name, "cannot be changed while the service is running: restart it to apply the change"

@@ -33,7 +33,7 @@ from forebay.conduit.statuses import (
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
-from forebay.runtime.first_request import opening_of
+from forebay.runtime.first_request import read_first_request
 from forebay.runtime.interceptor import caller_of
 from forebay.runtime.responsesize import (
     batches,
@@ -125,7 +125,7 @@ class ConduitServicer(GeneratedServicer):
         self, request_iterator: AsyncIterator[pb.PublishRequest], context: Context
     ) -> AsyncIterator[pb.PublishResponse]:
         """Publish batches; see the proto."""
-        opening = await opening_of(request_iterator, self._ending, stopping)
+        opening = await read_first_request(request_iterator, self._ending, stopping)
         if opening is None:
             return
         node, client = self._client(opening.client, context)
@@ -177,7 +177,7 @@ class ConduitServicer(GeneratedServicer):
         self, request_iterator: AsyncIterator[pb.AnswerRequest], context: Context
     ) -> AsyncIterator[pb.AnswerResponse]:
         """Answer queries of peers; see the proto."""
-        opening = await opening_of(request_iterator, self._ending, stopping)
+        opening = await read_first_request(request_iterator, self._ending, stopping)
         if opening is None:
             return
         with self._running(AnswerStream(self._node().runtime)) as stream:

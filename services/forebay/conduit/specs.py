@@ -7,13 +7,13 @@ from hashlib import blake2b
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from forebay.api.v1alpha1.conduits import NumberLength
+from forebay.api.v1alpha1.conduits import SequenceNumberWidth
+from forebay.conduit.core.authenticator import Authentication
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.declarations.declared_qos import DeclaredQos
 from forebay.conduit.core.declarations.settings import DeclarationSettings
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, Extra, Extras
@@ -48,7 +48,7 @@ def derive_peer_id(node: ConduitNode, ordinal: int) -> bytes:
 
 def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, bytes]) -> NodeSettings:
     """Build the core settings. Raises `FieldError`."""
-    bits = LONG_NUMBER_BITS if spec.numbers is NumberLength.LONG else DEFAULT_NUMBER_BITS
+    bits = LONG_NUMBER_BITS if spec.numbers is SequenceNumberWidth.LONG else DEFAULT_NUMBER_BITS
     multicast = spec.listeners.multicast
     conduits = tuple(conduit_settings(each, bits, f"spec.conduits[{at}]") for at, each in enumerate(spec.conduits))
     try:
@@ -145,7 +145,7 @@ def declared_qos(resource: DeclaredResource) -> DeclaredQos:
     return DeclaredQos(resource.reliable, Durability[resource.durability.name] if resource.durability else None)
 
 
-def lasting(spec: ConduitNodeSpec) -> dict[str, Any]:
+def restart_only_fields(spec: ConduitNodeSpec) -> dict[str, Any]:
     """Return the values that can only change with a restart, by field path."""
     listeners, scouting, limits = spec.listeners, spec.scouting, spec.limits
     secret = spec.authentication

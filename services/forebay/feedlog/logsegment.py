@@ -18,7 +18,7 @@ SEGMENT_BITS = 14
 SEGMENT_ENTRIES = 1 << SEGMENT_BITS
 SLOT_MASK = SEGMENT_ENTRIES - 1
 KIND = b"FBFL"
-FOLDER = "log"
+DIRECTORY = "log"
 MAX_GROUP = 255
 """Group names are truncated to this many bytes. They are used for reports, not for routing."""
 
@@ -53,7 +53,7 @@ class Entry(NamedTuple):
     """Little-endian bitmap."""
 
 
-class Encoded(NamedTuple):
+class EncodedRecords(NamedTuple):
     """Encoded records, together with the fields that stay in memory."""
 
     data: bytes
@@ -67,7 +67,7 @@ class Encoded(NamedTuple):
 
 def segment_name(number: int) -> str:
     """Return the relative path of a segment file."""
-    return f"{FOLDER}/{number:010d}.log"
+    return f"{DIRECTORY}/{number:010d}.log"
 
 
 def segment_number(name: str) -> int | None:
@@ -76,7 +76,7 @@ def segment_number(name: str) -> int | None:
     return int(stem) if dot and suffix == "log" and stem.isdigit() else None
 
 
-def encode(records: Sequence[LogRecord], first_seq: int) -> Encoded:
+def encode(records: Sequence[LogRecord], first_seq: int) -> EncodedRecords:
     """Encode records with consecutive sequence numbers, starting at `first_seq`."""
     width = max(1, (max(record.peers for record in records).bit_length() + 7) // 8)
     pack, fixed = _RECORD.pack, _BODY.size + width
@@ -94,7 +94,7 @@ def encode(records: Sequence[LogRecord], first_seq: int) -> Encoded:
         bits.append(bitmap)
         starts.append(at)
         at += len(prefix) + len(checked)
-    return Encoded(b"".join(parts), starts, b"".join(bits), width, [record.group for record in records])
+    return EncodedRecords(b"".join(parts), starts, b"".join(bits), width, [record.group for record in records])
 
 
 def entries(data: bytes, gaps: list[Gap], start: int) -> Iterator[tuple[int, int, Entry]]:

@@ -15,7 +15,7 @@ from forebay.feedlog.frames import BODY_OFFSET, frame
 from forebay.feedlog.segmentbits import SegmentBits
 
 KIND = b"FBOJ"
-FOLDER = "ownership"
+DIRECTORY = "ownership"
 
 _RELEASE = Struct(">cQH")
 _CHECKPOINT = Struct(">cHQ")
@@ -25,7 +25,7 @@ Run = tuple[int, int]
 
 def journal_name(number: int) -> str:
     """Return the relative path of a journal file."""
-    return f"{FOLDER}/{number:010d}.journal"
+    return f"{DIRECTORY}/{number:010d}.journal"
 
 
 def journal_number(name: str) -> int | None:

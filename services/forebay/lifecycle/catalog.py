@@ -26,7 +26,7 @@ class DataState(StrEnum):
 
 
 @dataclass(frozen=True)
-class Child:
+class ChildResource:
     """A StoreQueue or Peerfeed in a configuration."""
 
     name: str
@@ -37,7 +37,7 @@ class Child:
 
 
 @dataclass(frozen=True)
-class Entry:
+class CatalogEntry:
     """The stored data of one queue or peer."""
 
     id: str
@@ -85,7 +85,7 @@ class Catalog:
     name: str
     uid: str = ""
     """UID of the service's resource in the last configuration."""
-    entries: dict[str, Entry] = field(default_factory=dict)
+    entries: dict[str, CatalogEntry] = field(default_factory=dict)
 
     def copy(self) -> "Catalog":
         """Return a catalog that can be changed independently."""
@@ -94,9 +94,11 @@ class Catalog:
     def discover(self, stored: Mapping[str, Settings]) -> None:
         """Add the data that has no entry. Before catalogs existed, data was stored under the UID of its resource."""
         for data_id, immutable in stored.items():
-            self.entries.setdefault(data_id, Entry(data_id, uid=data_id, immutable=immutable))
+            self.entries.setdefault(data_id, CatalogEntry(data_id, uid=data_id, immutable=immutable))
 
-    def assign(self, uid: str, children: Sequence[Child], *, deleting: bool = False) -> dict[str, FieldViolation]:
+    def assign(
+        self, uid: str, children: Sequence[ChildResource], *, deleting: bool = False
+    ) -> dict[str, FieldViolation]:
         """Attach data to each child and detach the rest. Returns the conflicts by name.
 
         `uid` is that of the service. `deleting` means that resources that are gone were deleted through Kubernetes.
@@ -139,23 +141,23 @@ class Catalog:
         for entry in self.detached():
             self.entries[entry.id] = replace(entry, detached_seconds=entry.detached_seconds + seconds)
 
-    def named(self, name: str) -> Entry | None:
+    def named(self, name: str) -> CatalogEntry | None:
         """Return the entry that currently has a name."""
         return next((each for each in self._current() if each.name == name), None)
 
-    def attached(self) -> list[Entry]:
+    def attached(self) -> list[CatalogEntry]:
         """Return the entries of configured resources."""
         return [entry for entry in self.entries.values() if entry.attached]
 
-    def detached(self) -> list[Entry]:
+    def detached(self) -> list[CatalogEntry]:
         """Return the other entries, oldest first."""
         detached = (entry for entry in self.entries.values() if not entry.attached)
         return sorted(detached, key=lambda entry: -entry.detached_seconds)
 
-    def _current(self) -> list[Entry]:
+    def _current(self) -> list[CatalogEntry]:
         return [entry for entry in self.entries.values() if entry.state is not DataState.REPLACED]
 
-    def _match(self, children: Sequence[Child]) -> dict[str, Entry]:
+    def _match(self, children: Sequence[ChildResource]) -> dict[str, CatalogEntry]:
         """Find the data of each child: by name, or else by UID, which covers renames and data without a name."""
         by_name = {entry.name: entry for entry in self._current()}
         matches = {
@@ -170,12 +172,12 @@ class Catalog:
                 matches[child.name] = by_uid.pop(child.uid)
         return matches
 
-    def _create(self, child: Child) -> Entry:
+    def _create(self, child: ChildResource) -> CatalogEntry:
         # The UID as ID lets the data be found again if the catalog is lost.
         usable = child.spec is not None and child.uid and child.uid not in self.entries
-        return Entry(child.uid if usable else str(uuid4()))
+        return CatalogEntry(child.uid if usable else str(uuid4()))
 
-    def _attach(self, child: Child, entry: Entry) -> FieldViolation | None:
+    def _attach(self, child: ChildResource, entry: CatalogEntry) -> FieldViolation | None:
         conflict = entry.conflict(child.immutable)
         if conflict and not entry.attached:
             return conflict
@@ -186,5 +188,5 @@ class Catalog:
         )
         return conflict
 
-    def _mark(self, entries: Iterable[Entry], state: DataState) -> None:
+    def _mark(self, entries: Iterable[CatalogEntry], state: DataState) -> None:
         self.entries.update({entry.id: replace(entry, state=state) for entry in entries})

@@ -23,12 +23,12 @@ def child_specs(
     for reading, manifest in zip(readings, document.manifests, strict=True):
         spec = _mapping(manifest.get("spec"))
         candidate = (reading.kind, reading.namespace) == (kind, service[1]) and reading.name not in seen
-        if candidate and parent_of(spec, service) not in others:
+        if candidate and parent_name(spec, service) not in others:
             seen.add(reading.name)
             yield reading, spec
 
 
-def parent_of(spec: Mapping[str, Any], service: Identity) -> object:
+def parent_name(spec: Mapping[str, Any], service: Identity) -> object:
     """Return the name that a spec gives for its parent."""
     return _mapping(spec.get(parent_field(service[0]))).get("name")
 

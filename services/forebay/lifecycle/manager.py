@@ -8,8 +8,8 @@ from typing import NamedTuple, Protocol
 
 import structlog
 
-from forebay.lifecycle import catalogfile
-from forebay.lifecycle.catalog import Catalog, Child, Entry, Settings
+from forebay.lifecycle import catalog_file
+from forebay.lifecycle.catalog import Catalog, CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.report import DetachedData, DetachedDataReport
 from forebay.msgstore import MessageStoreError
 from forebay.runtime.changes import Action, Change, Identity
@@ -32,7 +32,7 @@ STORAGE_ERRORS = (MessageStoreError, OSError, ServiceError)
 log = structlog.stdlib.get_logger(__name__)
 
 
-class Backend(Protocol):
+class LifecycleBackend(Protocol):
     """The stored data of one service."""
 
     kind: str
@@ -42,7 +42,7 @@ class Backend(Protocol):
         """Return the IDs of the data on disk, each with the immutable settings that the data itself reveals."""
         ...
 
-    async def serve(self, entries: Sequence[Entry]) -> Mapping[str, FieldViolation]:
+    async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
         """Serve exactly these entries, and delete nothing. Returns the violations by name."""
         ...
 
@@ -60,12 +60,12 @@ class Backend(Protocol):
 
 
 @dataclass(frozen=True)
-class Desired:
+class DesiredState:
     """The part of a configuration that concerns stored data."""
 
     uid: str
     """UID of the service's resource."""
-    children: Sequence[Child]
+    children: Sequence[ChildResource]
     retention: float
     """Seconds."""
     from_kubernetes: bool = False
@@ -82,7 +82,12 @@ class LifecycleManager:
     """Detaches, adopts, reattaches and purges the data of one service, one operation at a time."""
 
     def __init__(
-        self, directory: Path, service: Identity, backend: Backend, clock: Clock, changed: Callable[[], Awaitable[None]]
+        self,
+        directory: Path,
+        service: Identity,
+        backend: LifecycleBackend,
+        clock: Clock,
+        changed: Callable[[], Awaitable[None]],
     ) -> None:
         """`changed` is called when an operation may have resolved a conflict with the configuration."""
         self.report = DetachedDataReport(backend.kind, clock)
@@ -93,7 +98,7 @@ class LifecycleManager:
         self._changed = changed
         self._lock = asyncio.Lock()
         self._catalog = Catalog(*service)
-        self._desired: Desired | None = None
+        self._desired: DesiredState | None = None
         self._conflicts: Mapping[str, FieldViolation] = {}
         self._saved = b""
         self._saved_at = self._aged_at = clock.monotonic()
@@ -106,17 +111,17 @@ class LifecycleManager:
 
     async def start(self, tasks: Supervisor) -> None:
         """Start the retention timer. Raises `CatalogError`, so call it before any data is opened."""
-        await asyncio.to_thread(catalogfile.read, self._directory, self._service)
+        await asyncio.to_thread(catalog_file.read, self._directory, self._service)
         tasks.spawn("retention of detached data", self._enforce_retention)
 
-    async def apply(self, desired: Desired) -> dict[str, FieldViolation]:
+    async def apply(self, desired: DesiredState) -> dict[str, FieldViolation]:
         """Serve the configured children and detach all other data. Returns the violations by name."""
         async with self._lock:
             if not self.active:
                 await self._load()
             return await self._reconcile(desired, self._catalog.copy())
 
-    async def preview(self, desired: Desired) -> Preview:
+    async def preview(self, desired: DesiredState) -> Preview:
         """Return what `apply` would do."""
         async with self._lock:
             before, after = self._catalog.entries, self._catalog.copy()
@@ -169,15 +174,15 @@ class LifecycleManager:
             self._desired, self.report.detached, self.report.save_error = None, {}, ""
 
     async def _load(self) -> None:
-        self._catalog = await asyncio.to_thread(catalogfile.read, self._directory, self._service)
+        self._catalog = await asyncio.to_thread(catalog_file.read, self._directory, self._service)
         stored = await self._backend.stored()
         for entry in self._catalog.entries.values():
             if entry.expected and entry.id not in stored:
                 self.report.missing(entry)
-        self._catalog.discover({key: value for key, value in stored.items() if catalogfile.DATA_ID.fullmatch(key)})
+        self._catalog.discover({key: value for key, value in stored.items() if catalog_file.DATA_ID.fullmatch(key)})
         self._aged_at = self._clock.monotonic()
 
-    async def _reconcile(self, desired: Desired, catalog: Catalog) -> dict[str, FieldViolation]:
+    async def _reconcile(self, desired: DesiredState, catalog: Catalog) -> dict[str, FieldViolation]:
         before, self._catalog = self._catalog.entries, catalog
         self._age()
         self._conflicts = catalog.assign(
@@ -230,7 +235,7 @@ class LifecycleManager:
             self.report.update(self._catalog.detached())
         self._aged_at = now
 
-    async def _inspect(self, entry: Entry) -> DetachedData:
+    async def _inspect(self, entry: CatalogEntry) -> DetachedData:
         try:
             return DetachedData(entry, await self._backend.count(entry.id))
         except STORAGE_ERRORS as error:
@@ -258,12 +263,12 @@ class LifecycleManager:
         return problem
 
     async def _save(self, *, replicate: bool = True) -> None:
-        content = catalogfile.encode(self._catalog)
+        content = catalog_file.encode(self._catalog)
         self._saved_at = self._clock.monotonic()
         if content == self._saved and not self.report.save_error:
             return
         try:
-            await asyncio.to_thread(catalogfile.write, self._directory, content)
+            await asyncio.to_thread(catalog_file.write, self._directory, content)
             self.report.save_error = ""
         except STORAGE_ERRORS as error:
             # A full disk must not block the change that frees it. Data without an entry is found at the next start.
@@ -273,7 +278,7 @@ class LifecycleManager:
             await self._backend.replicate(content)
         self._saved = content
 
-    def _require_active(self) -> Desired:
+    def _require_active(self) -> DesiredState:
         if self._desired is None:
             raise UnavailableError("the service is not serving its data", retry_after=1.0)
         return self._desired
@@ -296,7 +301,7 @@ class LifecycleManager:
         problem = f"no detached data has the name or ID {source!r}: see `forebay detached list`"
         raise NotFoundError(problem, resource=Resource(kind, source))
 
-    async def _check_target(self, entry: Entry, name: str, desired: Desired, swap: bool) -> None:
+    async def _check_target(self, entry: CatalogEntry, name: str, desired: DesiredState, swap: bool) -> None:
         kind, current = self._backend.kind, self._catalog.named(name)
         if not name:
             raise FailedPreconditionError(

@@ -8,7 +8,7 @@ import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.api.quantities import format_duration
-from forebay.lifecycle.catalog import Entry
+from forebay.lifecycle.catalog import CatalogEntry
 from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
 
@@ -21,7 +21,7 @@ log = structlog.stdlib.get_logger(__name__)
 class DetachedData(NamedTuple):
     """A catalog entry with its message count."""
 
-    entry: Entry
+    entry: CatalogEntry
     messages: int
     error: str = ""
     """Reason that the messages could not be counted."""
@@ -51,7 +51,7 @@ class DetachedDataReport:
         self._expiries: list[tuple[float, DetachedData]] = []
         self._missing: set[str] = set()
 
-    def missing(self, entry: Entry) -> None:
+    def missing(self, entry: CatalogEntry) -> None:
         """Record that the data of an entry was not on disk at the start."""
         self._missing.add(entry.name)
         log.error("stored data is missing", kind=self.kind, name=entry.name, id=entry.id)
@@ -62,7 +62,7 @@ class DetachedDataReport:
         left = format_duration(timedelta(seconds=round(self.retention_left(data))))
         log.warning("data detached", **self._fields(data), purged_in=left, see="forebay detached list")
 
-    def update(self, entries: Iterable[Entry]) -> None:
+    def update(self, entries: Iterable[CatalogEntry]) -> None:
         """Refresh the name, state and age of detached data from the catalog's entries."""
         known = self.detached
         self.detached = {entry.id: known[entry.id]._replace(entry=entry) for entry in entries if entry.id in known}

@@ -87,7 +87,7 @@ class QueueIndex:
         """Whether recovery found an index file missing or truncated."""
         if self.incomplete:
             log.error("an index file of %s is missing or truncated: its messages are lost", folder)
-        self.octets_found = recovery.total_bytes()
+        self.recovered_bytes = recovery.total_bytes()
         """Total size of the recovered messages."""
         with suppress(DiskFullError):
             self.checkpoint()

@@ -5,10 +5,10 @@ from collections.abc import Iterable, Iterator
 from forebay.msgstore.queuerecord import encode_mark
 from forebay.msgstore.record import Codec
 
-NAMES = 10_000
+MAX_MARKS = 10_000
 """Maximum marks per queue. The least recently set is evicted."""
 PINNED = b"\xff"
-"""Prefix of marks that are exempt from `NAMES`: their owner bounds and removes them. No UTF-8 name begins with it."""
+"""Prefix of marks exempt from `MAX_MARKS`, which their owner bounds and removes. No UTF-8 name begins with it."""
 REMOVED = (1 << 64) - 1
 """The value that removes a pinned mark."""
 
@@ -30,7 +30,7 @@ class QueueMarks:
             self._pinned.pop(name, None)
         else:
             self._pinned[name] = value
-        if len(self._values) > NAMES:
+        if len(self._values) > MAX_MARKS:
             del self._values[next(iter(self._values))]
 
     def update(self, marks: Iterable[tuple[bytes, int]]) -> None:

@@ -20,7 +20,7 @@ from forebay.msgstore.record import Codec
 ENTRIES = 16384
 """Sequence numbers per segment."""
 
-MOST_DELIVERIES = 0xFFFF
+MAX_DELIVERIES = 0xFFFF
 """Delivery counts saturate at this value."""
 
 _NONE, _PUBLISHED, _ACKNOWLEDGED = 0, 1, 2
@@ -141,7 +141,7 @@ class Segment:
         if self._deliveries is None:
             self._deliveries = array("H", bytes(2 * ENTRIES))
         start = seqs.start - self.start
-        self._deliveries[start : start + len(seqs)] = array("H", (min(times, MOST_DELIVERIES),)) * len(seqs)
+        self._deliveries[start : start + len(seqs)] = array("H", (min(times, MAX_DELIVERIES),)) * len(seqs)
         if not saved:
             _extend(self.unsaved.delivered, seqs)
 

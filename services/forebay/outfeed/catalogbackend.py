@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from forebay.api.v1alpha1 import Outfeed
-from forebay.lifecycle.catalog import Child, Entry, Settings
+from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs
-from forebay.lifecycle.manager import Backend, Desired
+from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.outfeed.configuration import Selection
 from forebay.outfeed.misconfigured import misconfigured_options
 from forebay.outfeed.peer_manager import PeerManager
@@ -30,11 +30,13 @@ class PeerConfiguration:
             for result in selection.results
             if result.violations and result.identity[:2] == (KIND, outfeed.metadata.namespace)
         }
-        children = [Child(each.name, each.uid, spec if each.name in self._valid else None) for each, spec in found]
+        children = [
+            ChildResource(each.name, each.uid, spec if each.name in self._valid else None) for each, spec in found
+        ]
         retention = outfeed.spec.storage.detached_retention.total_seconds()
-        self.desired = Desired(outfeed.metadata.uid, children, retention, document.from_kubernetes)
+        self.desired = DesiredState(outfeed.metadata.uid, children, retention, document.from_kubernetes)
 
-    def options(self, entry: Entry, running: PeerOptions | None) -> PeerOptions | None:
+    def options(self, entry: CatalogEntry, running: PeerOptions | None) -> PeerOptions | None:
         """Return the options to serve an entry with. An invalid change leaves working options in effect."""
         if entry.name in self._valid:
             return self._valid[entry.name]
@@ -43,7 +45,7 @@ class PeerConfiguration:
         return misconfigured_options(self._outfeed, entry, self._specs.get(entry.name, {}), self._problems[entry.name])
 
 
-class PeerBackend(Backend):
+class PeerBackend(LifecycleBackend):
     """Lifecycle backend for peers. `peers` and `configuration` must be set before a configuration is applied."""
 
     kind = KIND
@@ -51,11 +53,11 @@ class PeerBackend(Backend):
     configuration: PeerConfiguration
 
     async def stored(self) -> Mapping[str, Settings]:
-        """See `Backend`."""
+        """See `LifecycleBackend`."""
         return {data_id: {} for data_id in self.peers.stored()}
 
-    async def serve(self, entries: Sequence[Entry]) -> Mapping[str, FieldViolation]:
-        """See `Backend`."""
+    async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
+        """See `LifecycleBackend`."""
         running = {peer.options.data_id: peer.options for peer in self.peers}
         wanted = [
             replace(options, name=entry.name, uid=entry.uid, adopted_id=entry.id)
@@ -65,11 +67,11 @@ class PeerBackend(Backend):
         return await self.peers.apply(wanted)
 
     async def count(self, data_id: str) -> int:
-        """See `Backend`."""
+        """See `LifecycleBackend`."""
         return self.peers.count(data_id)
 
     async def erase(self, data_id: str) -> None:
-        """See `Backend`."""
+        """See `LifecycleBackend`."""
         await self.peers.erase(data_id)
 
     async def replicate(self, catalog: bytes) -> None:

@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass
 
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.peer_manager import PeerManager
-from forebay.outfeed.storeroom import Storeroom
 from forebay.spill import Spill
 
 
@@ -12,7 +12,7 @@ from forebay.spill import Spill
 class OutfeedComponents:
     """The objects that exist once the service has a valid configuration."""
 
-    storage: Storeroom
+    storage: ArticleStorage
     masterfeed: Masterfeed
     spill: Spill
     peers: PeerManager

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from forebay.api import Reading, complete, read_objects
+from forebay.api import ParsedManifest, apply_defaults, read_objects
 from forebay.api.v1alpha1 import Durability, Outfeed, Peerfeed, Spill, TlsMode
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.peering.peeroptions import HostPort, PeerOptions, options, rules
@@ -14,7 +14,7 @@ from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.secret import Secret
-from forebay.spill.resource import ManagedUrl, is_used, url_of
+from forebay.spill.resource import ManagedUrl, is_used, spill_url
 
 
 @dataclass(frozen=True)
@@ -74,23 +74,23 @@ class Selector:
         self._last = selection.resource or self._last
         return selection
 
-    def _ignore_other_outfeeds(self, readings: Iterable[Reading]) -> None:
+    def _ignore_other_outfeeds(self, readings: Iterable[ParsedManifest]) -> None:
         """Clear other Outfeeds' violations, such as a missing Spill: their own services report them."""
         for reading in readings:
             if isinstance(reading.resource, Outfeed) and _identity(reading.resource) != self._identity:
                 reading.violations.clear()
 
-    def _add(self, resource: object, readings: Sequence[Reading], selection: Selection) -> None:
+    def _add(self, resource: object, readings: Sequence[ParsedManifest], selection: Selection) -> None:
         """Add a valid resource to the selection if it is relevant. Raises `FieldError` if it cannot be used."""
         if isinstance(resource, Spill) and is_used(resource, selection.resource):
             selection.durability = resource.spec.durability
-            selection.url = url_of(resource, selection.document, self._environment.managed_url)
+            selection.url = spill_url(resource, selection.document, self._environment.managed_url)
         if isinstance(resource, Peerfeed) and _parent(resource) == self._identity:
             selection.peers.append(self._options(resource, readings, selection))
 
-    def _options(self, given: Peerfeed, readings: Sequence[Reading], selection: Selection) -> PeerOptions:
+    def _options(self, given: Peerfeed, readings: Sequence[ParsedManifest], selection: Selection) -> PeerOptions:
         outfeed, document = selection.resource or self._last, selection.document
-        peerfeed, violations = complete(given, outfeed) if outfeed else (given, [])
+        peerfeed, violations = apply_defaults(given, outfeed) if outfeed else (given, [])
         if violations:
             raise FieldError(violations[0].field, violations[0].description)
         target = self._target_address(peerfeed, readings)
@@ -103,7 +103,7 @@ class Selector:
         except ValueError as error:
             raise FieldError("spec.hours.zone", str(error)) from error
 
-    def _target_address(self, peerfeed: Peerfeed, readings: Sequence[Reading]) -> HostPort | None:
+    def _target_address(self, peerfeed: Peerfeed, readings: Sequence[ParsedManifest]) -> HostPort | None:
         if peerfeed.spec.target is None:
             return None
         name = peerfeed.spec.target.name
@@ -146,7 +146,7 @@ def _tls(peerfeed: Peerfeed, document: ConfigDocument) -> TlsSettings | None:
     return settings
 
 
-def _valid_outfeeds(readings: Iterable[Reading]) -> list[Outfeed]:
+def _valid_outfeeds(readings: Iterable[ParsedManifest]) -> list[Outfeed]:
     return [
         reading.resource for reading in readings if isinstance(reading.resource, Outfeed) and not reading.violations
     ]

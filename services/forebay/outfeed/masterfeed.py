@@ -9,11 +9,11 @@ import structlog
 
 from forebay.feedlog.logsegment import LogRecord
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.errors import ArticleError, HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.article import Article, ArticleLimits, parse
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
 from forebay.outfeed.incoming.routing import Routing
-from forebay.outfeed.storeroom import Storeroom
 from forebay.outfeed.token import Token, message_key
 from forebay.runtime.bounded import ByteBudget
 from forebay.runtime.clock import Clock
@@ -63,7 +63,7 @@ class IntakeCounts:
 class Masterfeed:
     """Accepts articles. A verdict is returned only once it is durable."""
 
-    def __init__(self, storage: Storeroom, clock: Clock) -> None:
+    def __init__(self, storage: ArticleStorage, clock: Clock) -> None:
         self.limits = ArticleLimits()
         self.reject_old = True
         self.routing = Routing([])

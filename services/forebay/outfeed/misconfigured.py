@@ -7,10 +7,10 @@ from typing import Any
 
 from pydantic.alias_generators import to_camel
 
-from forebay.api import complete
+from forebay.api import apply_defaults
 from forebay.api.v1alpha1 import Outfeed, Peerfeed
-from forebay.lifecycle.catalog import Entry
-from forebay.lifecycle.children import parent_of, read_child
+from forebay.lifecycle.catalog import CatalogEntry
+from forebay.lifecycle.children import parent_name, read_child
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.peering.peeroptions import PeerOptions, options, rules
@@ -20,9 +20,11 @@ SELECTION_FIELDS = frozenset(map(to_camel, PeerRules.__annotations__))
 """The spec fields that decide which articles a peer receives."""
 
 
-def misconfigured_options(outfeed: Outfeed, entry: Entry, spec: Mapping[str, Any], problem: str) -> PeerOptions | None:
+def misconfigured_options(
+    outfeed: Outfeed, entry: CatalogEntry, spec: Mapping[str, Any], problem: str
+) -> PeerOptions | None:
     """Return options from the best usable spec, or None if the peer never belonged to this Outfeed."""
-    ours = parent_of(spec, outfeed.identity) == outfeed.metadata.name
+    ours = parent_name(spec, outfeed.identity) == outfeed.metadata.name
     if not ours and entry.spec is None:
         return None
     for candidate in _candidates(spec, entry):
@@ -34,7 +36,7 @@ def misconfigured_options(outfeed: Outfeed, entry: Entry, spec: Mapping[str, Any
     return _paused_options(bare, problem, groups=("!*",)) if isinstance(bare, Peerfeed) else None
 
 
-def _candidates(spec: Mapping[str, Any], entry: Entry) -> Iterator[Mapping[str, Any]]:
+def _candidates(spec: Mapping[str, Any], entry: CatalogEntry) -> Iterator[Mapping[str, Any]]:
     yield spec
     if entry.spec is not None:
         yield entry.spec
@@ -44,7 +46,7 @@ def _candidates(spec: Mapping[str, Any], entry: Entry) -> Iterator[Mapping[str, 
 def _completed(outfeed: Outfeed, name: str, spec: Mapping[str, Any]) -> Peerfeed | None:
     given = read_child(outfeed.identity, "Peerfeed", name, spec)
     if isinstance(given, Peerfeed):
-        peerfeed, violations = complete(given, outfeed)
+        peerfeed, violations = apply_defaults(given, outfeed)
         with suppress(PatternError):
             rules(peerfeed.spec, 0)
             return None if violations else peerfeed

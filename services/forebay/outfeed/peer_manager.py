@@ -7,13 +7,13 @@ from contextlib import suppress
 import structlog
 
 from forebay.msgstore import DiskFullError
+from forebay.outfeed.article_storage import UNAUDITED, ArticleStorage
 from forebay.outfeed.errors import OutfeedError
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.peering.flow import PeerContext
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peeroptions import PeerOptions
-from forebay.outfeed.storeroom import UNAUDITED, Storeroom
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FieldViolation, NotFoundError, Resource
 from forebay.runtime.tasks import Supervisor
@@ -29,7 +29,7 @@ class PeerManager:
     """The running peers, by name."""
 
     def __init__(
-        self, storage: Storeroom, masterfeed: Masterfeed, spill: Spill, tasks: Supervisor, clock: Clock
+        self, storage: ArticleStorage, masterfeed: Masterfeed, spill: Spill, tasks: Supervisor, clock: Clock
     ) -> None:
         self._storeroom = storage
         self._masterfeed = masterfeed

@@ -15,18 +15,18 @@ from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
+from forebay.outfeed.article_storage import UNAUDITED, ArticleStorage
 from forebay.outfeed.catalogbackend import PeerBackend, PeerConfiguration
 from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.configuration import OutfeedEnvironment, Selection, Selector
 from forebay.outfeed.incoming.article import ArticleLimits
-from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
+from forebay.outfeed.incoming.listener import Listener, ListenerSettings
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.pages.statuspage import PATH, StatusPage
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering.peerstatus import backlog_sample
 from forebay.outfeed.servicemetrics import service_metrics
 from forebay.outfeed.servicer import OutfeedServicer
-from forebay.outfeed.storeroom import UNAUDITED, Storeroom
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import add_OutfeedServiceServicer_to_server
 from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService, NamespacedName, Violations
@@ -38,7 +38,7 @@ from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.spill.binding import SpillBinding
-from forebay.spill.planning import planned_url
+from forebay.spill.resource import planned_url
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -126,7 +126,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
 
     async def _open(self, selection: Selection, outfeed: Outfeed) -> OutfeedComponents:
         spec = outfeed.spec
-        storage = await Storeroom.open(self.directory, spec.storage.log_limit, spec.history.remember, self._clock)
+        storage = await ArticleStorage.open(self.directory, spec.storage.log_limit, spec.history.remember, self._clock)
         spill = self._spill.open(selection.url, selection.durability, outfeed.metadata.uid)
         masterfeed = Masterfeed(storage, self._clock)
         peers = PeerManager(storage, masterfeed, spill, self._tasks, self._clock)

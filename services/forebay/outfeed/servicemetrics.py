@@ -5,11 +5,11 @@ from itertools import chain
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.components import OutfeedComponents
-from forebay.outfeed.incoming.feeder import Listener
+from forebay.outfeed.incoming.listener import Listener
 from forebay.outfeed.masterfeed import IntakeCounts
 from forebay.outfeed.peering.peermetrics import peer_metrics
-from forebay.outfeed.storeroom import Storeroom
 from forebay.spill import Spill
 
 
@@ -34,7 +34,7 @@ def _intake(counts: IntakeCounts) -> Iterable[Metric]:
     yield _counter("forebay_outfeed_taken_bytes", "Bytes of articles accepted by this outfeed.", counts.accepted_bytes)
 
 
-def _storage(storage: Storeroom) -> Iterable[Metric]:
+def _storage(storage: ArticleStorage) -> Iterable[Metric]:
     stats = storage.store.stats
     prefix = "forebay_outfeed_store"
     yield _gauge(f"{prefix}_messages", "Article bodies in the message store.", stats.messages)

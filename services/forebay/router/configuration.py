@@ -10,7 +10,7 @@ from forebay.api.v1alpha1 import Router, RouterLink, Spill
 from forebay.router.specs import link_settings
 from forebay.runtime.baseservice import BaseSelection
 from forebay.runtime.errors import FieldError
-from forebay.spill.resource import ManagedUrl, is_used, url_of
+from forebay.spill.resource import ManagedUrl, is_used, spill_url
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -28,7 +28,7 @@ def _no_replicas(_: Router) -> list[str]:
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class RouterEnvironment:
     """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: ManagedUrl | None = None
@@ -64,7 +64,7 @@ class Selection(BaseSelection[Router]):
         return result.kind == "RouterLink" and any(link.name == result.name for link in self.links)
 
 
-def select(document: ConfigDocument, identity: NamespacedName, environment: Surroundings) -> Selection:
+def select(document: ConfigDocument, identity: NamespacedName, environment: RouterEnvironment) -> Selection:
     """Select a router's resources. Each validation error is recorded in the result of its resource."""
     selection = Selection(document)
 
@@ -72,7 +72,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Surr
         router = selection.resource
         if isinstance(resource, Spill) and is_used(resource, router):
             selection.durability = resource.spec.durability
-            selection.url = url_of(resource, document, environment.managed_url)
+            selection.url = spill_url(resource, document, environment.managed_url)
         if resource is router and router is not None:
             selection.key = _udp_key(router, document)
         if isinstance(resource, RouterLink) and _parent(resource) == identity:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import Router
-from forebay.router.configuration import Selection, Surroundings, select
+from forebay.router.configuration import RouterEnvironment, Selection, select
 from forebay.router.links.settings import LinksSettings
 from forebay.router.node import RouterNode
 from forebay.router.servicemetrics import service_metrics
@@ -17,7 +17,7 @@ from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService
 from forebay.runtime.errors import CertificateError, FieldViolation
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
-from forebay.spill.planning import planned_url
+from forebay.spill.resource import planned_url
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -40,7 +40,7 @@ class RouterService(BaseService[Router, Selection]):
     watched = (f"{SERVICE}/GetRouter", f"{SERVICE}/ListAlarms")
 
     def __init__(
-        self, identity: NamespacedName, directory: Path, environment: Surroundings, clock: Clock | None = None
+        self, identity: NamespacedName, directory: Path, environment: RouterEnvironment, clock: Clock | None = None
     ) -> None:
         super().__init__(identity, directory, clock)
         self._environment = environment

@@ -18,7 +18,7 @@ from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
-from forebay.runtime.first_request import opening_of
+from forebay.runtime.first_request import read_first_request
 from forebay.runtime.interceptor import caller_of
 from forebay.runtime.responsesize import (
     batches,
@@ -59,7 +59,7 @@ class RouterServicer(GeneratedServicer):
         """Attach a process."""
         node = self._node()
         settings, processes = node.switch.settings, node.processes
-        if (opening := await opening_of(request_iterator, self._ending, stopping)) is None:
+        if (opening := await read_first_request(request_iterator, self._ending, stopping)) is None:
             return
         if not opening.HasField("hello"):
             raise invalid("hello", "is required in the first request")
@@ -198,7 +198,7 @@ class RouterServicer(GeneratedServicer):
 
     async def _hello(self, requests: AsyncIterator[pb.LinkRequest]) -> pb.LinkHello | None:
         """Read the other router's hello, or return None if it closes the stream first."""
-        if (opening := await opening_of(requests, self._ending, stopping)) is None:
+        if (opening := await read_first_request(requests, self._ending, stopping)) is None:
             return None
         if not opening.HasField("hello"):
             raise invalid("hello", "is required in the first request")

@@ -6,7 +6,7 @@ back-off, such as Spark workers, start a second sooner as a result.
 
 from typing import TYPE_CHECKING
 
-from forebay.lazy_exports import late_names
+from forebay.lazy_exports import lazy_exports
 from forebay.runtime.address import Address, parse_address
 from forebay.runtime.backoff import Backoff, BackoffSettings
 from forebay.runtime.bounded import ByteBudget
@@ -139,4 +139,4 @@ __all__ = [
 ]
 
 if not TYPE_CHECKING:  # hidden from type checkers, so that they still report unknown names
-    __getattr__ = late_names(__name__, _LAZY_EXPORTS)
+    __getattr__ = lazy_exports(__name__, _LAZY_EXPORTS)

@@ -8,11 +8,11 @@ from typing import Any, Generic, TypeVar
 
 import structlog
 
-from forebay.api import Reading
+from forebay.api import ParsedManifest
 from forebay.api.v1alpha1 import AccessRule, Announcer, ConduitNode, Outfeed, Router, Store
 from forebay.runtime.changes import Plan, parent_field
 from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.data_directory import DataDirectoryLock
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.revisions import ResourceResult
@@ -45,7 +45,7 @@ class BaseSelection(Generic[R]):
     """One result per manifest, in document order."""
 
     def read(
-        self, readings: Sequence[Reading], model: type[R], name: NamespacedName, accept: Callable[[Any], None]
+        self, readings: Sequence[ParsedManifest], model: type[R], name: NamespacedName, accept: Callable[[Any], None]
     ) -> None:
         """Find the service's resource, then pass every valid resource to `accept` and record its result.
 
@@ -96,7 +96,7 @@ class BaseService(ResourceService, Generic[R, S]):
         self.directory = directory
         self._identity = identity
         self._clock = clock or SystemClock()
-        self._data = DataFolder(directory)
+        self._data = DataDirectoryLock(directory)
         self._tasks: Supervisor
         self._applied: R | None = None
         """The last valid resource. Set by `_configure`."""
@@ -143,7 +143,7 @@ class BaseService(ResourceService, Generic[R, S]):
         """Bring the service in line with a selection, set `_applied`, and return the results."""
 
 
-def result_of(reading: Reading, faults: Sequence[FieldViolation]) -> ResourceResult:
+def result_of(reading: ParsedManifest, faults: Sequence[FieldViolation]) -> ResourceResult:
     """Build the result for a manifest and its violations."""
     return ResourceResult(
         kind=reading.kind,

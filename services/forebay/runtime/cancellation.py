@@ -34,7 +34,7 @@ def cancellable() -> Iterator[None]:
 
 
 @contextmanager
-def cut_off(error: Callable[[], Exception]) -> Iterator[None]:
+def raise_if_interrupted(error: Callable[[], Exception]) -> Iterator[None]:
     """Raise `error()` if the call was cancelled locally or its channel was closed.
 
     gRPC raises `CancelledError` for both, which looks like a cancelled task. Real task cancellation still propagates.

@@ -5,7 +5,7 @@ from dataclasses import replace
 from enum import Enum
 from typing import Any, NamedTuple
 
-from forebay.api import Reading, read_objects, references
+from forebay.api import ParsedManifest, read_objects, references
 from forebay.api.manifests import identify
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.revisions import ResourceResult
@@ -84,7 +84,7 @@ def _contents(document: ConfigDocument, service: Identity) -> dict[Identity, obj
     }
 
 
-def _related(readings: Iterable[Reading], service: Identity) -> set[Identity]:
+def _related(readings: Iterable[ParsedManifest], service: Identity) -> set[Identity]:
     kind, namespace, name = service
     related = {service}
     for reading in readings:
@@ -95,7 +95,7 @@ def _related(readings: Iterable[Reading], service: Identity) -> set[Identity]:
     return related
 
 
-def _content(reading: Reading, manifest: Mapping[str, Any], document: ConfigDocument) -> object:
+def _content(reading: ParsedManifest, manifest: Mapping[str, Any], document: ConfigDocument) -> object:
     """Return a value that differs whenever the resource would behave differently."""
     if reading.resource is None:
         return manifest.get("spec")

@@ -7,7 +7,7 @@ from forebay.runtime.errors import SettingsError
 from forebay.runtime.filelease import FileLease
 
 
-class DataFolder:
+class DataDirectoryLock:
     """An exclusive lock on a data directory. It is released automatically when the process exits."""
 
     def __init__(self, path: Path) -> None:

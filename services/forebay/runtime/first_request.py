@@ -9,7 +9,7 @@ from forebay.runtime.errors import ServiceError
 T = TypeVar("T")
 
 
-async def opening_of(
+async def read_first_request(
     requests: AsyncIterator[T], stop: asyncio.Event, make_error: Callable[[], ServiceError]
 ) -> T | None:
     """Return the first request, or None for an empty stream. Raises `make_error()` if `stop` is set first."""

@@ -18,7 +18,7 @@ from forebay.runtime.errors import LeaseError, SettingsError
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 
-class Answer(NamedTuple):
+class ApiResponse(NamedTuple):
     """The HTTP status and JSON body of an API response."""
 
     status: int
@@ -55,7 +55,7 @@ class KubeApi(Closing):
         """The pod's namespace."""
         return (self._account / "namespace").read_text().strip()
 
-    async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Answer:
+    async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> ApiResponse:
         """Send a request and return the response, whatever its status.
 
         Raises `LeaseError` if the request fails or times out, or the body is not a JSON object.
@@ -69,7 +69,7 @@ class KubeApi(Closing):
             raise LeaseError(f"Kubernetes API, {method} {path}: {type(error).__name__} {error}".rstrip()) from error
         if not isinstance(content, dict):
             raise LeaseError(f"Kubernetes API, {method} {path}: the response is not a JSON object")
-        return Answer(response.status, content)
+        return ApiResponse(response.status, content)
 
     async def close(self) -> None:
         """Close the connections."""

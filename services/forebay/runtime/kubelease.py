@@ -6,7 +6,7 @@ from typing import Any, Protocol
 
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import LeaseError
-from forebay.runtime.kubeapi import Answer
+from forebay.runtime.kubeapi import ApiResponse
 from forebay.runtime.lease import LeaseStatus
 
 NOTE = "forebay.dev/note"
@@ -17,7 +17,7 @@ FOUND, CREATED, FORBIDDEN, MISSING, CONFLICT = 200, 201, 403, 404, 409
 class Requests(Protocol):
     """The part of a Kubernetes API client that a lease needs."""
 
-    async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Answer:
+    async def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> ApiResponse:
         """Send a request and return the response, whatever its status. Raises `LeaseError` if there is none."""
         ...
 
@@ -106,16 +106,16 @@ class KubeLease:
             return None
         return self._checked(response, FOUND).body
 
-    async def _write(self, found: dict[str, Any], spec: dict[str, Any]) -> Answer:
+    async def _write(self, found: dict[str, Any], spec: dict[str, Any]) -> ApiResponse:
         return await self._api.request("PUT", self._path, {**found, "spec": spec})
 
-    def _epoch(self, response: Answer) -> int | None:
+    def _epoch(self, response: ApiResponse) -> int | None:
         """Return the epoch after a write, or None if the write conflicted."""
         if response.status == CONFLICT:
             return None
         return transitions(self._checked(response, FOUND, CREATED).body)
 
-    def _checked(self, response: Answer, *wanted: int) -> Answer:
+    def _checked(self, response: ApiResponse, *wanted: int) -> ApiResponse:
         if response.status in wanted:
             return response
         remedy = (

@@ -46,7 +46,7 @@ def tag(field: int, wire_type: int) -> bytes:
 
 
 @lru_cache(maxsize=8192)
-def opening(field: int, length: int) -> bytes:
+def field_header(field: int, length: int) -> bytes:
     """Encode the tag and length that precede a length-delimited field."""
     return tag(field, LENGTH_DELIMITED) + varint(length)
 
@@ -54,11 +54,11 @@ def opening(field: int, length: int) -> bytes:
 def repeated(field: int, contents: list[bytes]) -> bytes:
     """Encode a repeated length-delimited field."""
     pieces = [b""] * (2 * len(contents))
-    pieces[::2] = openings(field, map(len, contents))
+    pieces[::2] = field_headers(field, map(len, contents))
     pieces[1::2] = contents
     return b"".join(pieces)
 
 
-def openings(field: int, lengths: Iterable[int]) -> list[bytes]:
+def field_headers(field: int, lengths: Iterable[int]) -> list[bytes]:
     """Encode the tag and length for each element of a repeated field."""
-    return [opening(field, length) for length in lengths]
+    return [field_header(field, length) for length in lengths]

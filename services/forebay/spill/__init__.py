@@ -5,7 +5,6 @@ each owner. An owner is whatever the data is kept for: a peer, a recipient or a 
 """
 
 from forebay.spill.client import Spill
-from forebay.spill.deadletter import DeadLetter
 from forebay.spill.durable import Durable
 from forebay.spill.errors import (
     LeaseLostError,
@@ -23,6 +22,7 @@ from forebay.spill.purge import purge
 from forebay.spill.redis.health import Change, StateEvent
 from forebay.spill.redis.replies import Entry
 from forebay.spill.settings import SpillSettings, SpoolSettings, TlsFiles
+from forebay.spill.spool.dead_letters import DeadLetter
 from forebay.spill.spool.limits import Dropped
 from forebay.spill.spool.metadata import Depth, SpoolState
 from forebay.spill.spool.resend import Promotion

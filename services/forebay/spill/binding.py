@@ -6,7 +6,7 @@ from pathlib import Path
 from forebay.api.v1alpha1 import Durability
 from forebay.spill.client import Spill
 from forebay.spill.errors import SpillSettingsError
-from forebay.spill.resource import settings_of
+from forebay.spill.resource import client_settings
 
 
 class SpillBinding:
@@ -25,7 +25,7 @@ class SpillBinding:
 
     def open(self, url: str, durability: Durability | None, uid: str) -> Spill:
         """Create the client. `uid` is the UID of the service's resource. The caller closes the client."""
-        self.spill = Spill(settings_of(url, durability, self._directory), self._service, uid, self._name)
+        self.spill = Spill(client_settings(url, durability, self._directory), self._service, uid, self._name)
         self._url = url
         return self.spill
 

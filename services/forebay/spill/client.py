@@ -6,12 +6,12 @@ from contextlib import suppress
 from dataclasses import replace
 
 from forebay.runtime import Supervisor
-from forebay.spill.address import parse_url
 from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillSettingsError
-from forebay.spill.keys import OwnerKeys, hash_slot, lineage_key, owner_of, registry_key, registry_member
-from forebay.spill.losses import Losses
-from forebay.spill.metrics import SpillMetrics
+from forebay.spill.keys import OwnerKeys, decode_owner, hash_slot, lineage_key, registry_key, registry_member
+from forebay.spill.lease import LeaseHolder, LeaseRenewer
+from forebay.spill.metrics import LossTracker, SpillMetrics
 from forebay.spill.redis import scripts
+from forebay.spill.redis.address import parse_url
 from forebay.spill.redis.health import HealthMonitor, Listener
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
@@ -22,7 +22,6 @@ from forebay.spill.redis.topology import Topology, new_topology
 from forebay.spill.settings import RESTART, SpillSettings, SpoolSettings
 from forebay.spill.spool.context import SpoolContext
 from forebay.spill.spool.spool import Spool
-from forebay.spill.tenure import Renewer, Tenure
 from forebay.spill.timetable import Timetable
 
 
@@ -40,7 +39,7 @@ class Spill:
         `SpillSettingsError` if the URL is invalid.
         """
         self.metrics = SpillMetrics()
-        self.losses = Losses()
+        self.losses = LossTracker()
         self.always_durable = settings.durability == "always"
         self._settings = settings
         self._service = service
@@ -56,7 +55,7 @@ class Spill:
         self._address = parse_url(settings.url)
         self._topology: Topology = new_topology(self._address, settings, self)
         self._router = SlotRouter(self._topology, self.metrics)
-        self._renewer = Renewer(self._topology, self._router, self._lease_holders, settings.lease_ttl / 3)
+        self._renewer = LeaseRenewer(self._topology, self._router, self._lease_holders, settings.lease_ttl / 3)
         self._supervisor = Supervisor()
         self._supervisor.spawn("spill verification", self._verify_periodically, RESTART)
 
@@ -131,7 +130,7 @@ class Spill:
         Raises `SpillUnavailableError` or `SpillCheckError`.
         """
         members = await self._run(self._registry, ("SMEMBERS", self._registry))
-        return sorted(map(owner_of, members))
+        return sorted(map(decode_owner, members))
 
     async def predecessors(self) -> list["Spill"]:
         """Return a client for each other UID of this name that still has owners. They close with this client.
@@ -216,7 +215,7 @@ class Spill:
         """Handle a session that ended or could not be opened."""
         self._health.down(server, error)
 
-    def _is_void(self, lease_holder: Tenure, server: RedisServer, session: RedisSession) -> bool:
+    def _is_void(self, lease_holder: LeaseHolder, server: RedisServer, session: RedisSession) -> bool:
         if lease_holder.run_id in (None, session.run_id):
             return False
         try:
@@ -227,11 +226,11 @@ class Spill:
     def _owned(self) -> list[Spool | Timetable]:
         return [*self._spools.values(), *self._timetables.values()]
 
-    def _lease_holders(self) -> Iterable[Tenure]:
+    def _lease_holders(self) -> Iterable[LeaseHolder]:
         return [each.lease_holder for each in self._owned()]
 
-    def _new_lease_holder(self, owner: str) -> Tenure:
-        return Tenure(OwnerKeys(self._service, self._uid, owner), self._router, self._settings, self.metrics)
+    def _new_lease_holder(self, owner: str) -> LeaseHolder:
+        return LeaseHolder(OwnerKeys(self._service, self._uid, owner), self._router, self._settings, self.metrics)
 
     async def _record_uid(self) -> None:
         if self._lineage:

@@ -66,7 +66,7 @@ def registry_member(owner: str) -> str:
     return quote(owner, safe="")
 
 
-def owner_of(member: bytes) -> str:
+def decode_owner(member: bytes) -> str:
     """Decode an owner's name from the registry."""
     return unquote(member.decode())
 

@@ -9,8 +9,8 @@ from forebay.api.v1alpha1.spill import Persistence, SpillSpec
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError
 from forebay.runtime.leaseholder import holder
-from forebay.spill.address import Address, encode_options, parse_url, with_options
 from forebay.spill.errors import SpillSettingsError
+from forebay.spill.redis.address import Address, encode_options, parse_url, with_options
 from forebay.spill.redis.connection import check_ca_bundle, check_key_pair
 from forebay.spill.settings import SpillSettings
 
@@ -20,7 +20,7 @@ ReadSecret = Callable[[SecretReference, str], str]
 """Returns the value of a reference; the second argument names the field, for errors."""
 
 
-def url_of(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None) -> str:
+def spill_url(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None) -> str:
     """Return the URL of a Spill, with its TLS and persistence settings as options.
 
     `managed` is None if this process cannot run a server. Raises `FieldError` if the URL is missing or invalid.
@@ -33,7 +33,7 @@ def url_of(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None) -
 
 
 def resolve_url(spill: Spill, read: ReadSecret, managed: ManagedUrl | None) -> str:
-    """Return the URL like `url_of`, reading Secrets through `read`."""
+    """Return the URL like `spill_url`, reading Secrets through `read`."""
     spec = spill.spec
     if spec.managed:
         if managed is None:
@@ -70,7 +70,7 @@ def _options(spec: SpillSpec, read: ReadSecret) -> str:
     return encode_options(options)
 
 
-def settings_of(url: str, durability: Durability | None, directory: Path) -> SpillSettings:
+def client_settings(url: str, durability: Durability | None, directory: Path) -> SpillSettings:
     """Return the client settings of a service with this data directory. Durability defaults to `everysec`."""
     return SpillSettings(
         url=url, durability="always" if durability is Durability.ALWAYS else "everysec", holder=holder(directory)
@@ -92,3 +92,13 @@ def _parsed(source: str, url: str) -> Address:
         return parse_url(url)
     except SpillSettingsError as error:
         raise FieldError(source, f"is not a valid Redis URL: {error}") from error
+
+
+def placeholder_url(spill: Spill) -> str:
+    """Return a valid URL for a managed Spill. Nothing connects to it."""
+    return f"redis://{spill.metadata.name}.invalid"
+
+
+def planned_url(managed: ManagedUrl | None) -> ManagedUrl | None:
+    """Return a stand-in for `managed`, which starts or reconfigures a server when it is called."""
+    return None if managed is None else placeholder_url

@@ -8,13 +8,13 @@ from typing import NamedTuple, TypeVar
 from redis.exceptions import ResponseError
 
 from forebay.spill.errors import SpillFullError
+from forebay.spill.lease import LeaseHolder
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Reply, hash_fields
 from forebay.spill.redis.scripts import BATCH_ENTRIES, Argument, Command, Script
 from forebay.spill.redis.session import Channel
 from forebay.spill.redis.slot_router import BatchResult, check_replies, translate_reply
 from forebay.spill.spool.context import SpoolHost
-from forebay.spill.tenure import Tenure
 
 T = TypeVar("T")
 
@@ -36,7 +36,7 @@ class Timetable:
     `load` again).
     """
 
-    def __init__(self, owner: str, tenure: Tenure, host: SpoolHost) -> None:
+    def __init__(self, owner: str, tenure: LeaseHolder, host: SpoolHost) -> None:
         self.owner = owner
         self.lease_holder = self.tenure = tenure
         self.missing = 0

@@ -1,4 +1,4 @@
-"""Adapts a Store's queues to the lifecycle manager's `Backend` interface."""
+"""Adapts a Store's queues to the lifecycle manager's `LifecycleBackend` interface."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import Store, StoreQueue, StoreSpec
-from forebay.lifecycle.catalog import Child, Entry, Settings
+from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs, read_child
-from forebay.lifecycle.manager import Backend, Desired
+from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation, NotFoundError
 from forebay.store.backing.queue_directory import stored_queues
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 KIND = "StoreQueue"
 
 
-def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[QueueSpec]) -> Desired:
+def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[QueueSpec]) -> DesiredState:
     """Return the queues that a configuration document declares for a Store."""
     immutable: dict[str, Settings] = {
         queue.name: {
@@ -34,14 +34,14 @@ def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[Queue
         for queue in valid
     }
     children = [
-        Child(each.name, each.uid, spec if each.name in immutable else None, immutable.get(each.name, {}))
+        ChildResource(each.name, each.uid, spec if each.name in immutable else None, immutable.get(each.name, {}))
         for each, spec in child_specs(document, store.identity, KIND)
     ]
     retention = store.spec.storage.detached_retention.total_seconds()
-    return Desired(store.metadata.uid, children, retention, document.from_kubernetes)
+    return DesiredState(store.metadata.uid, children, retention, document.from_kubernetes)
 
 
-class QueueBackend(Backend):
+class QueueBackend(LifecycleBackend):
     """Lifecycle backend for queues. It opens the hub on the first call to `serve`."""
 
     kind = KIND
@@ -57,12 +57,12 @@ class QueueBackend(Backend):
         self._hub: QueueHub | None = None
 
     async def stored(self) -> Mapping[str, Settings]:
-        """See `Backend`."""
+        """See `LifecycleBackend`."""
         found = await asyncio.to_thread(stored_queues, self._directory)
         return {data_id: {"maxPriority": priority} for data_id, priority in found.items()}
 
-    async def serve(self, entries: Sequence[Entry]) -> Mapping[str, FieldViolation]:
-        """See `Backend`."""
+    async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
+        """See `LifecycleBackend`."""
         installed = implementations()
         queues = [queue for queue in map(self._queue, entries) if queue and queue.implementation in installed]
         if self._hub is None:
@@ -71,7 +71,7 @@ class QueueBackend(Backend):
         return {queue.name: violations[queue.uid] for queue in queues if queue.uid in violations}
 
     async def count(self, data_id: str) -> int:
-        """See `Backend`."""
+        """See `LifecycleBackend`."""
         assert self._hub  # noqa: S101 - `serve` is called first
         try:
             return (await self._hub.inspect(data_id)).messages
@@ -79,16 +79,16 @@ class QueueBackend(Backend):
             return 0
 
     async def erase(self, data_id: str) -> None:
-        """See `Backend`."""
+        """See `LifecycleBackend`."""
         assert self._hub  # noqa: S101 - `serve` is called first
         await self._hub.erase(data_id)
 
     async def replicate(self, catalog: bytes) -> None:
-        """See `Backend`."""
+        """See `LifecycleBackend`."""
         if self.followers:
             await self.followers.replicate_catalog(catalog)
 
-    def _queue(self, entry: Entry) -> QueueSpec | None:
+    def _queue(self, entry: CatalogEntry) -> QueueSpec | None:
         queue = None if entry.spec is None else read_child(self.store.identity, KIND, entry.name, entry.spec)
         return (
             replace(queue_spec(queue), uid=entry.id, resource_uid=entry.uid) if isinstance(queue, StoreQueue) else None

@@ -17,7 +17,7 @@ from prometheus_client.metrics_core import Metric
 from forebay.api.v1alpha1 import AccessRule, Store, StoreSpec
 from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
-from forebay.lifecycle.manager import Desired, LifecycleManager
+from forebay.lifecycle.manager import DesiredState, LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer, not_configured
 from forebay.msgstore.store import TRANSIENT, UNCOUNTED
 from forebay.pb.store.v1 import store_pb2
@@ -76,7 +76,7 @@ class StoreService(BaseService[Store, Selection]):
         self._handover: asyncio.Task[None] | None = None
         self._backups = BackupServicer(directory, self._backup_source)
         self._hub: QueueHub | None = None
-        self._desired: Desired
+        self._desired: DesiredState
         self._backend = QueueBackend(directory, self._open)
         self._lifecycle = LifecycleManager(directory, self.resource, self._backend, self._clock, self.data_changed)
 
@@ -114,7 +114,7 @@ class StoreService(BaseService[Store, Selection]):
         conflicts, changes = await self._lifecycle.preview(desired_queues(document, store, selection.queues))
         return Plan(with_violations(selection.results, KIND, self._identity[0], conflicts), changes)
 
-    async def _apply_queues(self, store: Store, desired: Desired) -> dict[str, FieldViolation]:
+    async def _apply_queues(self, store: Store, desired: DesiredState) -> dict[str, FieldViolation]:
         """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
         self._applied = self._backend.store = store
         self._desired = desired

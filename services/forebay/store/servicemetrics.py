@@ -6,7 +6,7 @@ from itertools import chain
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.queueing.figures import Figures
+from forebay.store.queueing.store_snapshot import StoreSnapshot
 
 PREFIX = "forebay_store"
 KINDS = ("MEMORY", "DISK")
@@ -49,7 +49,7 @@ _STATES = {
 }
 
 
-def service_metrics(snapshot: Figures, queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
+def service_metrics(snapshot: StoreSnapshot, queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     """Return all metrics for a snapshot of the store and its queues."""
     return chain(_queues(queues), _alarms(snapshot), _storage(snapshot))
 
@@ -89,7 +89,7 @@ def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:
     return heads
 
 
-def _alarms(snapshot: Figures) -> Iterable[Metric]:
+def _alarms(snapshot: StoreSnapshot) -> Iterable[Metric]:
     raised = {alarm.kind for alarm in snapshot.alarms}
     alarms = GaugeMetricFamily(f"{PREFIX}_alarm", "1 while this alarm blocks publishers, else 0.", labels=["kind"])
     for kind in KINDS:
@@ -102,7 +102,7 @@ def _alarms(snapshot: Figures) -> Iterable[Metric]:
     yield _gauge("disk_limit_bytes", "Free space below which publishers are blocked.", snapshot.disk_limit)
 
 
-def _storage(snapshot: Figures) -> Iterable[Metric]:
+def _storage(snapshot: StoreSnapshot) -> Iterable[Metric]:
     stats = snapshot.persistent
     yield _gauge(
         "kept_messages", "Message bodies in the message store, excluding those embedded in indexes.", stats.messages

@@ -11,11 +11,11 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as GeneratedServicer
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
-from forebay.runtime.first_request import opening_of
+from forebay.runtime.first_request import read_first_request
 from forebay.store.consumestream import ConsumeStream
 from forebay.store.publishstream import PublishStream
-from forebay.store.queueing.figures import Figures
 from forebay.store.queueing.messages import PublishBatch, read_batch
+from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.sessions import QueueHub
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ class StoreServicer(GeneratedServicer):
     ) -> AsyncIterator[pb.PublishResponse]:
         """Serve a Publish stream. Requests arrive as `PublishBatch` values."""
         hub = self._require_hub()
-        if (first_request := await opening_of(requests, self._ending, shutdown_error)) is None:
+        if (first_request := await read_first_request(requests, self._ending, shutdown_error)) is None:
             return
         check_name("publisher", first_request.publisher)
         stream = PublishStream(hub.publisher(first_request.publisher), self._blocked)
@@ -83,7 +83,7 @@ class StoreServicer(GeneratedServicer):
     ) -> AsyncIterator[bytes]:
         """Serve a Consume stream. Responses are already serialised."""
         hub = self._require_hub()
-        if (first_request := await opening_of(requests, self._ending, shutdown_error)) is None:
+        if (first_request := await read_first_request(requests, self._ending, shutdown_error)) is None:
             return
         check_start(first_request)
         stream = ConsumeStream(hub.attach(first_request.start, peer_name(context)))
@@ -140,7 +140,7 @@ def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
     server.add_registered_method_handlers(SERVICE, handlers)
 
 
-def store_status(snapshot: Figures, members: Sequence[str] = ()) -> pb.GetStoreResponse:
+def store_status(snapshot: StoreSnapshot, members: Sequence[str] = ()) -> pb.GetStoreResponse:
     """Build a GetStore response."""
     stats = snapshot.persistent, snapshot.transient
     return pb.GetStoreResponse(

@@ -11,10 +11,10 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FieldViolation, ServiceError
 from forebay.runtime.tasks import Supervisor
 from forebay.store.mirroring.followers import Followers
-from forebay.store.queueing.figures import Figures
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import Storage, StoredQueue
+from forebay.store.queueing.store_snapshot import StoreSnapshot
 
 
 class PublisherSession(Protocol):
@@ -124,7 +124,7 @@ class QueueHub(Protocol):
         """Return the details of a queue. Raises `NotFoundError`."""
         ...
 
-    def snapshot(self) -> Figures:
+    def snapshot(self) -> StoreSnapshot:
         """Return the current store-wide statistics."""
         ...
 

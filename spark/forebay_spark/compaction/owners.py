@@ -8,9 +8,9 @@ from forebay.runtime.garbage_collection import collection_paused
 from forebay.spill import Kind, SpillError
 from forebay.spill.compaction import Compactor, Input, Output, Plan
 from forebay_spark.compaction.compaction import CompactionLimits, CompactionResult, compact
+from forebay_spark.compaction.spill_location import SpillLocation
 from forebay_spark.compaction.stats import CompactionStats, count_mismatch_message, failure_stats
 from forebay_spark.compaction.tokens import append_times
-from forebay_spark.place import SpillPlace
 
 MAX_ATTEMPTS = 3
 """Attempts per owner. An attempt is aborted if the service drains the input meanwhile."""
@@ -23,7 +23,7 @@ KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 class CompactionTask:
     """The parameters for compacting the owners at one location."""
 
-    location: SpillPlace
+    location: SpillLocation
     limits: CompactionLimits
     rotate_bytes: int
     """Target size of each output stream."""

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.owners import CompactionTask, compact_owners
+from forebay_spark.compaction.spill_location import SpillLocation, add_location_arguments, parse_locations
 from forebay_spark.compaction.split import compact_split
 from forebay_spark.compaction.stats import CompactionStats
-from forebay_spark.place import SpillPlace, add_places, places
 from forebay_spark.runtime.arguments import duration, size
 from forebay_spark.runtime.progress import progress
 from forebay_spark.runtime.result import JobResult
@@ -35,7 +35,7 @@ TASKS_PER_CORE = 4
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     """Add the job's options."""
-    add_places(parser)
+    add_location_arguments(parser)
     parser.add_argument(
         "--max-age",
         type=duration,
@@ -70,7 +70,7 @@ def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
     tasks = [
         CompactionTask(location, limits, options.rotate_bytes)
-        for location in places(options)
+        for location in parse_locations(options)
         if location.service in ARTICLE_SERVICES
     ]
     return sum((_compact(spark, task, options.task_bytes) for task in tasks), CompactionStats()).to_result()
@@ -87,7 +87,7 @@ def _oldest(age: timedelta | None) -> int | None:
     return None if age is None else round((time.time() - age.total_seconds()) * 1000)
 
 
-def _sizes(location: SpillPlace) -> dict[str, int]:
+def _sizes(location: SpillLocation) -> dict[str, int]:
     """Return the bytes to compact for each owner."""
     with location.connect() as compactor:
         plans = map(compactor.plan, compactor.owners())

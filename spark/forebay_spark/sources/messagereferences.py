@@ -47,7 +47,7 @@ class FeedReferences:
         """Divide the segments into about `count` parts or more."""
         if self._feed is None:
             return []
-        numbers = _numbers(self._feed / logsegment.FOLDER, logsegment.segment_number)
+        numbers = _numbers(self._feed / logsegment.DIRECTORY, logsegment.segment_number)
         group = min(MAX_PART_SEGMENTS, max(len(numbers) // count, 1))
         return [SegmentGroup(numbers[first : first + group], first == 0) for first in range(0, len(numbers), group)]
 
@@ -108,7 +108,7 @@ class _LogReader:
         return self._describe(name, data, gaps)
 
     def _journal(self) -> tuple[str, bytes]:
-        while numbers := _numbers(self._feed / releases.FOLDER, releases.journal_number):
+        while numbers := _numbers(self._feed / releases.DIRECTORY, releases.journal_number):
             name = releases.journal_name(numbers[-1])
             try:
                 return name, (self._feed / name).read_bytes()

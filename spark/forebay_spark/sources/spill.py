@@ -24,10 +24,10 @@ from forebay.spill import Kind
 from forebay.spill.compaction import Input, Output, Plan, Reason
 from forebay_spark.compaction.columns import COLUMNS, EntryColumns, SegmentOrigin, schema_ddl
 from forebay_spark.compaction.plans import parse_plan
+from forebay_spark.compaction.spill_location import SpillLocation
 from forebay_spark.compaction.staged import StagedStreams
 from forebay_spark.compaction.tokens import HEADER, append_times
 from forebay_spark.errors import AbortedError, OptionError
-from forebay_spark.place import SpillPlace
 
 FORMAT = "forebay.spill"
 READ_BATCH = 10_000
@@ -64,7 +64,7 @@ class SpillSource(DataSource):
         unknown = set(schema.names) - set(COLUMNS)
         if unknown:
             raise OptionError(f"schema: unknown columns {', '.join(sorted(unknown))}: choose from {', '.join(COLUMNS)}")
-        location = SpillPlace.of(self.options)
+        location = SpillLocation.of(self.options)
         return SpillReader(location, schema.names, load_plans(location, self.options.get("owner")))
 
     def writer(self, schema: StructType, overwrite: bool) -> DataSourceArrowWriter:
@@ -75,7 +75,7 @@ class SpillSource(DataSource):
         if missing:
             raise OptionError(f"missing options that are required for writing: {', '.join(missing)}")
         plan, rotate = parse_plan(self.options["plan"]), int(self.options["rotateBytes"])
-        return SpillWriter(SpillPlace.of(self.options), plan, rotate)
+        return SpillWriter(SpillLocation.of(self.options), plan, rotate)
 
 
 @dataclass(frozen=True)
@@ -91,7 +91,7 @@ class SpillPartition(InputPartition):
 class SpillReader(DataSourceReader):
     """Reads the input of compaction plans. Entries drained or dropped since planning are omitted."""
 
-    def __init__(self, location: SpillPlace, columns: Sequence[str], plans: Sequence[Plan]) -> None:
+    def __init__(self, location: SpillLocation, columns: Sequence[str], plans: Sequence[Plan]) -> None:
         self._location = location
         self._columns = columns
         self._plans = plans
@@ -117,7 +117,7 @@ class SpillReader(DataSourceReader):
                 yield EntryColumns(origin, batch.ids, batch.entries).batch(self._columns)
 
 
-def load_plans(location: SpillPlace, owner: str | None) -> list[Plan]:
+def load_plans(location: SpillLocation, owner: str | None) -> list[Plan]:
     """Return a plan for one owner, or for all if `owner` is None. Raises `SpillError`."""
     with location.connect() as compactor:
         return [compactor.plan(name) for name in (compactor.owners() if owner is None else [owner])]
@@ -135,7 +135,7 @@ def id_ranges(part: Input, max_entries: int) -> list[tuple[bytes | None, bytes |
 class SpillWriter(DataSourceArrowWriter):
     """Writes temporary streams, and swaps them for the plan's input on commit."""
 
-    def __init__(self, location: SpillPlace, plan: Plan, rotate_bytes: int) -> None:
+    def __init__(self, location: SpillLocation, plan: Plan, rotate_bytes: int) -> None:
         self._location = location
         self._plan = plan
         self._rotate_bytes = rotate_bytes

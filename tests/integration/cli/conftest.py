@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest_asyncio
 
-from forebay.cli.plainmessage import plain
+from forebay.cli.output import message_to_dict
 from forebay.client import OutfeedClient
 
 from .command import Running, forebay, quickstart, started
@@ -25,7 +25,7 @@ class Site:
     async def peers(self):
         """The peers by name."""
         async with OutfeedClient.connect(f"127.0.0.1:{self.port}") as client:
-            return {peer.name: plain(peer) for peer in await client.peers()}
+            return {peer.name: message_to_dict(peer) for peer in await client.peers()}
 
     def rewrite(self, name: str, old: str, new: str) -> None:
         """Change a file."""

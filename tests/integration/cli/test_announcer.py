@@ -6,7 +6,7 @@ import json
 import pytest
 import yaml
 
-from forebay.cli.plainmessage import short_name
+from forebay.cli.output import enum_name
 from forebay.client import AnnouncerClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.runtime.document import ConfigDocument, encode
@@ -65,7 +65,7 @@ class Example:
     async def conditions(self):
         """The conditions of the forwarders, by name."""
         async with AnnouncerClient.connect(f"127.0.0.1:{self.grpc}") as client:
-            return {each.name: short_name(CONDITION, each.condition) for each in await client.forwarders()}
+            return {each.name: enum_name(CONDITION, each.condition) for each in await client.forwarders()}
 
     async def becomes(self, conditions):
         """Wait until forwarders have these conditions."""

@@ -6,15 +6,15 @@ from datetime import UTC, datetime
 
 import pytest
 
-from forebay.announcer.configuration import Surroundings as AnnouncerSurroundings
+from forebay.announcer.configuration import AnnouncerEnvironment
 from forebay.announcer.service import AnnouncerService
-from forebay.conduit.configuration import Surroundings as ConduitSurroundings
+from forebay.conduit.configuration import ConduitEnvironment
 from forebay.conduit.service import ConduitNodeService
-from forebay.outfeed.configuration import Surroundings
+from forebay.outfeed.configuration import OutfeedEnvironment
 from forebay.outfeed.service import OutfeedService
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.router.configuration import Surroundings as RouterSurroundings
+from forebay.router.configuration import RouterEnvironment
 from forebay.router.service import RouterService
 from forebay.runtime import ConfigDocument, GrpcSettings, Host, HostSettings
 from forebay.store.queueing.hub import open_hub
@@ -41,7 +41,7 @@ from support.common.ports import free_port
 
 SERVICE = "news/main-outfeed"
 NAME = server_name("main-outfeed", "news")
-SURROUNDINGS = Surroundings(lambda _: "", lambda _: "127.0.0.1")
+ENVIRONMENT = OutfeedEnvironment(lambda _: "", lambda _: "127.0.0.1")
 
 
 @pytest.fixture
@@ -70,7 +70,7 @@ async def serving(service, tls):
 @pytest.fixture
 async def host(tls, tmp_path):
     """An outfeed that waits for its configuration."""
-    async with serving(OutfeedService(("news", "main"), tmp_path / "data", SURROUNDINGS), tls) as host:
+    async with serving(OutfeedService(("news", "main"), tmp_path / "data", ENVIRONMENT), tls) as host:
         yield host
 
 
@@ -201,7 +201,7 @@ async def test_the_forwarders_and_the_queue_of_an_announcer_are_seen_whatever_it
 ):
     rules = [{"principal": "panel.news.client.forebay", "methods": ["Scrape"]}]
     silent = {"http": {"enabled": False}, "udp": {"enabled": False}}
-    service = AnnouncerService(("news", "main"), tmp_path / "data", AnnouncerSurroundings(lambda _: ""))
+    service = AnnouncerService(("news", "main"), tmp_path / "data", AnnouncerEnvironment(lambda _: ""))
     async with serving(service, tls) as host:
         client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
         spec = announcer(access=rules, listeners=silent)
@@ -216,7 +216,7 @@ async def test_the_forwarders_and_the_queue_of_an_announcer_are_seen_whatever_it
 
 async def test_a_router_and_its_links_are_seen_whatever_its_rules_of_access(tls, clients, tmp_path):
     rules = [{"principal": "panel.news.client.forebay", "methods": ["ListThreads"]}]
-    service = RouterService(("news", "main"), tmp_path / "data", RouterSurroundings(tls=tls))
+    service = RouterService(("news", "main"), tmp_path / "data", RouterEnvironment(tls=tls))
     async with serving(service, tls) as host:
         client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
         documents = router(access=rules), routerlink("west", suspended=True)
@@ -228,7 +228,7 @@ async def test_a_router_and_its_links_are_seen_whatever_its_rules_of_access(tls,
 
 async def test_a_node_of_conduit_is_seen_whatever_its_rules_of_access(tls, clients, tmp_path):
     rules = [{"principal": "panel.news.client.forebay", "methods": ["Attach"]}]
-    service = ConduitNodeService(("news", "main"), tmp_path / "data", ConduitSurroundings())
+    service = ConduitNodeService(("news", "main"), tmp_path / "data", ConduitEnvironment())
     async with serving(service, tls) as host:
         client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
         document = conduitnode(access=rules, peerId="0a0b", listeners={"udp": {"port": free_port()}})

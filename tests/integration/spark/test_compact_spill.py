@@ -12,15 +12,15 @@ from pyspark.sql import SparkSession
 from redis import Redis
 
 from forebay.announcer.forwarding.job import Job
-from forebay.announcer.lasting.digest import NO_DIGEST
-from forebay.announcer.lasting.jobcodec import Times, encode
+from forebay.announcer.persistence.digest import NO_DIGEST
+from forebay.announcer.persistence.jobcodec import ClockReading, encode
 from forebay.spill.keys import Kind, OwnerKeys, registry_key
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.owners import CompactionTask
 from forebay_spark.compaction.plans import serialize_plan
+from forebay_spark.compaction.spill_location import SpillLocation
 from forebay_spark.compaction.split import compact_split
 from forebay_spark.jobs import compact_spill
-from forebay_spark.place import SpillPlace
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.sources.spill import SpillSource
 from support.announcer.forwardings import announce
@@ -96,7 +96,7 @@ def test_a_split_owner_becomes_the_same(spark, client, valkey, found: Contents, 
     client.flushall()
     fill(client, "peer", found)
     rules = CompactionLimits(oldest, most)
-    stats = compact_split(spark, "peer", CompactionTask(SpillPlace(SERVICE, UID, valkey.url), rules, 500))
+    stats = compact_split(spark, "peer", CompactionTask(SpillLocation(SERVICE, UID, valkey.url), rules, 500))
     result = wanted(found, rules)
     assert stats.failures == ()
     assert data(client, "peer") == {kind: part.entries for kind, part in result.items()}
@@ -113,7 +113,7 @@ def test_nothing_spilled_is_nothing_done(spark, valkey) -> None:
 @pytest.mark.parametrize("service", ["announcer", "router"])
 def test_what_is_no_article_is_left_alone(spark, client, valkey, service) -> None:
     """They are no articles: to sort them, or to drop what looks like a repeat or old, would lose announces."""
-    times, clear = Times(0.0, EPOCH / 1000), {Kind.BACKLOG: [numbered(0, 5, 2)]}
+    times, clear = ClockReading(0.0, EPOCH / 1000), {Kind.BACKLOG: [numbered(0, 5, 2)]}
     told = [announce(f"t{number}", uploaded=9 - number, numwant=number) for number in range(10)]
     jobs = [encode(Job(each, "f0", 0.0), NO_DIGEST, times) for each in told]
     segments = [[(b"%d-%d" % (EPOCH + number, 0), job) for number, job in enumerate(jobs)] for _ in range(2)]
@@ -198,7 +198,7 @@ def test_rows_can_be_read_as_any_other_data(spark, client, valkey) -> None:
 
 def test_rows_can_be_written_in_the_place_of_what_a_plan_has(spark, client, valkey) -> None:
     fill(client, "peer", {Kind.BACKLOG: [numbered(0, 3), numbered(3, 3)]})
-    place = SpillPlace(SERVICE, UID, valkey.url)
+    place = SpillLocation(SERVICE, UID, valkey.url)
     with place.connect() as compactor:
         plan = compactor.plan("peer")
     spark.dataSource.register(SpillSource)

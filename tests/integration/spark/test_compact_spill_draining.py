@@ -8,9 +8,9 @@ import pytest
 from forebay.spill import Kind, Spool, SpoolSettings
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.owners import CompactionTask
+from forebay_spark.compaction.spill_location import SpillLocation
 from forebay_spark.compaction.split import compact_split
 from forebay_spark.jobs import compact_spill
-from forebay_spark.place import SpillPlace
 from integration.spill.conftest import connect, drain
 from support.spill.contents import SERVICE, UID, token
 from support.spill.strategies import EPOCH
@@ -44,7 +44,7 @@ async def drain_and_append(spool: Spool, compacted: asyncio.Event) -> list[bytes
 
 
 async def test_nothing_is_lost_doubled_or_put_behind_what_came_later(spark, valkey) -> None:
-    work = CompactionTask(SpillPlace(SERVICE, UID, valkey.url), CompactionLimits(), 5000)
+    work = CompactionTask(SpillLocation(SERVICE, UID, valkey.url), CompactionLimits(), 5000)
 
     def compact() -> None:
         for _ in range(3):

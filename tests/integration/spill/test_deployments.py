@@ -14,7 +14,7 @@ from forebay.runtime.errors import FieldError
 from forebay.spill import Kind, SpillCheckError, SpillUnavailableError
 from forebay.spill.resource import resolve_url
 from forebay_operator.resources.purge import server
-from forebay_spark.place import SpillPlace, add_places, places
+from forebay_spark.compaction.spill_location import SpillLocation, add_location_arguments, parse_locations
 from integration.spill.conftest import connect, drain
 from support.common.authority import Authority
 from support.common.eventually import eventually
@@ -58,7 +58,7 @@ async def sentinel_of(port, *acl):
 
 def job_owners(place):
     """Connect as a Spark executor does, which receives the place as options."""
-    with SpillPlace.of(place.options()).connect() as compactor:
+    with SpillLocation.of(place.options()).connect() as compactor:
         return compactor.owners()
 
 
@@ -70,7 +70,7 @@ async def assert_usable(url):
         await spool.load()
         await spool.append(Kind.BACKLOG, [b"entry"])
         await spool.release()
-    assert await asyncio.to_thread(job_owners, SpillPlace("outfeed", "uid", url)) == ["peer"]
+    assert await asyncio.to_thread(job_owners, SpillLocation("outfeed", "uid", url)) == ["peer"]
 
 
 @pytest.mark.parametrize(
@@ -92,7 +92,7 @@ async def test_a_wrong_sentinel_password_is_reported_without_it_and_can_be_corre
     async with sentinel_of(valkey.port, "default >right") as port:
         url = f"redis+sentinel://127.0.0.1:{port}/main?sentinel_password="
         with pytest.raises(SpillUnavailableError) as caught:
-            await asyncio.to_thread(job_owners, SpillPlace("outfeed", "uid", url + "hush"))
+            await asyncio.to_thread(job_owners, SpillLocation("outfeed", "uid", url + "hush"))
         async with connect(url + "hush", ready=False) as spill:
             await eventually(lambda: "password" in spill.problem)
             assert "hush" not in spill.problem + str(caught.value)
@@ -124,8 +124,8 @@ async def test_the_operators_jobs_reach_a_hosted_server_with_certificates(secret
         spill = given_spill(url=f"rediss://127.0.0.1:{port}", tls=TLS, persistence="optional")
         await assert_usable(service_url(spill, secret))
         arguments, parser = mounted(spill, secret, tmp_path), ArgumentParser()
-        add_places(parser)
-        (place,) = places(parser.parse_args(["--uid", "uid", *arguments]))
+        add_location_arguments(parser)
+        (place,) = parse_locations(parser.parse_args(["--uid", "uid", *arguments]))
         assert await asyncio.to_thread(job_owners, place) == ["peer"]
         program = Path(sys.executable).with_name("forebay")
         purge = await asyncio.create_subprocess_exec(program, "spill", "purge", "outfeed", "uid", *arguments)

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.spill import DeadLetter, Depth, Kind, LeaseLostError
-from forebay.spill.losses import REPORT_SECONDS, Losses
+from forebay.spill.metrics import REPORT_SECONDS, LossTracker
 from integration.spill.conftest import contents, drain
 from support.common.eventually import eventually
 from support.spill.damage import on_keys, snapshot
@@ -117,7 +117,7 @@ async def test_entries_before_the_checkpoint_as_released_versions_leave_them_are
 
 def test_a_loss_leaves_the_status_after_a_while_and_stays_in_the_metrics():
     now = 0.0
-    losses = Losses(lambda: now)
+    losses = LossTracker(lambda: now)
     losses.record("peer", 3)
     assert "at least 3 entries" in losses.degradations("")[0].message
     now = REPORT_SECONDS

@@ -10,7 +10,7 @@ from yarl import URL
 
 from forebay.announcer import service, tracker
 from forebay.announcer.forwarding import worker_pool
-from forebay.announcer.lasting.swarm_store import SwarmStore
+from forebay.announcer.persistence.swarm_store import SwarmStore
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from support.announcer.server import AnnouncerServer, create_announcer
 from support.common.harness import Factory

@@ -5,7 +5,7 @@ from random import Random
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses, queue_status
 
@@ -30,7 +30,7 @@ def spec(name="one", url="http://tracker.example/announce", **fields):
     return ForwarderSpec(name, url, **fields)
 
 
-def failure(cause=Cause.SERVER_ERROR, wait=None, reason="no"):
+def failure(cause=FailureCause.SERVER_ERROR, wait=None, reason="no"):
     return UpstreamFailure(cause, reason, wait)
 
 

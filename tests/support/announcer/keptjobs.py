@@ -10,7 +10,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.settings import ForwardingSettings
-from forebay.announcer.lasting.job_store import JobStore
+from forebay.announcer.persistence.job_store import JobStore
 from forebay.runtime import Clock
 from forebay.spill import Spill, SpillSettings
 from support.announcer.forwardings import announce, spec

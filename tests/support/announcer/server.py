@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.announcer import tracker
-from forebay.announcer.configuration import Surroundings
+from forebay.announcer.configuration import AnnouncerEnvironment
 from forebay.announcer.service import AnnouncerService
 from forebay.client import AnnouncerClient
 from support.common.harness import NAMESPACE, Factory, ServiceHarness
@@ -49,4 +49,4 @@ class AnnouncerServer(ServiceHarness):
 def create_announcer(data: Path) -> AnnouncerService:
     """Runs in the service's own process."""
     tracker.SYNC_TIMEOUT = 20.0  # tests rely on GetQueue to wait for a slow Redis
-    return AnnouncerService((NAMESPACE, NAME), data, Surroundings(lambda _: ""))
+    return AnnouncerService((NAMESPACE, NAME), data, AnnouncerEnvironment(lambda _: ""))

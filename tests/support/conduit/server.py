@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.client.conduitservice import ConduitClient
-from forebay.conduit.configuration import Surroundings
+from forebay.conduit.configuration import ConduitEnvironment
 from forebay.conduit.service import ConduitNodeService
 from support.common.harness import NAMESPACE, Factory, InProcessHarness, ServiceHarness
 from support.common.ports import free_port
@@ -49,4 +49,4 @@ class ConduitServer(InProcessHarness, ConduitProcess):
 
 
 def _create(name: str, data: Path) -> ConduitNodeService:
-    return ConduitNodeService((NAMESPACE, name), data, Surroundings())
+    return ConduitNodeService((NAMESPACE, name), data, ConduitEnvironment())

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from forebay.outfeed.sending.ending import Cause, CloseReason
+from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.feed import Outcome
 from support.outfeed.recordingfeed import tokens
 
@@ -39,7 +39,7 @@ class FakeConnection:
         self.close_requested = True
         self.ended, self.grace = reason, grace
         if not grace or not self.unanswered:
-            self.end(reason, Cause.WANTED)
+            self.end(reason, CloseCause.WANTED)
 
     # What the test has happen
 
@@ -52,7 +52,7 @@ class FakeConnection:
         """The peer answers about one article."""
         self.feed.settle(outcome, tokens(1), reply)
 
-    def end(self, reason: str = "the connection broke", cause: Cause = Cause.CONNECTION_LOST) -> None:
+    def end(self, reason: str = "the connection broke", cause: CloseCause = CloseCause.CONNECTION_LOST) -> None:
         """The connection is gone."""
         self.capacity = 0
         self.feed.down(self, CloseReason(cause, reason))

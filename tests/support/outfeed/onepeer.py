@@ -17,7 +17,7 @@ from forebay.outfeed.peering.spool_supervisor import SpoolSupervisor
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.token import decode
 from forebay.spill import Entry, Kind, SpillFullError, Spool, SpoolSettings
-from forebay.spill.deadletter import decode as decode_letter
+from forebay.spill.spool.dead_letters import decode as decode_letter
 from support.common.fakeclock import FakeClock, settle
 from support.common.powerloss import PowerLossDisk
 from support.outfeed.feedlogs import SETTINGS, end, record

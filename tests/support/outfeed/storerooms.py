@@ -6,15 +6,15 @@ from datetime import timedelta
 from pathlib import Path
 
 from forebay.msgstore import MessageStoreError
-from forebay.outfeed.storeroom import Storeroom
+from forebay.outfeed.article_storage import ArticleStorage
 
 LOG_LIMIT = 1 << 30
 
 
 @asynccontextmanager
-async def opened(folder: Path, clock, *, log_limit: int = LOG_LIMIT) -> AsyncIterator[Storeroom]:
+async def opened(folder: Path, clock, *, log_limit: int = LOG_LIMIT) -> AsyncIterator[ArticleStorage]:
     """A storeroom that is closed at the end, whatever the test did to it."""
-    storage = await Storeroom.open(folder, log_limit, timedelta(days=10), clock)
+    storage = await ArticleStorage.open(folder, log_limit, timedelta(days=10), clock)
     try:
         yield storage
     finally:

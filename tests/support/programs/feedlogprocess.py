@@ -32,7 +32,7 @@ async def main(folder: str, number: int) -> None:
         number += BATCH
         if number % 1000 == 0:
             log.history_mark = log.head - 1
-            await log.tidy()
+            await log.maintain()
 
 
 if __name__ == "__main__":

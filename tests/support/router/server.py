@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.client.router import Process, ProcessSettings, RouterClient
-from forebay.router.configuration import Surroundings
+from forebay.router.configuration import RouterEnvironment
 from forebay.router.service import RouterService
 from forebay.runtime import BackoffSettings
 from support.common.harness import NAMESPACE, Factory, InProcessHarness
@@ -25,7 +25,7 @@ class RouterServer(InProcessHarness):
         self.key = "a key of 32 octets, more or less"
 
     def factory(self) -> Factory:
-        return partial(RouterService, (NAMESPACE, self.name), self.data, Surroundings(None, "127.0.0.1"))
+        return partial(RouterService, (NAMESPACE, self.name), self.data, RouterEnvironment(None, "127.0.0.1"))
 
     def secret_data(self) -> dict[str, dict[str, str]]:
         return {"links": {"key": self.key}} if self.key else {}

@@ -29,9 +29,9 @@ from forebay.spill import (
     SpoolState,
     StateEvent,
 )
-from forebay.spill.deadletter import decode
 from forebay.spill.durable import SyncRound
-from forebay.spill.losses import Losses
+from forebay.spill.metrics import LossTracker
+from forebay.spill.spool.dead_letters import decode
 from forebay.spill.spool.metadata import ResendWindow
 from support.spill.compacting import Choose
 
@@ -494,7 +494,7 @@ class MemorySpill:
     def __init__(self, redis: MemoryRedis) -> None:
         self.redis = redis
         self.metrics = SpillMetrics()
-        self.losses = Losses()
+        self.losses = LossTracker()
         self._spools: dict[str, MemorySpool] = {}
         self._listeners: list[Callable[[StateEvent], None]] = []
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
-from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.messages import forwarder, paused, peer, queue, read_announce, swarm, tracker_origin
 from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
@@ -94,8 +94,8 @@ def test_a_forwarder_that_answered():
 @pytest.mark.parametrize(
     ("cause", "condition", "suspended"),
     [
-        (Cause.REJECTED, pb.FORWARDER_CONDITION_DISABLED, 0),
-        (Cause.TOO_MANY_REQUESTS, pb.FORWARDER_CONDITION_SUSPENDED, 300),
+        (FailureCause.REJECTED, pb.FORWARDER_CONDITION_DISABLED, 0),
+        (FailureCause.TOO_MANY_REQUESTS, pb.FORWARDER_CONDITION_SUSPENDED, 300),
     ],
     ids=["disabled", "suspended"],
 )

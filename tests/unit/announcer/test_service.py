@@ -2,10 +2,10 @@
 
 from types import SimpleNamespace
 
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.service import degradations
 from forebay.api import read_objects
-from forebay.spill.losses import Losses
+from forebay.spill.metrics import LossTracker
 from support.announcer.forwardings import spec
 from support.common.manifests import announcer, spill
 
@@ -21,8 +21,8 @@ async def test_nothing_as_a_rule(make_tracker):
 
 async def test_disabled_forwarders_with_their_reasons_and_suspended_ones_not(make_tracker):
     tracker = make_tracker(spec("one"), spec("two"))
-    tracker.dispatcher.forwarders.get("one").disable(Cause.REJECTED, "HTTP 404")
-    tracker.dispatcher.forwarders.get("two").suspend(9999.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    tracker.dispatcher.forwarders.get("one").disable(FailureCause.REJECTED, "HTTP 404")
+    tracker.dispatcher.forwarders.get("two").suspend(9999.0, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     message = "the forwarder is disabled (HTTP 404): fix the cause, then enable it or change its spec"
     assert found(tracker) == [("ForwarderDisabled", "Forwarder", "one", message)]
 
@@ -31,7 +31,7 @@ async def test_a_spill_that_is_away(make_tracker):
     tracker = make_tracker()
     ((reason, kind, name, _),) = found(tracker, spillRef={"name": "main"})
     assert (reason, kind, name) == ("SpillUnavailable", "Spill", "main")
-    tracker.jobs = SimpleNamespace(losses=Losses(), problem="refused", spilled=0)
+    tracker.jobs = SimpleNamespace(losses=LossTracker(), problem="refused", spilled=0)
     ((reason, *_, message),) = found(tracker, spillRef={"name": "main"})
     assert (reason, message) == (
         "SpillUnavailable",

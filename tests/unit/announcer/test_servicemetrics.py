@@ -2,7 +2,7 @@
 
 from prometheus_client import CollectorRegistry, generate_latest
 
-from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.servicemetrics import service_metrics
 from support.announcer.forwardings import announce, failure, spec
 
@@ -85,8 +85,8 @@ async def test_every_count_of_the_queue(make_tracker):
 async def test_each_forwarder_has_one_condition(make_tracker):
     tracker = make_tracker(spec("off"), spec("rests"), spec("works"))
     forwarders = tracker.dispatcher.forwarders
-    forwarders.get("off").disable(Cause.REJECTED, "no")
-    forwarders.get("rests").suspend(9999.0, Cause.TOO_MANY_REQUESTS, "later")
+    forwarders.get("off").disable(FailureCause.REJECTED, "no")
+    forwarders.get("rests").suspend(9999.0, FailureCause.TOO_MANY_REQUESTS, "later")
     forwarders.get("works").times.add(0.5, 900.0, 1000.0)
     found = samples(tracker)
     on = {key[1:] for key, value in found.items() if key[0] == "forwarder_status" and value}
@@ -98,7 +98,7 @@ async def test_each_forwarder_has_one_condition(make_tracker):
 
 async def test_answers_are_counted_as_they_come(make_tracker):
     tracker = make_tracker(spec("one"))
-    for outcome in (UpstreamResponse(interval=900.0), failure(Cause.REJECTED)):
+    for outcome in (UpstreamResponse(interval=900.0), failure(FailureCause.REJECTED)):
         tracker.dispatcher.handle_announce(announce(str(outcome)), lambda _: True, 1000.0)
         tracker.dispatcher.finish_job(tracker.dispatcher.take(1000.0).job, outcome, 1001.0)
     found = samples(tracker)

@@ -7,7 +7,7 @@ from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupExport
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
-from forebay.outfeed.storeroom import Storeroom
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.runtime import SystemClock
 from support.outfeed.feedlogs import key, records
 
@@ -16,7 +16,7 @@ OUTFEED = {"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "hub"}, "s
 
 async def test_the_restored_history_has_exactly_the_restored_articles(tmp_path):
     settings = (1 << 30, timedelta(days=1), SystemClock())
-    source = await Storeroom.open(tmp_path / "source", *settings)
+    source = await ArticleStorage.open(tmp_path / "source", *settings)
     await source.feedlog.add_peer("west")
 
     async def accept(number):
@@ -30,7 +30,7 @@ async def test_the_restored_history_has_exactly_the_restored_articles(tmp_path):
         await accept(len(chunks))
     await source.close()
     restore(ArchiveReader(BytesIO(b"".join(chunks))), tmp_path / "target")
-    target = await Storeroom.open(tmp_path / "target", *settings)
+    target = await ArticleStorage.open(tmp_path / "target", *settings)
     seen = [key(number) for number in range(len(chunks) + 1) if target.history.seen(key(number))]
     logged = [each for each, _ in target.feedlog.articles()]
     await target.close()

@@ -17,16 +17,16 @@ from forebay.announcer.servicemetrics import service_metrics as announcer_metric
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import AnnouncerSpec
 from forebay.conduit.clients.attachments import Attachments
-from forebay.conduit.clients.tally import Tally as ConduitTally
+from forebay.conduit.clients.sample_counters import SampleCounters as ConduitTally
+from forebay.conduit.core.authenticator import Authentication
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.core.node import Node
-from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.servicemetrics import service_metrics as conduit_metrics
 from forebay.msgstore import StoreStats
-from forebay.outfeed.incoming.feeder import ListenerCounts
-from forebay.outfeed.sending.ending import Cause
+from forebay.outfeed.incoming.listener import ListenerCounts
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.servicemetrics import service_metrics
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.router.servicemetrics import service_metrics as router_metrics
@@ -38,7 +38,7 @@ from forebay.runtime.revisions import Revisions
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
-from forebay.store.queueing.figures import Figures
+from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.servicemetrics import service_metrics as store_metrics
 from forebay_operator.compactions import RunCounts
 from forebay_operator.metrics import Metrics, QueueCollector, RunCollector
@@ -67,9 +67,9 @@ async def of_an_outfeed(folder: Path, connections: Connections) -> AsyncIterator
     async with rooms.house(folder) as house:
         await house.add("east")
         await house.offer("one")
-        connections.last.end("481 no", Cause.AUTH_FAILED)
+        connections.last.end("481 no", CloseCause.AUTH_FAILED)
         for peer in house.rooms.peers:
-            peer.feed.ledger.dropped["maxAge"] += 1
+            peer.feed.counters.dropped["maxAge"] += 1
         registry.register(LoopCollector(lambda: service_metrics(house.rooms, listener, 0)))
         yield shown_by(registry)
 
@@ -79,9 +79,9 @@ def of_a_store() -> Labels:
     registry = make_registry()
     queue = pb.QueueStatus(name="orders", state=pb.QUEUE_STATE_RUNNING)
     queue.head_time.GetCurrentTime()
-    zeros = {each.name: 0 for each in fields(Figures)}
+    zeros = {each.name: 0 for each in fields(StoreSnapshot)}
     stats = StoreStats(**{each.name: 0 for each in fields(StoreStats)})
-    figures = Figures(**zeros | {"persistent": stats, "transient": stats, "alarms": [pb.Alarm(kind="DISK")]})
+    figures = StoreSnapshot(**zeros | {"persistent": stats, "transient": stats, "alarms": [pb.Alarm(kind="DISK")]})
     registry.register(LoopCollector(lambda: store_metrics(figures, [queue])))
     return shown_by(registry)
 

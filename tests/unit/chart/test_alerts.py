@@ -5,7 +5,7 @@ import re
 import pytest
 import yaml
 
-from forebay.outfeed.sending.ending import Cause
+from forebay.outfeed.sending.close_reason import CloseCause
 from support.kube.helmchart import CHART
 
 GROUPS = yaml.safe_load((CHART / "files" / "alerts.yaml").read_text())["groups"]
@@ -39,5 +39,5 @@ def test_its_brackets_are_closed(rule):
 
 def test_what_a_connection_ended_for_is_what_connections_end_for():
     named = [reason for rule in RULES for reason in re.findall(r'peer_error{reason="(\w+)"}', rule["expr"])]
-    assert set(named) == {Cause.AUTH_FAILED, Cause.TLS_FAILED}
+    assert set(named) == {CloseCause.AUTH_FAILED, CloseCause.TLS_FAILED}
     assert len(named) == 2

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from forebay.announcer.forwarding.failurepolicy import DISABLING
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.store.servicemetrics import KINDS
 from forebay_operator.conditions.common import to_reason
 from support.common.environment import CHECKOUT
@@ -20,7 +20,7 @@ GIVEN = re.compile(
 KUBERNETES_OWN = {"Unschedulable"}
 ALARMS = {f"{kind.capitalize()}Alarm" for kind in KINDS}
 
-CAUSES = {to_reason(cause) for cause in (*DISABLING, Cause.TOO_MANY_FAILURES, Cause.TOO_MANY_REQUESTS)}
+CAUSES = {to_reason(cause) for cause in (*DISABLING, FailureCause.TOO_MANY_FAILURES, FailureCause.TOO_MANY_REQUESTS)}
 """Why a forwarder is disabled or suspended."""
 
 

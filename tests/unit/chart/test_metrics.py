@@ -45,7 +45,7 @@ def names_in(expression: str) -> set[str]:
 @pytest.fixture
 async def known(tmp_path, monkeypatch) -> Labels:
     connections = Connections()
-    monkeypatch.setattr("forebay.outfeed.peering.lines.Connection", connections)
+    monkeypatch.setattr("forebay.outfeed.peering.connection_pool.Connection", connections)
     async with of_an_outfeed(tmp_path, connections) as shown:
         pages = of_a_store(), of_a_router(), of_a_conduitnode(), await of_an_announcer(tmp_path), of_the_operator()
         return dict(item for page in (shown, *pages) for item in page.items())

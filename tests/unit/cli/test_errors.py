@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.api import ManifestError
-from forebay.cli.errors import InputError, UndoneError, describe_error, report_error
+from forebay.cli.errors import IncompleteError, InputError, describe_error, report_error
 from forebay.runtime import (
     FieldViolation,
     InvalidArgumentError,
@@ -15,7 +15,7 @@ from forebay.runtime import (
     ("error", "status", "words"),
     [
         pytest.param(InputError("no such folder", "Name another."), 2, ["no such folder"], id="input"),
-        pytest.param(UndoneError("3 were rejected"), 1, ["3 were rejected"], id="undone"),
+        pytest.param(IncompleteError("3 were rejected"), 1, ["3 were rejected"], id="undone"),
         pytest.param(ManifestError(["a.yaml:3: wrong"]), 1, ["a.yaml:3: wrong"], id="manifest"),
         pytest.param(ManifestError(["a.yaml:3: one", "a.yaml:9: two"]), 1, ["one", "two"], id="manifests"),
         pytest.param(UnavailableError("connection refused"), 3, ["connection refused"], id="away"),

@@ -4,7 +4,7 @@ import grpc
 import pytest
 from grpc.aio import AioRpcError, Metadata
 
-from forebay.client.retrying import Retrying
+from forebay.client.retrying import StreamRetry
 from forebay.runtime import BackoffSettings, InvalidArgumentError, NotFoundError, ServiceError, UnavailableError
 from forebay.runtime.interceptor import as_status
 from support.common.fakeclock import FakeClock
@@ -35,7 +35,7 @@ def clock():
 
 @pytest.fixture
 def retrying(clock):
-    return Retrying("publishing", BackoffSettings(1.0, 8.0, jitter=0), 20.0, clock)
+    return StreamRetry("publishing", BackoffSettings(1.0, 8.0, jitter=0), 20.0, clock)
 
 
 AWAY = failed(grpc.StatusCode.UNAVAILABLE)

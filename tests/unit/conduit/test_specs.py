@@ -7,7 +7,13 @@ import pytest
 from forebay.api.v1alpha1 import ConduitNode, ConduitNodeSpec
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.wire.extras import Extra
-from forebay.conduit.specs import client_settings, derive_peer_id, lasting, node_settings, transport_settings
+from forebay.conduit.specs import (
+    client_settings,
+    derive_peer_id,
+    node_settings,
+    restart_only_fields,
+    transport_settings,
+)
 from forebay.conduit.transport.endpoints import Endpoint
 from forebay.runtime.errors import FieldError
 
@@ -126,5 +132,5 @@ def test_what_clients_may_have():
     ],
 )
 def test_what_holds_until_a_restart(given, changed):
-    before, after = lasting(spec_of()), lasting(spec_of(**given))
+    before, after = restart_only_fields(spec_of()), restart_only_fields(spec_of(**given))
     assert {name for name, value in after.items() if value != before[name]} == changed

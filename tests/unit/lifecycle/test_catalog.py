@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.lifecycle import catalogfile
-from forebay.lifecycle.catalog import Catalog, Child, DataState
+from forebay.lifecycle import catalog_file
+from forebay.lifecycle.catalog import Catalog, ChildResource, DataState
 
 SERVICE = "Store", "default", "main"
 VERSION_1 = b"""{"version": 1, "kind": "Store", "namespace": "old", "name": "old", "uid": "s", "entries": [
@@ -18,7 +18,7 @@ VERSION_1 = b"""{"version": 1, "kind": "Store", "namespace": "old", "name": "old
 
 
 def children(**uids):
-    return [Child(name, uid, {}) for name, uid in uids.items()]
+    return [ChildResource(name, uid, {}) for name, uid in uids.items()]
 
 
 def served(catalog):
@@ -69,7 +69,7 @@ def test_replaced_data_never_returns_by_itself(catalog):
 def test_data_from_before_catalogs_is_matched_by_uid_and_checked():
     catalog = Catalog(*SERVICE)
     catalog.discover({"1": {}, "2": {"maxPriority": 3}})
-    conflicts = catalog.assign("s", [Child("a", "1", {}), Child("b", "2", {}, {"maxPriority": 0})])
+    conflicts = catalog.assign("s", [ChildResource("a", "1", {}), ChildResource("b", "2", {}, {"maxPriority": 0})])
     assert (served(catalog), conflicts["b"].field) == ({"a": "1"}, "spec.maxPriority")
 
 
@@ -93,11 +93,11 @@ def test_no_entry_is_lost_or_shared(steps):
 
 @pytest.mark.parametrize("content", [VERSION_1, codecs.BOM_UTF8 + VERSION_1.replace(b"\n", b"\r\n\r\n")])
 def test_format_version_1_is_read_and_written(tmp_path, content):
-    catalogfile.write(tmp_path, content)
-    catalog = catalogfile.read(tmp_path, SERVICE)
+    catalog_file.write(tmp_path, content)
+    catalog = catalog_file.read(tmp_path, SERVICE)
     assert [(each.id, each.name, each.detached_seconds) for each in catalog.detached()] == [("1", "a", 9)]
-    catalogfile.write(tmp_path, catalogfile.encode(catalog))
-    assert catalogfile.read(tmp_path, SERVICE) == catalog
+    catalog_file.write(tmp_path, catalog_file.encode(catalog))
+    assert catalog_file.read(tmp_path, SERVICE) == catalog
 
 
 @pytest.mark.parametrize(
@@ -112,6 +112,6 @@ def test_format_version_1_is_read_and_written(tmp_path, content):
     ],
 )
 def test_an_unusable_file_is_an_error(tmp_path, old, new, problem):
-    catalogfile.write(tmp_path, VERSION_1.replace(old, new))
-    with pytest.raises(catalogfile.CatalogError, match=problem):
-        catalogfile.read(tmp_path, SERVICE)
+    catalog_file.write(tmp_path, VERSION_1.replace(old, new))
+    with pytest.raises(catalog_file.CatalogError, match=problem):
+        catalog_file.read(tmp_path, SERVICE)

@@ -5,9 +5,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from forebay.lifecycle import catalogfile
-from forebay.lifecycle.catalog import Child
-from forebay.lifecycle.manager import Desired, LifecycleManager
+from forebay.lifecycle import catalog_file
+from forebay.lifecycle.catalog import ChildResource
+from forebay.lifecycle.manager import DesiredState, LifecycleManager
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
 from forebay.runtime.tasks import Supervisor
 from support.common.eventually import eventually
@@ -36,8 +36,8 @@ class Rig:
         await self.tasks.close()
 
     async def apply(self, **uids):
-        children = [Child(name, uid, {}) for name, uid in uids.items()]
-        await self.manager.apply(Desired("s", children, RETENTION, from_kubernetes=True))
+        children = [ChildResource(name, uid, {}) for name, uid in uids.items()]
+        await self.manager.apply(DesiredState("s", children, RETENTION, from_kubernetes=True))
 
     async def until(self, reasons):
         await eventually(lambda: self.clock.advance(30) or self.reasons() == reasons)
@@ -86,12 +86,12 @@ async def test_empty_data_is_removed_but_unreadable_data_is_kept(rig):
 
 async def test_a_full_disk_blocks_no_change_and_the_catalog_is_saved_later(rig, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(catalogfile, "write", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
+        patch.setattr(catalog_file, "write", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
         await rig.apply()
         await rig.manager.purge("a")
         assert (rig.counts, rig.reasons()) == ({}, ["CatalogUnsaved"])
     await rig.until([])
-    assert catalogfile.read(rig.directory, ("Store", "n", "s")).entries == {}
+    assert catalog_file.read(rig.directory, ("Store", "n", "s")).entries == {}
 
 
 async def test_only_unambiguous_detached_data_is_purged(rig):

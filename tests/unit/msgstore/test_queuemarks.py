@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.msgstore import DiskFullError
-from forebay.msgstore.queuemarks import NAMES, QueueMarks
+from forebay.msgstore.queuemarks import MAX_MARKS, QueueMarks
 from support.common.powerloss import PowerLossDisk
 from support.store.queueindexes import entries, opened
 
@@ -15,11 +15,11 @@ def test_value_never_goes_down():
 
 def test_the_mark_not_set_for_longest_goes_first():
     marks = QueueMarks()
-    for number in range(NAMES):
+    for number in range(MAX_MARKS):
         marks.set(b"%d" % number, 1)
     marks.set(b"0", 2)
     marks.set(b"new", 1)
-    assert len(marks.values()) == NAMES
+    assert len(marks.values()) == MAX_MARKS
     assert b"1" not in marks.values()
     assert b"0" in marks.values()
 

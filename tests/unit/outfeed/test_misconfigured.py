@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.v1alpha1 import Outfeed
-from forebay.lifecycle.catalog import Entry
+from forebay.lifecycle.catalog import CatalogEntry
 from forebay.outfeed.misconfigured import misconfigured_options
 
 OUTFEED = Outfeed.model_validate({"metadata": {"name": "hub"}, "spec": {"spillRef": {"name": "main"}}})
@@ -21,11 +21,13 @@ BASE = {"outfeedRef": {"name": "hub"}, "hosts": ["peer.example"]}
     ],
 )
 def test_the_best_known_selection_is_used(fields, last, groups):
-    entry = Entry("1", "west", spec=last and BASE | {"groups": last})
+    entry = CatalogEntry("1", "west", spec=last and BASE | {"groups": last})
     options = misconfigured_options(OUTFEED, entry, BASE | fields, "wrong")
     assert options.rules(0).groups == groups
     assert options.problem.startswith("wrong")
 
 
 def test_a_new_peer_of_an_unknown_outfeed_is_not_ours():
-    assert misconfigured_options(OUTFEED, Entry("1", "west"), BASE | {"outfeedRef": {"name": "x"}}, "wrong") is None
+    assert (
+        misconfigured_options(OUTFEED, CatalogEntry("1", "west"), BASE | {"outfeedRef": {"name": "x"}}, "wrong") is None
+    )

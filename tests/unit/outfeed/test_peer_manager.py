@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from forebay.outfeed.article_storage import UNAUDITED
 from forebay.outfeed.incoming.intake import Verdict
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.storeroom import UNAUDITED
 from forebay.runtime.errors import NotFoundError
 from forebay.spill import Change, SpillFullError
 from support.common.fakeclock import settle

@@ -16,7 +16,7 @@ from forebay.runtime.leaseholder import holder
 from forebay.runtime.secret import Secret
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import SpillSettingsError, SpillUnavailableError
-from forebay.spill.address import parse_url
+from forebay.spill.redis.address import parse_url
 from support.common.fakeclock import FakeClock, settle
 from support.common.manifests import NAMESPACE, outfeed, peerfeed, spill
 from support.outfeed.onepeer import IDLE

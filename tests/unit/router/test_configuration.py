@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.router.configuration import Surroundings, select
+from forebay.router.configuration import RouterEnvironment, select
 from forebay.router.links.settings import LinkSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.specs import domain_rules, router_settings
@@ -28,7 +28,7 @@ def link(name="to-west", **spec):
 
 def chosen(*manifests, key="a key of 16 octets"):
     secrets = {"default/links": {"key": Secret(key)}} if key else {}
-    return select(ConfigDocument(1, manifests, secrets), ("default", "main"), Surroundings())
+    return select(ConfigDocument(1, manifests, secrets), ("default", "main"), RouterEnvironment())
 
 
 def faults(selection):

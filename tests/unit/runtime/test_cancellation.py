@@ -7,17 +7,17 @@ import grpc
 import pytest
 from grpc.aio import AioRpcError
 
-from forebay.runtime.cancellation import cancellable, cut_off, failed
+from forebay.runtime.cancellation import cancellable, failed, raise_if_interrupted
 
 
 async def test_who_has_cut_a_call_off_is_told_of_a_failure():
-    with pytest.raises(LookupError), cut_off(LookupError):
+    with pytest.raises(LookupError), raise_if_interrupted(LookupError):
         raise asyncio.CancelledError
 
 
 async def test_who_is_cancelled_himself_is_so_still():
     async def call():
-        with cut_off(LookupError):
+        with raise_if_interrupted(LookupError):
             await asyncio.Event().wait()
 
     task = asyncio.create_task(call())
@@ -27,7 +27,7 @@ async def test_who_is_cancelled_himself_is_so_still():
         await task
 
 
-@pytest.mark.parametrize("guard", [cancellable, lambda: cut_off(LookupError)])
+@pytest.mark.parametrize("guard", [cancellable, lambda: raise_if_interrupted(LookupError)])
 @pytest.mark.parametrize("failure", [failed("the service ends"), asyncio.InvalidStateError("the call is over")])
 async def test_a_call_that_fails_while_its_task_is_cancelled_does_not_hide_that(guard, failure):
     async def call():
@@ -46,16 +46,16 @@ async def test_a_call_that_fails_while_its_task_is_cancelled_does_not_hide_that(
         await asyncio.wait_for(task, 5)
 
 
-@pytest.mark.parametrize("guard", [cancellable, lambda: cut_off(LookupError)])
+@pytest.mark.parametrize("guard", [cancellable, lambda: raise_if_interrupted(LookupError)])
 async def test_a_failure_of_a_call_stays_one_while_nobody_is_cancelled(guard):
     with pytest.raises(AioRpcError), guard():
         raise failed("gone")
 
 
 async def test_without_a_cut_nothing_is_changed():
-    with cut_off(LookupError):
+    with raise_if_interrupted(LookupError):
         pass
-    with pytest.raises(KeyError), cut_off(LookupError):
+    with pytest.raises(KeyError), raise_if_interrupted(LookupError):
         raise KeyError
 
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.data_directory import DataDirectoryLock
 from forebay.runtime.errors import SettingsError
 
 
 async def test_it_is_made_and_locked_until_it_is_released(tmp_path):
     path = tmp_path / "a" / "b"
-    first, second = DataFolder(path), DataFolder(path)
+    first, second = DataDirectoryLock(path), DataDirectoryLock(path)
     await first.take()
     with pytest.raises(SettingsError, match=f"{path} is in use by pid"):
         await second.take()

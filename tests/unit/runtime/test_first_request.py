@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from forebay.runtime.errors import UnavailableError
-from forebay.runtime.first_request import opening_of
+from forebay.runtime.first_request import read_first_request
 from support.common.eventually import eventually
 
 
@@ -23,16 +23,16 @@ async def silent(asked):
 
 
 async def test_it_is_the_first_request():
-    assert await opening_of(requests("first", "second"), asyncio.Event(), stopping) == "first"
+    assert await read_first_request(requests("first", "second"), asyncio.Event(), stopping) == "first"
 
 
 async def test_a_stream_may_have_none():
-    assert await opening_of(requests(), asyncio.Event(), stopping) is None
+    assert await read_first_request(requests(), asyncio.Event(), stopping) is None
 
 
 async def test_nobody_waits_for_it_when_the_service_ends():
     asked, ending = asyncio.Event(), asyncio.Event()
-    waiting = asyncio.ensure_future(opening_of(silent(asked), ending, stopping))
+    waiting = asyncio.ensure_future(read_first_request(silent(asked), ending, stopping))
     await eventually(asked.is_set)
     ending.set()
     with pytest.raises(UnavailableError, match="the service stops"):

@@ -6,13 +6,13 @@ from forebay.outfeed.token import decode
 from forebay.spill.keys import Kind
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.owners import MAX_ATTEMPTS, CompactionTask, compact_owner, compact_owners
-from forebay_spark.place import SpillPlace
+from forebay_spark.compaction.spill_location import SpillLocation
 from support.spill.contents import Contents, token
 from support.spill.memorycompactor import MemoryCompactor
 from support.spill.oracle import expected
 from support.spill.strategies import EPOCH, contents
 
-PLACE = SpillPlace("outfeed", "uid", "redis://127.0.0.1")
+PLACE = SpillLocation("outfeed", "uid", "redis://127.0.0.1")
 WORK = CompactionTask(PLACE, CompactionLimits(), 1000)
 FIRST, SECOND = (token(name, seq=number, arrival=EPOCH + number) for number, name in enumerate("ab"))
 
@@ -100,7 +100,7 @@ def test_everything_may_go() -> None:
 
 def test_an_owner_that_fails_does_not_stop_the_others(monkeypatch) -> None:
     compactor = MemoryCompactor(backlog([SECOND, FIRST]), unavailable=1)
-    monkeypatch.setattr(SpillPlace, "connect", lambda place: compactor)
+    monkeypatch.setattr(SpillLocation, "connect", lambda place: compactor)
     failed, done = compact_owners(WORK, ["first", "second"])
     assert failed.failures == ("first: Redis is away",)
     assert done.owners == 1

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.spill import SpillSettingsError
-from forebay.spill.address import Address, Deployment, Endpoint, parse_url
+from forebay.spill.redis.address import Address, Deployment, Endpoint, parse_url
 
 
 @pytest.mark.parametrize(

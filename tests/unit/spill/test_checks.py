@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.spill import SpillCheckError, SpillUnavailableError
-from forebay.spill.address import Deployment
+from forebay.spill.redis.address import Deployment
 from forebay.spill.redis.session import check_server, check_sync, parse_info
 
 GOOD = {

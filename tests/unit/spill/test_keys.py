@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.spill.keys import Kind, OwnerKeys, hash_slot, owner_of, registry_member
+from forebay.spill.keys import Kind, OwnerKeys, decode_owner, hash_slot, registry_member
 
 
 def test_keys_carry_service_uid_and_owner() -> None:
@@ -23,7 +23,7 @@ def test_all_keys_of_an_owner_share_a_slot(owner: str) -> None:
 
 @given(st.text(min_size=1))
 def test_the_registry_gives_an_owner_back(owner: str) -> None:
-    assert owner_of(registry_member(owner).encode()) == owner
+    assert decode_owner(registry_member(owner).encode()) == owner
 
 
 @pytest.mark.parametrize(("key", "slot"), [("123456789", 0x31C3), ("a{foo}b", 12182), ("foo", 12182)])

@@ -1,6 +1,6 @@
 """The holder's view of a lease."""
 
-from forebay.spill.tenure import Lease, new_nonce
+from forebay.spill.lease import Lease, new_nonce
 
 
 def test_a_lease_ends_by_the_holders_own_clock() -> None:

@@ -6,7 +6,7 @@ from forebay.api import read_objects
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldError
 from forebay.runtime.secret import Secret
-from forebay.spill.resource import url_of
+from forebay.spill.resource import spill_url
 from support.common.manifests import NAMESPACE, spill
 
 FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
@@ -15,7 +15,7 @@ FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
 def url(secrets=None, **spec):
     (reading,) = read_objects([spill(**spec)])
     assert not reading.violations
-    return url_of(reading.resource, ConfigDocument(1, (), secrets or {}), None)
+    return spill_url(reading.resource, ConfigDocument(1, (), secrets or {}), None)
 
 
 def fault(**given):
@@ -42,12 +42,12 @@ def managed():
 
 
 def test_a_managed_one_is_where_its_server_is_run():
-    assert url_of(managed(), ConfigDocument(1), lambda each: f"unix:///{each.metadata.name}") == "unix:///main"
+    assert spill_url(managed(), ConfigDocument(1), lambda each: f"unix:///{each.metadata.name}") == "unix:///main"
 
 
 def test_a_managed_one_is_a_fault_where_no_server_is_run():
     with pytest.raises(FieldError) as caught:
-        url_of(managed(), ConfigDocument(1), None)
+        spill_url(managed(), ConfigDocument(1), None)
     assert caught.value.violation.field == "spec.managed"
 
 

@@ -17,7 +17,7 @@ from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.job_observer import NoOverflow
 from forebay.announcer.forwarding.jobs import InFlightJob, JobTable
 from forebay.announcer.forwarding.load_control import Refusal, RefusalReason, TokenBucket, WorkerScaler, quota
-from forebay.announcer.forwarding.outcome import Cause, Outcome, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure, UpstreamResponse
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -338,7 +338,10 @@ def _apply_penalty(
     elif decision.action is FailureAction.SUSPEND:
         forwarder.suspend(now + decision.seconds, failure.cause, failure.reason)
     # An unavailable name server or an error on our side says nothing about the tracker.
-    elif decision.action is FailureAction.GIVE_UP and failure.cause not in {Cause.NAME_SERVER_AWAY, Cause.INTERNAL}:
+    elif decision.action is FailureAction.GIVE_UP and failure.cause not in {
+        FailureCause.NAME_SERVER_AWAY,
+        FailureCause.INTERNAL,
+    }:
         _count_failure(failure, forwarder, threshold)
 
 
@@ -346,4 +349,4 @@ def _count_failure(failure: UpstreamFailure, forwarder: ForwarderState, threshol
     forwarder.failures += 1
     if 0 < threshold <= forwarder.failures:
         reason = f"{forwarder.failures} consecutive requests failed; last error: {failure.reason}"
-        forwarder.disable(Cause.TOO_MANY_FAILURES, reason)
+        forwarder.disable(FailureCause.TOO_MANY_FAILURES, reason)

@@ -7,13 +7,21 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.announcer.forwarding.interval import MAX_SCHEDULED_WAIT
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import UpstreamFailure
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
-DISABLING = frozenset({Cause.NAME_UNKNOWN, Cause.CONNECTION_REFUSED, Cause.NO_ROUTE, Cause.REJECTED, Cause.RETRY_NEVER})
+DISABLING = frozenset(
+    {
+        FailureCause.NAME_UNKNOWN,
+        FailureCause.CONNECTION_REFUSED,
+        FailureCause.NO_ROUTE,
+        FailureCause.REJECTED,
+        FailureCause.RETRY_NEVER,
+    }
+)
 """Causes that waiting will not fix."""
 MIN_SUSPENSION = 10.0
 """Lower bound, in seconds, for a suspension that the tracker requests."""
@@ -67,7 +75,7 @@ def decide(failure: UpstreamFailure, attempt: int, settings: ForwardingSettings)
     """Choose the reaction to a failure. `attempt` counts from 1."""
     if failure.cause in DISABLING:
         return FailureDecision(FailureAction.DISABLE)
-    if failure.cause is Cause.TOO_MANY_REQUESTS:
+    if failure.cause is FailureCause.TOO_MANY_REQUESTS:
         return FailureDecision(FailureAction.SUSPEND, _suspension(failure, settings))
     if failure.wait is not None:
         return FailureDecision(

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, ValuesView
 
     from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
-    from forebay.announcer.forwarding.outcome import Cause
+    from forebay.announcer.forwarding.outcome import FailureCause
 
 NO_SLOT = -1
 """Slot of a forwarder that has only ever been paused."""
@@ -114,7 +114,7 @@ class ForwarderState:
         self.slot = slot
         self.blocked_until = -math.inf
         """End of the current suspension; infinite if disabled."""
-        self.cause: Cause | None = None
+        self.cause: FailureCause | None = None
         """Machine-readable cause of the last suspension or disablement."""
         self.reason = ""
         """Human-readable form of `cause`."""
@@ -134,13 +134,13 @@ class ForwarderState:
             return ForwarderCondition.DISABLED
         return ForwarderCondition.SUSPENDED if self.blocked_until > now else ForwarderCondition.ENABLED
 
-    def disable(self, cause: Cause, reason: str) -> None:
+    def disable(self, cause: FailureCause, reason: str) -> None:
         """Block the forwarder until `enable` is called. If it is already disabled, the first reason is kept."""
         if not self.disabled:
             self.blocked_until, self.cause, self.reason = math.inf, cause, reason
             self._changed()
 
-    def suspend(self, until: float, cause: Cause, reason: str) -> None:
+    def suspend(self, until: float, cause: FailureCause, reason: str) -> None:
         """Block the forwarder until `until`, unless it is already blocked for longer."""
         if until > self.blocked_until:
             self.blocked_until, self.cause, self.reason = until, cause, reason

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 
-class Cause(StrEnum):
+class FailureCause(StrEnum):
     """The reason that a request failed, or that a forwarder is disabled or suspended."""
 
     NAME_UNKNOWN = "NAME_UNKNOWN"
@@ -55,7 +55,7 @@ class UpstreamResponse:
 class UpstreamFailure:
     """A failed request."""
 
-    cause: Cause
+    cause: FailureCause
     reason: str
     """Human-readable description; the tracker's own message if it sent one."""
     wait: float | None = None

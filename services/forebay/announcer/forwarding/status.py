@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarders import ForwarderState
     from forebay.announcer.forwarding.job import Job
     from forebay.announcer.forwarding.jobs import QueueCounters
-    from forebay.announcer.forwarding.outcome import Cause
+    from forebay.announcer.forwarding.outcome import FailureCause
 
 UPCOMING = 10
 """Number of scheduled jobs in a `QueueStatus`."""
@@ -58,7 +58,7 @@ class ForwarderStatus:
     name: str
     url: str
     condition: ForwarderCondition
-    cause: Cause | None
+    cause: FailureCause | None
     """Machine-readable reason for being blocked; None if enabled."""
     reason: str
     """Human-readable form of `cause`."""

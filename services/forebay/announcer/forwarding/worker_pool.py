@@ -11,7 +11,7 @@ import structlog
 
 from forebay.announcer.forwarding.dispatcher import TICK
 from forebay.announcer.forwarding.load_control import SCALE_INTERVAL
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.forwarding.status import queue_status
 
 if TYPE_CHECKING:
@@ -142,7 +142,7 @@ class WorkerPool:
             async with asyncio.timeout(spec.timeout):
                 return await self._send(spec, announce)
         except TimeoutError:
-            return UpstreamFailure(Cause.TIMEOUT, f"no response within {spec.timeout:g} s")
+            return UpstreamFailure(FailureCause.TIMEOUT, f"no response within {spec.timeout:g} s")
         except Exception:
             log.exception("unexpected error in upstream request", forwarder=spec.name)
-            return UpstreamFailure(Cause.INTERNAL, "internal error; see the announcer's log")
+            return UpstreamFailure(FailureCause.INTERNAL, "internal error; see the announcer's log")

@@ -11,7 +11,7 @@ from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.status import ForwarderStatus
 from forebay.announcer.frontends.http_response import Page
 from forebay.announcer.messages import tracker_origin
-from forebay.api.v1alpha1 import Listing
+from forebay.api.v1alpha1 import TorrentListMode
 from forebay.runtime.statuspage import Table, render_status_page
 
 if TYPE_CHECKING:
@@ -178,7 +178,7 @@ def stats_json(status: TrackerStatus) -> Json:
     """Return the JSON form of the page. Times are in seconds unless a key says otherwise."""
     queue, counters = status.queue, status.queue.counters
     # An info hash is enough to fetch a torrent, so the hashes on an allow list are not published.
-    is_private = status.spec.torrents.mode is Listing.ALLOW
+    is_private = status.spec.torrents.mode is TorrentListMode.ALLOW
     ordered = sorted(status.forwarders, key=lambda each: (_DISPLAY_ORDER.index(each.condition), each.name))
     return {
         "config": _config(status.spec),

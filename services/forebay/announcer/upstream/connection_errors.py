@@ -5,15 +5,15 @@ from __future__ import annotations
 import errno
 import socket
 
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
 
 _CAUSES = {
-    errno.ECONNREFUSED: Cause.CONNECTION_REFUSED,
-    errno.EHOSTUNREACH: Cause.NO_ROUTE,
-    errno.ENETUNREACH: Cause.NO_ROUTE,
-    errno.EHOSTDOWN: Cause.NO_ROUTE,
-    errno.ENETDOWN: Cause.NO_ROUTE,
-    errno.ETIMEDOUT: Cause.TIMEOUT,
+    errno.ECONNREFUSED: FailureCause.CONNECTION_REFUSED,
+    errno.EHOSTUNREACH: FailureCause.NO_ROUTE,
+    errno.ENETUNREACH: FailureCause.NO_ROUTE,
+    errno.EHOSTDOWN: FailureCause.NO_ROUTE,
+    errno.ENETDOWN: FailureCause.NO_ROUTE,
+    errno.ETIMEDOUT: FailureCause.TIMEOUT,
 }
 
 
@@ -22,7 +22,7 @@ def connection_failure(error: OSError) -> UpstreamFailure:
     if isinstance(error, socket.gaierror):
         # An unavailable DNS server is a local problem and says nothing about the tracker.
         temporary = error.errno == socket.EAI_AGAIN
-        cause = Cause.NAME_SERVER_AWAY if temporary else Cause.NAME_UNKNOWN
+        cause = FailureCause.NAME_SERVER_AWAY if temporary else FailureCause.NAME_UNKNOWN
         return UpstreamFailure(cause, f"cannot resolve the host name: {error.strerror or error}")
-    cause = _CAUSES.get(error.errno or 0, Cause.CONNECTION_LOST)
+    cause = _CAUSES.get(error.errno or 0, FailureCause.CONNECTION_LOST)
     return UpstreamFailure(cause, f"connection failed: {error.strerror or error}")

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urljoin
 
 from forebay.announcer.errors import HttpError
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
 from forebay.announcer.upstream.connection_errors import connection_failure
 from forebay.announcer.upstream.httppool import HttpPool, Origin
 from forebay.announcer.upstream.httpreply import MAX_BODY_BYTES, HttpReply, decompress
@@ -57,11 +57,11 @@ class HttpUpstream:
         try:
             return await self._announce(spec, announce)
         except HttpError as error:
-            return UpstreamFailure(Cause.CONNECTION_LOST, printable(error))
+            return UpstreamFailure(FailureCause.CONNECTION_LOST, printable(error))
         except OSError as error:
             return connection_failure(error)
         except ValueError as error:
-            return UpstreamFailure(Cause.BAD_ANSWER, printable(error))
+            return UpstreamFailure(FailureCause.BAD_ANSWER, printable(error))
 
     async def _announce(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
         query = announce_query(spec, announce, self._tracker_ids.get(spec.url, announce.info_hash))
@@ -77,7 +77,7 @@ class HttpUpstream:
                 # The Host override applies only to the original host.
                 host = ""
             address = moved
-        return UpstreamFailure(Cause.BAD_ANSWER, f"more than {MAX_REDIRECTS} redirects")
+        return UpstreamFailure(FailureCause.BAD_ANSWER, f"more than {MAX_REDIRECTS} redirects")
 
     def _outcome(self, spec: ForwarderSpec, announce: Announce, reply: HttpReply) -> Outcome:
         if reply.status != HTTPStatus.OK:
@@ -90,11 +90,11 @@ class HttpUpstream:
     def _http_failure(self, reply: HttpReply) -> UpstreamFailure:
         reason = printable(f"HTTP {reply.status} {reply.reason}".strip())
         if reply.status in _REJECTIONS:
-            return UpstreamFailure(Cause.REJECTED, reason)
+            return UpstreamFailure(FailureCause.REJECTED, reason)
         if reply.status == _TOO_MANY_REQUESTS:
             wait = retry_after(reply.headers.get("retry-after", ""), self._clock.wall())
-            return UpstreamFailure(Cause.TOO_MANY_REQUESTS, reason, wait)
-        return UpstreamFailure(Cause.SERVER_ERROR, reason)
+            return UpstreamFailure(FailureCause.TOO_MANY_REQUESTS, reason, wait)
+        return UpstreamFailure(FailureCause.SERVER_ERROR, reason)
 
 
 @lru_cache(maxsize=URL_CACHE_SIZE)

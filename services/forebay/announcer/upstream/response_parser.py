@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from forebay.announcer.errors import BencodeError
 from forebay.announcer.forwarding.interval import NEVER, announce_interval, retry_wait
-from forebay.announcer.forwarding.outcome import Cause, Outcome, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.compact_peers import CompactPeers, from_compact, from_dictionaries
 from forebay.announcer.wire.bencode import decode
 
@@ -30,9 +30,9 @@ def parse_response(body: bytes) -> ParsedResponse:
     try:
         fields = decode(body)
     except BencodeError as error:
-        return ParsedResponse(UpstreamFailure(Cause.BAD_ANSWER, f"the response is not valid bencoding: {error}"))
+        return ParsedResponse(UpstreamFailure(FailureCause.BAD_ANSWER, f"the response is not valid bencoding: {error}"))
     if not isinstance(fields, dict):
-        return ParsedResponse(UpstreamFailure(Cause.BAD_ANSWER, "the response is not a dictionary"))
+        return ParsedResponse(UpstreamFailure(FailureCause.BAD_ANSWER, "the response is not a dictionary"))
     if b"failure reason" in fields:
         return ParsedResponse(_failure(fields))
     peers, peers6 = _peers(fields)
@@ -56,11 +56,11 @@ def _failure(fields: dict[bytes, Any]) -> UpstreamFailure:
     reason = printable(fields[b"failure reason"]) or "failure without a reason"
     wait = retry_wait(fields.get(b"retry in"))
     if wait == NEVER:
-        return UpstreamFailure(Cause.RETRY_NEVER, reason, math.inf)
+        return UpstreamFailure(FailureCause.RETRY_NEVER, reason, math.inf)
     if wait is None and b"interval" in fields:
         # Without `retry in`, a failure's interval serves as the retry delay.
         wait = announce_interval(fields[b"interval"], fields.get(b"min interval"))
-    return UpstreamFailure(Cause.FAILURE_REASON, reason, wait)
+    return UpstreamFailure(FailureCause.FAILURE_REASON, reason, wait)
 
 
 def _peers(fields: dict[bytes, Any]) -> CompactPeers:

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.interval import announce_interval
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.compact_peers import from_compact
 from forebay.announcer.upstream.httprequest import UNKNOWN_LEFT
 from forebay.announcer.upstream.response_parser import printable
@@ -101,7 +101,7 @@ def read_announce_response(response: bytes, *, ipv6: bool) -> Outcome:
     """Decode an announce response. Its peers have the address family of the packet."""
     body = response[HEAD:]
     if len(body) < _ANNOUNCED.size:
-        return UpstreamFailure(Cause.BAD_ANSWER, f"truncated response of {len(response)} bytes")
+        return UpstreamFailure(FailureCause.BAD_ANSWER, f"truncated response of {len(response)} bytes")
     interval, leechers, seeders = _ANNOUNCED.unpack_from(body)
     rest = body[_ANNOUNCED.size :]
     peers, peers6 = from_compact(b"", rest) if ipv6 else from_compact(rest)
@@ -111,5 +111,5 @@ def read_announce_response(response: bytes, *, ipv6: bool) -> Outcome:
 def read_error(response: bytes) -> UpstreamFailure:
     """Decode an error packet."""
     return UpstreamFailure(
-        Cause.FAILURE_REASON, printable(response[HEAD:].rstrip(b"\0")) or "an error without a message"
+        FailureCause.FAILURE_REASON, printable(response[HEAD:].rstrip(b"\0")) or "an error without a message"
     )

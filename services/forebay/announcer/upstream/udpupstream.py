@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
 from forebay.announcer.upstream.connection_errors import connection_failure
 from forebay.announcer.upstream.udpchannel import CONNECTION_ID_TTL, TrackerError, UdpChannel
 from forebay.announcer.upstream.udpmessages import ANNOUNCE, announce_request, read_announce_response, read_error
@@ -86,7 +86,7 @@ class UdpUpstream:
                 continue
             if response is not None:
                 return read_announce_response(response, ipv6=channel.ipv6)
-        return UpstreamFailure(Cause.TIMEOUT, f"no response to {MAX_RETRANSMISSIONS + 1} packets")
+        return UpstreamFailure(FailureCause.TIMEOUT, f"no response to {MAX_RETRANSMISSIONS + 1} packets")
 
     @asynccontextmanager
     async def _acquire(self, address: _Address) -> AsyncIterator[UdpChannel]:

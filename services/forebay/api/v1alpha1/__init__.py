@@ -31,7 +31,6 @@ from forebay.api.v1alpha1.compaction import (
     TargetReference,
     Threshold,
 )
-from forebay.api.v1alpha1.conduitlisteners import ConduitListeners, DatagramListener, MulticastGroup, StreamListener
 from forebay.api.v1alpha1.conduitnode import (
     Authentication,
     ConduitLimits,
@@ -48,11 +47,15 @@ from forebay.api.v1alpha1.conduitnode import (
 )
 from forebay.api.v1alpha1.conduits import (
     Conduit,
+    ConduitListeners,
+    DatagramListener,
     Extras,
     Fragments,
+    MulticastGroup,
     NumberLength,
     PeerConduit,
     SequenceNumberWidth,
+    StreamListener,
     SynchTiming,
     UnicastConduit,
     UnicastWindow,

@@ -8,8 +8,14 @@ from pydantic import Field
 
 from forebay.api.model import Items, Model
 from forebay.api.rules import Distinct, NotAbove, RequiredWhen, Rule, SetOnce, Transition
-from forebay.api.v1alpha1.conduitlisteners import ConduitListeners
-from forebay.api.v1alpha1.conduits import Conduit, Extras, PeerConduit, SequenceNumberWidth, UnicastConduit
+from forebay.api.v1alpha1.conduits import (
+    Conduit,
+    ConduitListeners,
+    Extras,
+    PeerConduit,
+    SequenceNumberWidth,
+    UnicastConduit,
+)
 from forebay.api.v1alpha1.metadata import Reference, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.service import (
     Access,
@@ -20,7 +26,7 @@ from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
 from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
 from forebay.api.values import Duration, Flag, Integer, Size, Text
 
-MOST_NODES = 16
+MAX_REPLICAS = 16
 """Maximum number of replicas of one ConduitNode, which form a full mesh."""
 MAX_CONDUITS = 32
 MAX_KEYS = 8
@@ -214,7 +220,7 @@ class ConduitNodeSpec(ServiceSpec):
     In Kubernetes the first pod uses this ID and each other pod appends its ordinal as one more byte. If omitted, it is
     derived from the resource's UID and the pod's ordinal.
     """
-    replicas: Annotated[int, Integer(1, MOST_NODES, "pods")] = 1
+    replicas: Annotated[int, Integer(1, MAX_REPLICAS, "pods")] = 1
     """Number of node pods in Kubernetes, which form a full mesh.
 
     Nodes do not relay samples, so an external peer needs a session with each pod, through that pod's Service. Outside

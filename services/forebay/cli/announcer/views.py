@@ -9,10 +9,9 @@ from typing import Any
 from google.protobuf.message import Message
 
 from forebay.cli.announcer.clientevent import ClientEvent
-from forebay.cli.errors import InputError, UndoneError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_table
-from forebay.cli.plainmessage import plain, short_name
+from forebay.cli.output import enum_name, message_to_dict, print_json, print_table
 from forebay.client import AnnouncerClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 
@@ -63,7 +62,7 @@ def parse_id(where: str, text: str) -> bytes:
 
 
 async def announce_client(client: AnnounceOptions, address: str, tls: Path | None, output: Output) -> None:
-    """Send an announce and print the response. Raises `UndoneError` if it is refused."""
+    """Send an announce and print the response. Raises `IncompleteError` if it is refused."""
     message = client.message()
     async with AnnouncerClient.connect(address, tls) as announcer:
         (answer,) = await announcer.announce([message])
@@ -74,7 +73,7 @@ async def announce_client(client: AnnounceOptions, address: str, tls: Path | Non
         print_peers(answer.peers)
     if answer.failure:
         retry_hint = f"; retry in {answer.retry_after:g} s" if answer.retry_after else ""
-        raise UndoneError(f"the announce was refused: {answer.failure}{retry_hint}")
+        raise IncompleteError(f"the announce was refused: {answer.failure}{retry_hint}")
 
 
 def print_peers(peers: Sequence[pb.Peer]) -> None:
@@ -146,7 +145,7 @@ def forwarder_row(forwarder: pb.Forwarder) -> tuple[object, ...]:
     reason = forwarder.reason
     if forwarder.suspended_for:
         reason += f", {forwarder.suspended_for:.0f} s remaining"
-    condition = short_name(_CONDITION, forwarder.condition)
+    condition = enum_name(_CONDITION, forwarder.condition)
     return (forwarder.name, forwarder.tracker, condition, forwarder.answers, mean, forwarder.failures, reason)
 
 
@@ -182,7 +181,7 @@ def _shown(value: Any) -> object:
 
 def readable(message: Message) -> dict[str, Any]:
     """Convert a message to JSON-compatible values, with bytes in hexadecimal."""
-    found: dict[str, Any] = _hexadecimal(plain(message))
+    found: dict[str, Any] = _hexadecimal(message_to_dict(message))
     return found
 
 

@@ -16,7 +16,7 @@ from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.lines import ArticleRef, Instruction, is_instruction, read_line
 from forebay.cli.channel.newsspool import NewsSpool, normalize_article
 from forebay.cli.channel.standardinput import StandardInput
-from forebay.cli.errors import UndoneError
+from forebay.cli.errors import IncompleteError
 from forebay.client import Offering, OfferSettings, Outcome, OutfeedClient
 from forebay.runtime import ServiceError
 from forebay.runtime.signals import Signals
@@ -77,7 +77,7 @@ class ChannelFeeder:
     async def run(self, grace: float) -> None:
         """Run until the input ends and all articles are confirmed, or no verdict follows for `grace` seconds.
 
-        Raises `UndoneError` if unconfirmed lines remain (the journal, if any, keeps them), or `ServiceError`.
+        Raises `IncompleteError` if unconfirmed lines remain (the journal, if any, keeps them), or `ServiceError`.
         """
         if self._journal:
             self._unread.extend(self._journal.unconfirmed())
@@ -95,7 +95,7 @@ class ChannelFeeder:
             await asyncio.gather(following, ended, return_exceptions=True)
             unconfirmed = await self._finish_input()
         if unconfirmed:
-            raise UndoneError(f"{len(unconfirmed)} articles were not confirmed", self._remedy())
+            raise IncompleteError(f"{len(unconfirmed)} articles were not confirmed", self._remedy())
 
     async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
         """Return whether a verdict arrives, or the stream ends, within `grace` seconds."""
@@ -216,7 +216,7 @@ class ChannelFeeder:
 
 
 async def run_channel(target: ChannelTarget, spool: NewsSpool, journal: Path | None) -> None:
-    """Offer the articles named on standard input until it ends or SIGTERM arrives. Raises `UndoneError`."""
+    """Offer the articles named on standard input until it ends or SIGTERM arrives. Raises `IncompleteError`."""
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(OutfeedClient.connect(target.address, target.tls))
         signals = await stack.enter_async_context(Signals())
@@ -234,9 +234,9 @@ async def _stop_upon(signals: Signals, lines: StandardInput) -> None:
 
 
 async def offer_article(target: ChannelTarget) -> None:
-    """Offer standard input as a single article. Raises `UndoneError` if it is rejected."""
+    """Offer standard input as a single article. Raises `IncompleteError` if it is rejected."""
     article = normalize_article(await asyncio.to_thread(sys.stdin.buffer.read))
     async with OutfeedClient.connect(target.address, target.tls) as client:
         async for verdict in client.offer([article], OfferSettings(patience=target.grace)):
             if verdict.outcome == Outcome.OUTCOME_REJECTED:
-                raise UndoneError(f"the article was rejected: {verdict.reason}")
+                raise IncompleteError(f"the article was rejected: {verdict.reason}")

@@ -8,10 +8,10 @@ from pathlib import Path
 
 from forebay.cli.conduit.choices import CongestionChoice
 from forebay.cli.conduit.edge import edge_errors
-from forebay.cli.errors import InputError, UndoneError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
-from forebay.cli.store.publish import bodies_of
+from forebay.cli.store.publish import read_bodies
 from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node, Publisher
 from forebay.client.conduitservice import ConduitClient, PublishResult
 from forebay.conduit.core.errors import WindowFullError
@@ -43,7 +43,7 @@ class PublishOptions:
         """Return the samples from the arguments and files. Raises `InputError` if there are neither."""
         if not (samples or paths):
             raise InputError("there is nothing to publish", "Specify samples or --file; - is standard input.")
-        return bodies_of(samples, paths, lines)
+        return read_bodies(samples, paths, lines)
 
 
 @dataclass
@@ -67,20 +67,20 @@ class PublishCounts:
         self.problem = self.problem or published.problem
 
     def show(self, output: Output) -> None:
-        """Print the counts. Raises `UndoneError` if any sample was not accepted."""
+        """Print the counts. Raises `IncompleteError` if any sample was not accepted."""
         counts = {name: value for name, value in vars(self).items() if name != "problem"}
         if output is Output.JSON:
             print_json(vars(self))
         else:
             print_table("", [f">{name}" for name in counts], [tuple(counts.values())])
         if lost := self.dropped + self.expired + self.refused:
-            raise UndoneError(f"{lost} samples were not accepted{f': {self.problem}' if self.problem else ''}")
+            raise IncompleteError(f"{lost} samples were not accepted{f': {self.problem}' if self.problem else ''}")
 
 
 async def publish_by_service(
     options: PublishOptions, source: AsyncIterator[bytes], address: str, tls: Path | None, output: Output
 ) -> None:
-    """Publish through a running service. Raises `ServiceError`, `UndoneError`."""
+    """Publish through a running service. Raises `ServiceError`, `IncompleteError`."""
     counts = PublishCounts()
     congestion = CONGESTIONS[options.congestion] if options.congestion else None
     async with (
@@ -108,7 +108,7 @@ async def publish_embedded(
     wait_seconds: float,
     output: Output,
 ) -> None:
-    """Publish through an embedded node. Raises `InputError`, `UndoneError`."""
+    """Publish through an embedded node. Raises `InputError`, `IncompleteError`."""
     if options.congestion is CongestionChoice.SPILL:
         raise InputError("--congestion spill needs a service", "Omit --join, or choose another congestion policy.")
     counts = PublishCounts()

@@ -6,10 +6,9 @@ from typing import Any
 
 from forebay.cli.conduit.choices import KindChoice
 from forebay.cli.conduit.subscribe import SHORT_ID_BYTES, sample_to_json
-from forebay.cli.errors import InputError, UndoneError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_json_line, print_table
-from forebay.cli.plainmessage import plain, short_name
+from forebay.cli.output import enum_name, message_to_dict, print_json, print_json_line, print_table
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
@@ -31,7 +30,7 @@ async def show_peers(address: str, tls: Path | None, output: Output) -> None:
     async with ConduitClient.connect(address, tls) as client:
         node = await client.node()
     if output is Output.JSON:
-        print_json(hex_ids(plain(node)))
+        print_json(hex_ids(message_to_dict(node)))
         return
     print_table(f"Node {node.peer_id.hex()}", ("", ">"), node_rows(node))
     print()
@@ -67,7 +66,7 @@ async def watch_peers(address: str, tls: Path | None, output: Output) -> None:
         async for events in client.watch_peers():
             for event in events:
                 if output is Output.JSON:
-                    print_json_line(hex_ids(plain(event)))
+                    print_json_line(hex_ids(message_to_dict(event)))
                 else:
                     print(peer_line(event), flush=True)
 
@@ -77,7 +76,7 @@ def peer_line(event: pb.PeerEvent) -> str:
     more = f": {event.reason}" if event.reason else ""
     if event.previous and event.previous != event.peer_id:
         more = f" (previously {event.previous.hex()})"
-    change = short_name(_CHANGE, event.change)
+    change = enum_name(_CHANGE, event.change)
     return f"{event.time.ToJsonString()} {event.peer_id.hex()} {event.address} {change}{more}"
 
 
@@ -91,7 +90,7 @@ async def show_declarations(
         own = (await client.node()).peer_id
         found = [each async for each in client.declarations(prefix, peer_id=peer_id, kind=wanted)]
     if output is Output.JSON:
-        print_json([hex_ids(plain(each)) for each in found])
+        print_json([hex_ids(message_to_dict(each)) for each in found])
     else:
         print_table("", ("uri", "kind", ">number", "peer", "mode"), (declaration_row(each, own) for each in found))
 
@@ -99,14 +98,14 @@ async def show_declarations(
 def declaration_row(each: pb.Declaration, own: bytes) -> tuple[object, ...]:
     """Format a declaration as a table row."""
     who = "this node" if each.peer_id == own else each.peer_id.hex()
-    mode = short_name(_MODE, each.mode) if each.mode else ""
-    return (each.uri, short_name(_KIND, each.kind), each.rid, who, mode)
+    mode = enum_name(_MODE, each.mode) if each.mode else ""
+    return (each.uri, enum_name(_KIND, each.kind), each.rid, who, mode)
 
 
 async def run_query(
     pattern: str, payload: str, deadline: float, address: str, tls: Path | None, output: Output
 ) -> None:
-    """Send a query and print the replies. Raises `UndoneError` if a peer did not reply in full."""
+    """Send a query and print the replies. Raises `IncompleteError` if a peer did not reply in full."""
     silent: list[str] = []
     async with ConduitClient.connect(address, tls) as client:
         async for response in client.query(pattern, payload.encode(), deadline=deadline):
@@ -114,7 +113,7 @@ async def run_query(
                 print_reply(reply, output)
             silent += [peer_id.hex() for peer_id in response.unanswered]
     if silent:
-        raise UndoneError(f"{len(silent)} peers did not reply in full: {', '.join(silent)}")
+        raise IncompleteError(f"{len(silent)} peers did not reply in full: {', '.join(silent)}")
 
 
 def print_reply(reply: pb.Reply, output: Output) -> None:

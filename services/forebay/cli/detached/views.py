@@ -4,8 +4,7 @@ from pathlib import Path
 
 from forebay.api.quantities import format_duration
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_table
-from forebay.cli.plainmessage import plain
+from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.client import LifecycleClient
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
 
@@ -15,7 +14,7 @@ async def list_detached(address: str, tls: Path | None, output: Output) -> None:
     async with LifecycleClient.connect(address, tls) as client:
         found = await client.detached()
     if output is Output.JSON:
-        print_json([plain(data) for data in found])
+        print_json([message_to_dict(data) for data in found])
     elif found:
         print_table("", ("kind", "name", "id", ">messages", "purged in", "to get it back"), map(_row, found))
     else:
@@ -29,7 +28,7 @@ async def reattach(source: str, target: str, swap: bool, address: str, tls: Path
     data = response.data
     owner = f"{data.kind} {target or data.name}"
     if output is Output.JSON:
-        print_json(plain(response))
+        print_json(message_to_dict(response))
     elif response.attached:
         print(f"Reattached {data.messages:,} messages to {owner}.")
     else:
@@ -41,7 +40,7 @@ async def purge_detached(source: str, address: str, tls: Path | None, output: Ou
     async with LifecycleClient.connect(address, tls) as client:
         data = await client.purge(source)
     if output is Output.JSON:
-        print_json(plain(data))
+        print_json(message_to_dict(data))
     else:
         content = "the unreadable data" if data.error else f"{data.messages:,} messages"
         print(f"Purged {content} of {data.kind} {data.name or data.id}.")

@@ -9,7 +9,7 @@ from typing import Any
 from forebay.api import ApiError
 from forebay.cli.errors import CliError, describe_error
 from forebay.cli.output import print_table
-from forebay.cli.spark.launcher import Outcome, outcome_of
+from forebay.cli.spark.launcher import JobOutcome, run_job_quietly
 from forebay.cli.spill.location import Arguments
 
 COLUMNS = ("entries", "bytes", "streams")
@@ -24,7 +24,7 @@ class BacklogCompaction:
     """Provides the job arguments that locate the backlogs."""
     release: Callable[[], None]
     """Called when the compaction finishes, fails or is cancelled."""
-    outcome: Outcome = field(default=Outcome({}, "the compaction was interrupted"))
+    outcome: JobOutcome = field(default=JobOutcome({}, "the compaction was interrupted"))
 
     async def run(self, offered: asyncio.Event, step: Callable[[str], None] = lambda _: None) -> None:
         """Wait for `offered`, then compact.
@@ -35,10 +35,10 @@ class BacklogCompaction:
             await offered.wait()
             step("Compacting the backlogs with Spark")
             with self.location as arguments:
-                self.outcome = await outcome_of(["compact-spill", *arguments])
+                self.outcome = await run_job_quietly(["compact-spill", *arguments])
         except (CliError, ApiError, OSError) as error:
             failure = describe_error(error)
-            self.outcome = Outcome({}, f"{failure.message}. {failure.remedy}".removesuffix(". "))
+            self.outcome = JobOutcome({}, f"{failure.message}. {failure.remedy}".removesuffix(". "))
         finally:
             self.release()
 

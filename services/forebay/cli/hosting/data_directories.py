@@ -7,7 +7,7 @@ import structlog
 
 from forebay.cli.errors import ConfigurationError
 from forebay.msgstore import RealDisk
-from forebay.runtime.data_directory import DataFolder
+from forebay.runtime.data_directory import DataDirectoryLock
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -24,7 +24,7 @@ async def adopt_volume(directory: Path) -> None:
     Raises `ConfigurationError` if there are several candidates, and `SettingsError` if the candidate is in use.
     """
     if former := _former(directory):
-        lock = DataFolder(former)
+        lock = DataDirectoryLock(former)
         await lock.take()
         await lock.release()
         disk = RealDisk(directory.parent)

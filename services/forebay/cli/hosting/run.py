@@ -13,19 +13,25 @@ import uvloop
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Outfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.errors import InputError, UndoneError, report_error
+from forebay.cli.errors import IncompleteError, InputError, report_error
 from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.compaction import BacklogCompaction
-from forebay.cli.hosting.selection import all_services, check_delayed_names, fed_one, namespaced_name, one_of
+from forebay.cli.hosting.selection import (
+    all_services,
+    check_delayed_names,
+    namespaced_name,
+    outfeed_with_peers,
+    select_service,
+)
 from forebay.cli.hosting.service_group import ServiceGroup, ServiceGroupConfig, open_service_group
 from forebay.cli.hosting.service_kind import ServiceKind
 from forebay.cli.options import Output
 from forebay.cli.outfeed.articlefiles import article_files
-from forebay.cli.outfeed.local_feed import Feeding
-from forebay.cli.outfeed.offer import Report
+from forebay.cli.outfeed.local_feed import LocalFeed
+from forebay.cli.outfeed.offer import OfferReport
 from forebay.cli.outfeed.progress import Display, display
 from forebay.cli.output import print_json
-from forebay.cli.spill.location import place_of
+from forebay.cli.spill.location import location_from_manifests
 from forebay.runtime import DrainTimeoutError, UnavailableError, configure_logs
 
 STOPPED = "the services were stopped"
@@ -52,7 +58,7 @@ def run_serve(config: ServiceGroupConfig, kind: ServiceKind, name: str) -> None:
     configure_logs("info")
 
     def select(manifests: Manifests) -> Sequence[ServiceResource]:
-        return [one_of(manifests, kind.model, name)]
+        return [select_service(manifests, kind.model, name)]
 
     async def serve_group() -> None:
         async with open_service_group(config, select) as group:
@@ -102,8 +108,8 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
         if options.offer is None:
             await group.run(options.output)
             return
-        outfeed = fed_one(group.manifests)
-        feeding = Feeding(files, grpc_address(outfeed), config.hosting.tls, Report(files), options.pace)
+        outfeed = outfeed_with_peers(group.manifests)
+        feeding = LocalFeed(files, grpc_address(outfeed), config.hosting.tls, OfferReport(files), options.pace)
         compacting = prepare_compaction(config, group, outfeed) if options.compact else None
         stop_reason = await feed(group, outfeed.identity, feeding, compacting, options)
     if options.until_delivered:
@@ -113,14 +119,14 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
 def prepare_compaction(config: ServiceGroupConfig, group: ServiceGroup, outfeed: Outfeed) -> BacklogCompaction:
     """Prepare the compaction of an Outfeed's backlogs, and hold the delayed services until it finishes."""
     group.hold_delayed(outfeed.identity)
-    location = place_of(config.files, config.hosting.data, namespaced_name(outfeed), config.redis)
+    location = location_from_manifests(config.files, config.hosting.data, namespaced_name(outfeed), config.redis)
     return BacklogCompaction(location, group.release)
 
 
 async def feed(
     group: ServiceGroup,
     identity: tuple[str, str, str],
-    feeding: Feeding,
+    feeding: LocalFeed,
     compacting: BacklogCompaction | None,
     options: UpOptions,
 ) -> str:
@@ -155,7 +161,7 @@ async def feed(
 
 
 async def feed_and_compact(
-    feeding: Feeding,
+    feeding: LocalFeed,
     compacting: BacklogCompaction | None,
     started: Sequence[asyncio.Event],
     progress: Display,
@@ -176,16 +182,16 @@ async def feed_and_compact(
 
 
 def report_delivery(
-    feeding: Feeding, compacting: BacklogCompaction | None, stop_reason: str, options: UpOptions
+    feeding: LocalFeed, compacting: BacklogCompaction | None, stop_reason: str, options: UpOptions
 ) -> None:
     """Print the delivery report. Raises `IncompleteError` if delivery is incomplete."""
-    accounts = feeding.accounts
+    summary = feeding.summary
     if options.output is Output.JSON:
-        print_json(accounts.plain() | ({"compaction": compacting.to_dict()} if compacting else {}))
+        print_json(summary.plain() | ({"compaction": compacting.to_dict()} if compacting else {}))
     else:
-        accounts.print()
+        summary.print()
         if compacting:
             compacting.print()
-    if stop_reason or accounts.problems():
+    if stop_reason or summary.problems():
         reason = f": {stop_reason}" if stop_reason else ""
-        raise UndoneError(f"not all articles were delivered to their peers{reason}")
+        raise IncompleteError(f"not all articles were delivered to their peers{reason}")

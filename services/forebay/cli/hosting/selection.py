@@ -21,7 +21,7 @@ def all_services(manifests: Manifests) -> Sequence[ServiceResource]:
     return found
 
 
-def one_of(manifests: Manifests, model: type[R], name: str) -> R:
+def select_service(manifests: Manifests, model: type[R], name: str) -> R:
     """Return the service of a kind with this NAME or NAMESPACE/NAME, or the only one. Raises `InputError`."""
     resources = manifests.of(model)
     kind = model.__name__
@@ -42,7 +42,7 @@ def _nothing_to_run(kinds: str) -> InputError:
     return InputError(f"the manifests contain no {kinds} to run", "Add one, or specify other files with -f.")
 
 
-def fed_one(manifests: Manifests) -> Outfeed:
+def outfeed_with_peers(manifests: Manifests) -> Outfeed:
     """Return the only Outfeed that has Peerfeeds. Raises `InputError` if there are none or several."""
     parents = {(peer.metadata.namespace, peer.spec.outfeed_ref.name) for peer in manifests.of(Peerfeed)}
     found = [

@@ -23,7 +23,7 @@ from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
 from forebay.outfeed import Surroundings
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
-from forebay.spill.address import parse_url
+from forebay.spill.redis.address import parse_url
 
 Identity = tuple[str, str, str]
 """Kind, namespace and name."""

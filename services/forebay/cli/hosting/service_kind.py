@@ -9,7 +9,7 @@ from forebay.announcer.service import AnnouncerService
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.cli.hosting.storecluster import conduit_pod, router_pod_environment, store_cluster
+from forebay.cli.hosting.replicas import conduit_pod, router_pod_environment, store_cluster
 from forebay.conduit import configuration as conduit_configuration
 from forebay.conduit.service import ConduitNodeService
 from forebay.outfeed import OutfeedService, Surroundings
@@ -57,7 +57,7 @@ def make_router(
     identity: tuple[str, str], directory: Path, environment: Surroundings, tls: Path | None
 ) -> ResourceService:
     """Create a Router service. Its UDP listener has the same default address as an Outfeed's NNTP listener."""
-    service_environment = router_configuration.Surroundings(
+    service_environment = router_configuration.RouterEnvironment(
         environment.managed_url, environment.nntp_address, tls=tls, aliases=environment.aliases
     )
     return RouterService(identity, directory, service_environment)
@@ -67,7 +67,9 @@ def make_announcer(
     identity: tuple[str, str], directory: Path, environment: Surroundings, _: Path | None
 ) -> ResourceService:
     """Create an Announcer service. Its listeners have the same default address as an Outfeed's NNTP listener."""
-    service_environment = announcer_configuration.Surroundings(environment.managed_url, environment.nntp_address)
+    service_environment = announcer_configuration.AnnouncerEnvironment(
+        environment.managed_url, environment.nntp_address
+    )
     return AnnouncerService(identity, directory, service_environment)
 
 
@@ -75,7 +77,7 @@ def make_conduitnode(
     identity: tuple[str, str], directory: Path, environment: Surroundings, _: Path | None
 ) -> ResourceService:
     """Create a ConduitNode service. Its listeners have the same default address as an Outfeed's NNTP listener."""
-    service_environment = conduit_configuration.Surroundings(
+    service_environment = conduit_configuration.ConduitEnvironment(
         environment.managed_url, environment.nntp_address, aliases=environment.aliases
     )
     return ConduitNodeService(identity, directory, service_environment)

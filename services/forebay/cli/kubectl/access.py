@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from forebay.api.v1alpha1 import AccessRule, Service
 from forebay.backup.archive import BACKUP_KINDS
-from forebay.cli.errors import InputError, UndoneError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.kubectl.cluster import resolve_service, suggest
 from forebay.cli.kubectl.credentials import client_names, client_principal
 from forebay.cli.kubectl.kubectl import Kubectl
@@ -73,7 +73,7 @@ def matching_clients(rule: AccessRule, service: Service) -> tuple[str, ...]:
 
 
 def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, output: Output) -> None:
-    """Print whether a caller may call a method. Raises `UndoneError` if not, or `CliError`."""
+    """Print whether a caller may call a method. Raises `IncompleteError` if not, or `CliError`."""
     service = resolve_service(kubectl, reference)
     principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
@@ -83,7 +83,7 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     elif not denial:
         print(f"yes: {principal} may call {full}")
     if denial:
-        raise UndoneError(denial)
+        raise IncompleteError(denial)
 
 
 def denial_reason(rules: Sequence[AccessRule], principal: str, method: str) -> str:

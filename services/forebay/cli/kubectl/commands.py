@@ -268,10 +268,10 @@ def top(
     """
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
-    from forebay.cli.outfeed.topview import Watch, watch_peers
+    from forebay.cli.outfeed.topview import TopOptions, watch_peers
 
     connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
-    call(connection, lambda address, tls: watch_peers(Watch(names or [], interval, output, once), [address], tls))
+    call(connection, lambda address, tls: watch_peers(TopOptions(names or [], interval, output, once), [address], tls))
 
 
 def explain(
@@ -325,10 +325,10 @@ def dead_letters(
     """List a peer's dead-lettered articles and the reason for each."""
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
-    from forebay.cli.outfeed.views import Chosen, show_dead_letters
+    from forebay.cli.outfeed.views import DeadLetterFilter, show_dead_letters
 
     connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
-    chosen = Chosen(message_ids or [], reason)
+    chosen = DeadLetterFilter(message_ids or [], reason)
     call(connection, lambda address, tls: show_dead_letters(peer, chosen, limit, address, tls, output))
 
 
@@ -346,10 +346,10 @@ def replay(
     """Queue a peer's dead-lettered articles again."""
     from forebay.cli.kubectl.kubectl import Kubectl
     from forebay.cli.kubectl.service_connection import call, prepare_connection
-    from forebay.cli.outfeed.views import Chosen, replay_dead_letters
+    from forebay.cli.outfeed.views import DeadLetterFilter, replay_dead_letters
 
     connection = prepare_connection(Kubectl(namespace, context, kubeconfig), outfeed, client)
-    chosen = Chosen(message_ids or [], reason)
+    chosen = DeadLetterFilter(message_ids or [], reason)
     call(connection, lambda address, tls: replay_dead_letters(peer, chosen, address, tls, output))
 
 

@@ -9,7 +9,7 @@ CliError
 
 import re
 
-from forebay.cli.errors import MISUSED, UNREACHABLE, CliError
+from forebay.cli.errors import UNREACHABLE, USAGE_ERROR, CliError
 
 FORBIDDEN = re.compile(r"\(Forbidden\)|is forbidden: ")
 NOT_FOUND = re.compile(r"\(NotFound\)")
@@ -37,7 +37,7 @@ class ForbiddenError(KubectlError):
 class NotFoundError(KubectlError):
     """The object or its kind does not exist."""
 
-    status = MISUSED
+    status = USAGE_ERROR
 
 
 class ClusterError(KubectlError):

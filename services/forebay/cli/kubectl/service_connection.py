@@ -10,7 +10,7 @@ from pathlib import Path
 import uvloop
 
 from forebay.api.v1alpha1 import Outfeed, Service, Store
-from forebay.cli.errors import AwayError, CliError
+from forebay.cli.errors import CliError, UnreachableError
 from forebay.cli.kubectl.cluster import PLURALS, get_service
 from forebay.cli.kubectl.credentials import certificate_files, private_directory
 from forebay.cli.kubectl.kubectl import Kubectl
@@ -77,14 +77,14 @@ def primary_pod(kubectl: Kubectl, service: Service) -> str:
 
 
 def check_pod(kubectl: Kubectl, service: Service, primary: str = "") -> None:
-    """Raise `AwayError` unless the service's pod is running."""
+    """Raise `UnreachableError` unless the service's pod is running."""
     name = primary or pod_name(service)
     found = kubectl.items("pods", name)
     if not found:
-        raise AwayError(f"pod {name} does not exist", f"Check: kubectl forebay status {cli_reference(service)}")
+        raise UnreachableError(f"pod {name} does not exist", f"Check: kubectl forebay status {cli_reference(service)}")
     pod = Pod(found[0])
     if not pod.running:
-        raise AwayError(f"pod {name} is not running ({pod.phase}): {pod.ready.message}", f"See: {pod_step(pod)}")
+        raise UnreachableError(f"pod {name} is not running ({pod.phase}): {pod.ready.message}", f"See: {pod_step(pod)}")
 
 
 def cli_reference(service: Service) -> str:
@@ -143,7 +143,7 @@ def _with_remedies(connection: ServiceConnection) -> Iterator[None]:
         yield
     except UnavailableError as error:
         step = f"See: kubectl logs {connection.pod} -n {connection.service.metadata.namespace}"
-        raise AwayError(error.message, step) from error
+        raise UnreachableError(error.message, step) from error
     except PermissionDeniedError as error:
         raise CliError(
             error.message, f"List the access rules: kubectl forebay access {connection.reference}"

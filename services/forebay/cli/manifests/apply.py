@@ -9,14 +9,13 @@ from typing import NamedTuple
 from uuid import uuid4
 
 from forebay.api import Manifests, read_files, with_uids
-from forebay.api.uids import NAME, read_uids, title, with_uid
-from forebay.cli.errors import CliError, InputError, UndoneError
+from forebay.api.uids import UIDS_FILE, read_uids, resource_key, with_uid
+from forebay.cli.errors import CliError, IncompleteError, InputError
 from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.service_kind import service_resources
 from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_table
-from forebay.cli.plainmessage import plain
+from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.client import ConfigClient
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.runtime import AbortedError, ConfigDocument, Secret, UnimplementedError
@@ -67,7 +66,7 @@ async def apply_files(
     results = [result for reply in responses for result in reply.response.results]
     if refused := {result_identity(result) for result in results if not result.applied}:
         total = len(set(map(result_identity, results)))
-        raise UndoneError(
+        raise IncompleteError(
             f"{len(refused)} of {total} resources {'would not be' if mode.dry_run else 'were not'} applied"
         )
 
@@ -77,8 +76,11 @@ def prepare(
 ) -> ConfigDocument:
     """Return the document to send, with UIDs and a revision. These are recorded in `data` if that exists."""
     current = max(status.revision for status in statuses)
-    known = read_uids(data / NAME) | known_uids(statuses)
-    uids = {title(each): each.metadata.uid or known.get(title(each)) or str(uuid4()) for each in manifests.resources}
+    known = read_uids(data / UIDS_FILE) | known_uids(statuses)
+    uids = {
+        resource_key(each): each.metadata.uid or known.get(resource_key(each)) or str(uuid4())
+        for each in manifests.resources
+    }
     manifests = replace(manifests, resources=tuple(with_uid(each, uids) for each in manifests.resources))
     revision = current + 1
     if not mode.dry_run and data.is_dir():
@@ -139,7 +141,12 @@ def print_responses(responses: Sequence[ServiceResponse], output: Output, *, dry
     if output is Output.JSON:
         print_json(
             [
-                {"address": address, **plain(response), "dry_run": dry_run, "changes": [*map(plain, changes)]}
+                {
+                    "address": address,
+                    **message_to_dict(response),
+                    "dry_run": dry_run,
+                    "changes": [*map(message_to_dict, changes)],
+                }
                 for address, response, changes in responses
             ]
         )
@@ -179,7 +186,7 @@ def result_rows(responses: Sequence[ServiceResponse]) -> list[tuple[str, ...]]:
             identity[0],
             identity[2],
             "no" if identity in refused else "yes",
-            plain(changes[identity])["action"] if identity in changes else "",
+            message_to_dict(changes[identity])["action"] if identity in changes else "",
             "\n".join(dict.fromkeys(lines)),
         )
         for identity, lines in remarks.items()

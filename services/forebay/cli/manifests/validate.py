@@ -15,7 +15,7 @@ from forebay.cli.output import print_json, print_table
 from forebay.outfeed import Surroundings
 from forebay.runtime.changes import Identity
 from forebay.runtime.listeners import loopback_listeners
-from forebay.spill.planning import placeholder_url
+from forebay.spill.resource import placeholder_url
 
 
 def validate_files(files: Sequence[Path], output: Output) -> None:

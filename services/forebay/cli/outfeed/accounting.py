@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from forebay.cli.outfeed.offer import Report, verdict_counts
+from forebay.cli.outfeed.offer import OfferReport, verdict_counts
 from forebay.cli.outfeed.peertable import COLUMNS
 from forebay.cli.output import print_table
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -23,7 +23,7 @@ class DeliverySummary:
 
     files: int
     """Number of articles to offer."""
-    report: Report
+    report: OfferReport
     peers: Sequence[pb.PeerStatus]
 
     def problems(self) -> list[str]:

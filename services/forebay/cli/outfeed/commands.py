@@ -87,9 +87,9 @@ def top(
 
     Rates cover the last sampling interval. With --output json, prints one object per line.
     """
-    from forebay.cli.outfeed.topview import Watch, watch_peers
+    from forebay.cli.outfeed.topview import TopOptions, watch_peers
 
-    _run(watch_peers(Watch(names or [], interval, output, once), addresses, tls))
+    _run(watch_peers(TopOptions(names or [], interval, output, once), addresses, tls))
 
 
 @group.command(epilog="Example: `forebay outfeed explain demo/articles/001-plain-sluice-opened.article`")
@@ -178,9 +178,9 @@ def dead_letters(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """List a peer's dead-lettered articles and the reasons."""
-    from forebay.cli.outfeed.views import Chosen, show_dead_letters
+    from forebay.cli.outfeed.views import DeadLetterFilter, show_dead_letters
 
-    _run(show_dead_letters(peer, Chosen(message_ids or [], reason), limit, address, tls, output))
+    _run(show_dead_letters(peer, DeadLetterFilter(message_ids or [], reason), limit, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay outfeed replay west '<20260701.1@news.example>'`")
@@ -193,9 +193,9 @@ def replay(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Requeue a peer's dead-lettered articles."""
-    from forebay.cli.outfeed.views import Chosen, replay_dead_letters
+    from forebay.cli.outfeed.views import DeadLetterFilter, replay_dead_letters
 
-    _run(replay_dead_letters(peer, Chosen(message_ids or [], reason), address, tls, output))
+    _run(replay_dead_letters(peer, DeadLetterFilter(message_ids or [], reason), address, tls, output))
 
 
 def _run(command: Coroutine[Any, Any, None]) -> None:

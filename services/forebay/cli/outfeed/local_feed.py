@@ -7,7 +7,7 @@ from pathlib import Path
 
 from forebay.cli.outfeed.accounting import DeliverySummary, is_settled
 from forebay.cli.outfeed.articlefiles import paced, read_articles
-from forebay.cli.outfeed.offer import Report
+from forebay.cli.outfeed.offer import OfferReport
 from forebay.cli.outfeed.progress import Display
 from forebay.client import OutfeedClient
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -18,13 +18,13 @@ POLL_SECONDS = 0.2
 
 
 @dataclass
-class Feeding:
+class LocalFeed:
     """One run that offers files and watches the peers."""
 
     files: Sequence[Path]
     address: str
     tls: Path | None
-    report: Report
+    report: OfferReport
     pace: float | None = None
     """Maximum articles per second; None means no limit."""
     peers: Sequence[pb.PeerStatus] = ()
@@ -32,7 +32,7 @@ class Feeding:
     """Set once every article has its verdict."""
 
     @property
-    def accounts(self) -> DeliverySummary:
+    def summary(self) -> DeliverySummary:
         """The progress so far."""
         return DeliverySummary(len(self.files), self.report, self.peers)
 
@@ -59,7 +59,7 @@ class Feeding:
                 await offering
                 # The streamed counters may be older than the last verdict.
                 self.peers = await client.peers()
-            display.show(self.accounts, offered)
+            display.show(self.summary, offered)
             if offered:
                 self.offered.set()
             if until_delivered and offered and is_settled(self.peers):

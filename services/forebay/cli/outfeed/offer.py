@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from forebay.cli.errors import UndoneError
+from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.outfeed.articlefiles import article_files, read_articles
 from forebay.cli.output import print_json, print_table
@@ -20,7 +20,7 @@ class Rejected(NamedTuple):
     reason: str
 
 
-class Report:
+class OfferReport:
     """The verdicts on a list of article files."""
 
     def __init__(self, files: Sequence[Path]) -> None:
@@ -31,7 +31,7 @@ class Report:
     async def follow(self, offering: Offering) -> None:
         """Record all verdicts.
 
-        Raises `ServiceError`, `ClientError`, `OSError`, or `UndoneError` if a file is too large.
+        Raises `ServiceError`, `ClientError`, `OSError`, or `IncompleteError` if a file is too large.
         """
         self.tally = offering.tally
         try:
@@ -39,7 +39,7 @@ class Report:
                 if verdict.outcome == Outcome.OUTCOME_REJECTED:
                     self.rejected.append(Rejected(str(self.files[verdict.first]), verdict.message_id, verdict.reason))
         except ArticleTooLargeError as error:
-            raise UndoneError(
+            raise IncompleteError(
                 f"{self.files[error.number]} is {error.size} bytes, over the gRPC limit of {error.limit}",
                 f"Earlier files were offered ({self.tally.accepted} accepted). Omit it, or send it over NNTP.",
             ) from error
@@ -63,9 +63,9 @@ def verdict_counts(tally: Tally) -> dict[str, int]:
 async def offer_articles(
     paths: Sequence[Path], address: str, tls: Path | None, retry_timeout: float, output: Output
 ) -> None:
-    """Offer files and print the results. Raises `UndoneError` if any article is rejected."""
+    """Offer files and print the results. Raises `IncompleteError` if any article is rejected."""
     files = article_files(paths)
-    report = Report(files)
+    report = OfferReport(files)
     async with OutfeedClient.connect(address, tls) as client:
         await report.follow(client.offer(read_articles(files), OfferSettings(patience=retry_timeout)))
     if output is Output.JSON:
@@ -76,4 +76,4 @@ async def offer_articles(
         for each in report.rejected:
             print(f"rejected: {each.file}: {each.reason}", file=sys.stderr)
     if report.rejected:
-        raise UndoneError(f"{len(report.rejected)} of {report.tally.offered} articles were rejected")
+        raise IncompleteError(f"{len(report.rejected)} of {report.tally.offered} articles were rejected")

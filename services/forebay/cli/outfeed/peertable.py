@@ -6,8 +6,7 @@ from rich.console import Console, ConsoleOptions, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from forebay.cli.output import make_table
-from forebay.cli.plainmessage import short_name
+from forebay.cli.output import enum_name, make_table
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 COLUMNS = ("accepted", "refused", "rejected", "deferred", "expired", "dropped", "dead_lettered", "queued", "in_flight")
@@ -19,7 +18,7 @@ _UNLIMITED_WIDTH = 10_000
 
 def state_name(peer: pb.PeerStatus) -> str:
     """Return a peer's state in lower-case words."""
-    return short_name(_STATE, peer.state).replace("_", " ")
+    return enum_name(_STATE, peer.state).replace("_", " ")
 
 
 class PeerTable:

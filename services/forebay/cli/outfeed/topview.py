@@ -14,8 +14,7 @@ from rich.text import Text
 
 from forebay.cli.options import Output
 from forebay.cli.outfeed.peertable import peer_line, shortened, state_name
-from forebay.cli.output import make_table, print_json_line, stdout
-from forebay.cli.plainmessage import plain
+from forebay.cli.output import make_table, message_to_dict, print_json_line, stdout
 from forebay.client import OutfeedClient
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import UnavailableError
@@ -25,7 +24,7 @@ HEADERS = ("peer", "state", ">accepted/s", ">refused/s", ">rejected/s", ">accept
 
 
 @dataclass(frozen=True)
-class Watch:
+class TopOptions:
     """Options of `forebay top`."""
 
     names: Sequence[str]
@@ -142,7 +141,7 @@ def _age(peer: pb.PeerStatus) -> str:
     return f"{seconds // 60} min" if seconds < 7200 else f"{seconds // 3600} h"
 
 
-async def watch_peers(watch: Watch, addresses: Sequence[str], tls: Path | None) -> None:
+async def watch_peers(watch: TopOptions, addresses: Sequence[str], tls: Path | None) -> None:
     """Show peers until interrupted, reconnecting to a service that becomes unavailable unless `once` is set."""
     view = _View(watch, several=len(addresses) > 1)
     following = [asyncio.create_task(_follow(watch, address, tls, view)) for address in addresses]
@@ -156,7 +155,7 @@ async def watch_peers(watch: Watch, addresses: Sequence[str], tls: Path | None) 
         stdout().print(TopTable(view.samples.rows()))
 
 
-async def _follow(watch: Watch, address: str, tls: Path | None, view: "_View") -> None:
+async def _follow(watch: TopOptions, address: str, tls: Path | None, view: "_View") -> None:
     async with OutfeedClient.connect(address, tls) as client:
         await client.peers(*watch.names)
         while True:
@@ -171,7 +170,7 @@ async def _follow(watch: Watch, address: str, tls: Path | None, view: "_View") -
                 await asyncio.sleep(error.retry_after or RETRY_SECONDS)
 
 
-async def _sample(watch: Watch, client: OutfeedClient, address: str, view: "_View") -> None:
+async def _sample(watch: TopOptions, client: OutfeedClient, address: str, view: "_View") -> None:
     """Display samples until the stream ends, or two samples with `once`."""
     count = 0
     async for response in client.watch(*watch.names, interval=watch.interval):
@@ -184,7 +183,7 @@ async def _sample(watch: Watch, client: OutfeedClient, address: str, view: "_Vie
 class _View:
     """Shows samples full-screen on a terminal, and otherwise line by line."""
 
-    def __init__(self, watch: Watch, *, several: bool) -> None:
+    def __init__(self, watch: TopOptions, *, several: bool) -> None:
         self.samples = PeerSamples()
         self._watch = watch
         self._several = several
@@ -199,7 +198,7 @@ class _View:
             self._refresh(time)
         elif self._watch.output is Output.JSON:
             if last or not self._watch.once:
-                print_json_line({**({"outfeed": address} if self._several else {}), **plain(response)})
+                print_json_line({**({"outfeed": address} if self._several else {}), **message_to_dict(response)})
         elif not self._watch.once:
             for peer in response.peers:
                 print(time, *([address] if self._several else []), peer_line(peer), flush=True)

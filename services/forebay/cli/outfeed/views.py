@@ -8,8 +8,7 @@ from typing import NamedTuple
 from forebay.cli.options import Output
 from forebay.cli.outfeed.articlefiles import read_article
 from forebay.cli.outfeed.peertable import PeerTable
-from forebay.cli.output import print_json, print_table, stdout
-from forebay.cli.plainmessage import plain, short_name
+from forebay.cli.output import enum_name, message_to_dict, print_json, print_table, stdout
 from forebay.client import OutfeedClient
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
@@ -17,7 +16,7 @@ _REFUSED = pb.Refusal.DESCRIPTOR.fields_by_name["outcome"]
 _OUTCOME = pb.ExplainResponse.DESCRIPTOR.fields_by_name["outcome"]
 
 
-class Chosen(NamedTuple):
+class DeadLetterFilter(NamedTuple):
     """A dead-letter filter. The default matches all."""
 
     message_ids: Sequence[str] = ()
@@ -38,9 +37,9 @@ async def explain_article(file: str, address: str, tls: Path | None, output: Out
     async with OutfeedClient.connect(address, tls) as client:
         response = await (client.explain_stored(file) if stored else client.explain(article))
     if output is Output.JSON:
-        print_json(plain(response))
+        print_json(message_to_dict(response))
         return
-    outcome = short_name(_OUTCOME, response.outcome).replace("_", " ")
+    outcome = enum_name(_OUTCOME, response.outcome).replace("_", " ")
     title = " ".join(filter(None, (response.message_id, "would be", outcome, response.reason)))
     rows = [(each.peer, "yes" if each.wanted else "no", each.rule, each.detail) for each in response.peers]
     print_table(title, ("peer", "receives", "rule", "detail"), rows)
@@ -51,10 +50,10 @@ async def show_refusals(names: Sequence[str], address: str, tls: Path | None, ou
     async with OutfeedClient.connect(address, tls) as client:
         peers = await client.refusals(*names)
     if output is Output.JSON:
-        print_json([plain(peer) for peer in peers])
+        print_json([message_to_dict(peer) for peer in peers])
         return
     rows = [
-        (peer.peer, f"{each.articles:,}", short_name(_REFUSED, each.outcome).replace("_", " "), each.text)
+        (peer.peer, f"{each.articles:,}", enum_name(_REFUSED, each.outcome).replace("_", " "), each.text)
         for peer in peers
         for each in peer.refusals
     ]
@@ -81,7 +80,7 @@ async def flush_peer(peer: str, address: str, tls: Path | None, output: Output) 
 
 
 async def show_dead_letters(
-    peer: str, selection: Chosen, limit: int, address: str, tls: Path | None, output: Output
+    peer: str, selection: DeadLetterFilter, limit: int, address: str, tls: Path | None, output: Output
 ) -> None:
     """Print up to `limit` matching dead letters of a peer."""
     letters: list[pb.DeadLetter] = []
@@ -91,7 +90,7 @@ async def show_dead_letters(
             if len(letters) == limit:
                 break
     if output is Output.JSON:
-        print_json([plain(letter) for letter in letters])
+        print_json([message_to_dict(letter) for letter in letters])
         return
     rows = (
         (letter.message_id, letter.dead_letter_time.ToJsonString(), letter.tries, letter.size, letter.reason)
@@ -100,7 +99,9 @@ async def show_dead_letters(
     print_table(f"{len(letters)} dead-lettered for {peer}", ("message-id", "time", ">tries", ">bytes", "reason"), rows)
 
 
-async def replay_dead_letters(peer: str, selection: Chosen, address: str, tls: Path | None, output: Output) -> None:
+async def replay_dead_letters(
+    peer: str, selection: DeadLetterFilter, address: str, tls: Path | None, output: Output
+) -> None:
     """Requeue matching dead letters and print their number."""
     async with OutfeedClient.connect(address, tls) as client:
         entries = await client.replay(peer, *selection.message_ids, reason=selection.reason)
@@ -109,7 +110,7 @@ async def replay_dead_letters(peer: str, selection: Chosen, address: str, tls: P
 
 def _print_peers(peers: Sequence[pb.PeerStatus], output: Output) -> None:
     if output is Output.JSON:
-        print_json([plain(peer) for peer in peers])
+        print_json([message_to_dict(peer) for peer in peers])
     else:
         stdout().print(PeerTable(peers))
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from forebay.cli.errors import InputError, UndoneError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.client.router import (
@@ -62,7 +62,7 @@ def _parse_field(text: str) -> tuple[str, str]:
 
 
 async def send_message(options: SendOptions, address: str, tls: Path | None, output: Output) -> None:
-    """Send the message and print the outcome. Raises `InputError`, or `UndoneError` if it was dropped."""
+    """Send the message and print the outcome. Raises `InputError`, or `IncompleteError` if it was dropped."""
     if options.group and options.reply is not None:
         raise InputError("--group and --reply exclude each other: a group cannot reply", "Remove one of them.")
     body, fields = options.body_bytes(), options.parsed_fields()
@@ -90,11 +90,11 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
     except (BadNameError, RegistrationError) as error:
         raise InputError(str(error)) from error
     except (ThreadError, TimeoutError) as error:
-        raise UndoneError(
+        raise IncompleteError(
             str(error) or "timed out waiting for a receipt: the message may have been delivered"
         ) from error
     for event in dropped:
-        raise UndoneError(f"{event.name}: {event.extra}")
+        raise IncompleteError(f"{event.name}: {event.extra}")
     if output is Output.JSON:
         print_json({"recipient": options.recipient, "received": not options.group})
     elif not options.group:

@@ -5,8 +5,7 @@ from pathlib import Path
 
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_json_line, print_table
-from forebay.cli.plainmessage import plain, short_name
+from forebay.cli.output import enum_name, message_to_dict, print_json, print_json_line, print_table
 from forebay.client.router import Flag, RouterClient
 from forebay.pb.router.v1 import router_pb2 as pb
 
@@ -22,8 +21,8 @@ async def show_threads(prefix: str, address: str, tls: Path | None, output: Outp
         found = [thread async for thread in client.threads(prefix)]
         router = await client.router() if routers else None
     if output is Output.JSON:
-        threads = [plain(thread) for thread in found]
-        print_json({"router": plain(router), "threads": threads} if router else threads)
+        threads = [message_to_dict(thread) for thread in found]
+        print_json({"router": message_to_dict(router), "threads": threads} if router else threads)
         return
     if router:
         print_router(router)
@@ -70,7 +69,7 @@ async def show_alarms(cleared: Sequence[str], address: str, tls: Path | None, ou
         await _clear(client, cleared)
         alarms = await client.alarms()
     if output is Output.JSON:
-        print_json([plain(alarm) for alarm in alarms])
+        print_json([message_to_dict(alarm) for alarm in alarms])
     else:
         print_table("", ALARM_COLUMNS, map(alarm_row, alarms))
 
@@ -81,7 +80,7 @@ async def watch_alarms(cleared: Sequence[str], address: str, tls: Path | None, o
         await _clear(client, cleared)
         async for alarm in client.watch_alarms():
             if output is Output.JSON:
-                print_json_line(plain(alarm))
+                print_json_line(message_to_dict(alarm))
             else:
                 time, severity, name, origin, comment = alarm_row(alarm)
                 print(f"{time} {severity if alarm.on else 'off'} {name} {origin}: {comment}", flush=True)
@@ -97,7 +96,7 @@ async def _clear(client: RouterClient, alarms: Sequence[str]) -> None:
 
 def alarm_row(alarm: pb.Alarm) -> tuple[str, ...]:
     """Return an alarm as a table row."""
-    return (_time(alarm.time), short_name(_SEVERITY, alarm.severity), alarm.name, alarm.origin, alarm.comment)
+    return (_time(alarm.time), enum_name(_SEVERITY, alarm.severity), alarm.name, alarm.origin, alarm.comment)
 
 
 async def trace_messages(target: str, limit: int | None, address: str, tls: Path | None, output: Output) -> None:

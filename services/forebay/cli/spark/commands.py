@@ -59,9 +59,9 @@ def compact(
     status 1 if any peer's backlog could not be compacted.
     """
     from forebay.cli.spark.launcher import format_options, run_job
-    from forebay.cli.spill.location import given_place, place_of
+    from forebay.cli.spill.location import location_from_manifests, location_from_options
 
-    location = place_of(files, data, name, redis) if files else given_place(uid, url, url_file)
+    location = location_from_manifests(files, data, name, redis) if files else location_from_options(uid, url, url_file)
     limits = format_options({"--max-age": max_age, "--max-bytes": max_bytes, "--cores": cores})
     with location as arguments:
         run_job(["compact-spill", *arguments, *limits], output)

@@ -19,7 +19,7 @@ from forebay.extras import install_hint
 PROGRAM = "forebay_spark"
 
 
-class Outcome(NamedTuple):
+class JobOutcome(NamedTuple):
     """The result of a job run."""
 
     figures: Mapping[str, Any]
@@ -55,7 +55,7 @@ def run_job(arguments: Sequence[str], output: Output) -> None:
         sys.exit(process.returncode)
 
 
-async def outcome_of(arguments: Sequence[str]) -> Outcome:
+async def run_job_quietly(arguments: Sequence[str]) -> JobOutcome:
     """Run a job asynchronously with its output captured. Cancellation terminates the job.
 
     Raises `InputError` if Spark is not installed.
@@ -71,7 +71,7 @@ async def outcome_of(arguments: Sequence[str]) -> Outcome:
             process.terminate()
             await process.wait()
     result = next(filter(None, map(parse_result_line, out.splitlines())), {})
-    return Outcome(result.get("figures", {}), last_error_line(err) if process.returncode else "")
+    return JobOutcome(result.get("figures", {}), last_error_line(err) if process.returncode else "")
 
 
 def last_error_line(text: str) -> str:

@@ -6,11 +6,11 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 
 from forebay.api import Manifests, read_files
-from forebay.api.uids import NAME, read_uids, title
+from forebay.api.uids import UIDS_FILE, read_uids, resource_key
 from forebay.api.v1alpha1 import Outfeed, Spill
 from forebay.cli.errors import InputError
 from forebay.cli.hosting.embedded_valkey import LOCK, owns_sockets
-from forebay.cli.hosting.selection import fed_one, one_of
+from forebay.cli.hosting.selection import outfeed_with_peers, select_service
 from forebay.runtime.errors import FieldError
 from forebay.spill.resource import resolve_url
 
@@ -18,7 +18,7 @@ Arguments = Sequence[str]
 """Spark job arguments. They are valid only inside the context that yields them."""
 
 
-def given_place(uid: str, url: str, url_file: Path | None) -> AbstractContextManager[Arguments]:
+def location_from_options(uid: str, url: str, url_file: Path | None) -> AbstractContextManager[Arguments]:
     """Return the arguments for an explicit UID and URL. Raises `InputError` if either is missing."""
     if not uid or bool(url) is (url_file is not None):
         raise InputError("specify the backlogs with manifests (-f), or with --uid and either --url or --url-file")
@@ -26,17 +26,18 @@ def given_place(uid: str, url: str, url_file: Path | None) -> AbstractContextMan
 
 
 @contextmanager
-def place_of(files: Sequence[Path], data: Path, name: str, redis: str) -> Iterator[Arguments]:
+def location_from_manifests(files: Sequence[Path], data: Path, name: str, redis: str) -> Iterator[Arguments]:
     """Yield the arguments for an Outfeed from manifests that runs, or ran, with the data directory `data`.
 
     Raises `InputError`, `ApiError` or `OSError`.
     """
     manifests = read_files(files)
-    outfeed = one_of(manifests, Outfeed, name) if name else fed_one(manifests)
-    uid = outfeed.metadata.uid or read_uids(data / NAME).get(title(outfeed))
+    outfeed = select_service(manifests, Outfeed, name) if name else outfeed_with_peers(manifests)
+    uid = outfeed.metadata.uid or read_uids(data / UIDS_FILE).get(resource_key(outfeed))
     if not uid:
         raise InputError(
-            f"{title(outfeed)} never ran in {data}, so it has no backlogs", "Specify its data directory with --data."
+            f"{resource_key(outfeed)} never ran in {data}, so it has no backlogs",
+            "Specify its data directory with --data.",
         )
     # The URL may contain a password, and process arguments are visible to other users.
     with tempfile.TemporaryDirectory(prefix="forebay-") as directory:

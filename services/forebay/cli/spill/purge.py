@@ -6,12 +6,12 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from forebay.cli.errors import AwayError, InputError
+from forebay.cli.errors import InputError, UnreachableError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.runtime import Secret
 from forebay.spill import Depth, Spill, SpillSettings, purge
-from forebay.spill.address import with_options
+from forebay.spill.redis.address import with_options
 
 PROGRESS_INTERVAL = 100
 """Owners deleted between progress messages."""
@@ -27,7 +27,7 @@ def read_url(url: str, file: Path | None, options: str = "") -> Secret:
 async def purge_service(service: str, uid: str, url: Secret, wait: float, output: Output) -> None:
     """Delete all keys of a service and print the totals.
 
-    Raises `AwayError` if Redis is unreachable for `wait` seconds, or `SpillError`.
+    Raises `UnreachableError` if Redis is unreachable for `wait` seconds, or `SpillError`.
     """
     owners, total = 0, Depth()
     async with _connected(Spill(SpillSettings(url.reveal()), service, uid), wait) as spill:
@@ -48,7 +48,7 @@ async def _connected(spill: Spill, wait: float) -> AsyncIterator[Spill]:
             async with asyncio.timeout(wait):
                 await spill.ready()
         except TimeoutError:
-            raise AwayError(f"Redis did not become available within {wait:g} s: {spill.problem}") from None
+            raise UnreachableError(f"Redis did not become available within {wait:g} s: {spill.problem}") from None
         yield spill
     finally:
         await spill.close()

@@ -74,16 +74,16 @@ def publish(
     from forebay.cli.store.publish import (
         MessageTemplate,
         PublisherIdentity,
-        bodies_of,
         parse_headers,
         parse_seconds,
         publish_messages,
+        read_bodies,
     )
 
     if not body and not paths:
         raise InputError("there is nothing to publish", "Specify files, - for standard input, or --body.")
     template = MessageTemplate(to, parse_headers(header or []), parse_seconds("--ttl", ttl), priority, transient)
-    bodies = bodies_of(body or [], paths or [], lines)
+    bodies = read_bodies(body or [], paths or [], lines)
     _run(publish_messages(template, bodies, PublisherIdentity(publisher, first), address, tls, patience, output))
 
 

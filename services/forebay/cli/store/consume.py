@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from forebay.cli.errors import UndoneError
+from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json_line
 from forebay.cli.store.messages import plain_delivery
@@ -46,7 +46,7 @@ async def consume_messages(
     tls: Path | None,
     output: Output,
 ) -> None:
-    """Print messages as they arrive. Raises `UndoneError` if printed messages may be redelivered."""
+    """Print messages as they arrive. Raises `IncompleteError` if printed messages may be redelivered."""
     if action is SettleAction.REQUEUE:
         limits = limits.capped_at_prefetch()
     prefetch = min(limits.prefetch, limits.count or limits.prefetch)
@@ -58,7 +58,9 @@ async def consume_messages(
             print_delivery(delivery, output)
             _SETTLE[action](delivery)
         if not await consumer.flush():
-            raise UndoneError("the connection was lost, or dead letters are blocked: messages may be delivered again")
+            raise IncompleteError(
+                "the connection was lost, or dead letters are blocked: messages may be delivered again"
+            )
 
 
 async def iter_deliveries(consumer: Consumer, limits: ConsumeLimits) -> AsyncIterator[Delivery]:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
-from forebay.cli.plainmessage import short_name
+from forebay.cli.output import enum_name
 from forebay.pb.store.v1 import store_pb2 as pb
 
 PREVIEW_LENGTH = 60
@@ -43,7 +43,7 @@ def _plain_body(body: bytes) -> dict[str, str]:
 def _plain_death(death: pb.Death) -> dict[str, Any]:
     return {
         "queue": death.queue,
-        "reason": short_name(_REASON, death.reason),
+        "reason": enum_name(_REASON, death.reason),
         "count": death.count,
         "first": format_time(death.first_ms),
         "last": format_time(death.last_ms),

@@ -3,8 +3,7 @@
 from pathlib import Path
 
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_table
-from forebay.cli.plainmessage import plain
+from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.client.channels import open_channel, service_errors
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
@@ -22,7 +21,7 @@ async def promote(accept_data_loss: bool, address: str, tls: Path | None, output
     finally:
         await channel.close()
     if output is Output.JSON:
-        print_json(plain(response))
+        print_json(message_to_dict(response))
         return
     name = response.replicas[0].name
     print(f"No primary was elected: {response.problem}.")

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.api.quantities import parse_duration
-from forebay.cli.errors import InputError, UndoneError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.client import Message, NotKeptError, PublishSettings, PublishTally, Store, make_message
@@ -70,7 +70,7 @@ def parse_seconds(option: str, text: str) -> float | None:
         raise InputError(f"{option}: {error}") from error
 
 
-async def bodies_of(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -> AsyncIterator[bytes]:
+async def read_bodies(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -> AsyncIterator[bytes]:
     """Yield the literal bodies, then one body per file or per line. Raises `OSError`."""
     for body in bodies:
         yield body.encode()
@@ -106,7 +106,7 @@ async def publish_messages(
     retry_timeout: float,
     output: Output,
 ) -> None:
-    """Publish messages and print the outcome counts. Raises `UndoneError` if any was not stored."""
+    """Publish messages and print the outcome counts. Raises `IncompleteError` if any was not stored."""
     settings = PublishSettings(patience=retry_timeout)
     problem = ""
     async with Store.connect(address, tls) as store:
@@ -123,7 +123,7 @@ async def publish_messages(
         counts = outcome_counts(publisher.tally)
         print_table("", [f">{name}" for name in counts], [tuple(counts.values())])
     if problem:
-        raise UndoneError(problem)
+        raise IncompleteError(problem)
 
 
 def outcome_counts(tally: PublishTally) -> dict[str, Any]:

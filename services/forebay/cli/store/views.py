@@ -5,8 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_table
-from forebay.cli.plainmessage import plain, short_name
+from forebay.cli.output import enum_name, message_to_dict, print_json, print_table
 from forebay.cli.store.messages import COLUMNS, delivery_row, plain_delivery, unabridged_table
 from forebay.client import QueueStatus, Store
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -21,7 +20,7 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     async with Store.connect(address, tls) as store:
         queues = await store.queues()
     if output is Output.JSON:
-        print_json([plain(queue) for queue in queues])
+        print_json([message_to_dict(queue) for queue in queues])
         return
     columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "bytes", *_COUNTS)))
     print_table("", columns, map(queue_row, queues))
@@ -41,7 +40,7 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
     size = queue.ready_bytes + queue.unacked_bytes
-    return (queue.name, short_name(_STATE, queue.state), *gauges, size, *counts)
+    return (queue.name, enum_name(_STATE, queue.state), *gauges, size, *counts)
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:
@@ -49,7 +48,7 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
     async with Store.connect(address, tls) as store:
         queue = await store.queue(name)
     if output is Output.JSON:
-        print_json(plain(queue))
+        print_json(message_to_dict(queue))
         return
     print_table("", ("", ">"), status_rows(queue.status))
     if queue.consumers:
@@ -60,13 +59,15 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
     names = [field.name for field in pb.QueueInsides.DESCRIPTOR.fields]
     headings = [f">{name.replace('_', ' ')}" for name in names]
     print_table(
-        "Internal state", headings, ([_rounded(plain(inside)[name]) for name in names] for inside in queue.insides)
+        "Internal state",
+        headings,
+        ([_rounded(message_to_dict(inside)[name]) for name in names] for inside in queue.insides),
     )
 
 
 def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
     """Yield a queue's statistics as name-value rows, omitting zero counters."""
-    values = plain(status)
+    values = message_to_dict(status)
     counters: dict[str, int] = values.pop("counters")
     for name, value in (values | {name: count for name, count in counters.items() if count}).items():
         yield name.replace("_", " "), "" if value is None else _rounded(value)
@@ -88,7 +89,7 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
     async with Store.connect(address, tls) as store:
         status = await store.status()
     if output is Output.JSON:
-        print_json(plain(status))
+        print_json(message_to_dict(status))
         return
     names = [field.name for field in pb.GetStoreResponse.DESCRIPTOR.fields if not field.is_repeated]
     print_table("", [f">{name.replace('_', ' ')}" for name in names], [[getattr(status, name) for name in names]])

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, Self
 from forebay.client.conduit.errors import NodeClosedError
 from forebay.client.conduit.publisher import Publisher
 from forebay.client.conduit.subscription import Subscription, run_callback
+from forebay.conduit.core.authenticator import Authentication
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.listener import Listener
-from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, Extra, Extras

@@ -12,11 +12,11 @@ from grpc.aio import AioRpcError
 
 from forebay.client.channels import service_errors
 from forebay.client.errors import ClosedError
-from forebay.client.retrying import RETRIED, Retrying, is_torn
+from forebay.client.retrying import RETRYABLE_CODES, StreamRetry, is_transport_error
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import BackoffSettings, ServiceError, SystemClock, from_rpc_error
-from forebay.runtime.cancellation import cancellable, cut_off, failed
+from forebay.runtime.cancellation import cancellable, failed, raise_if_interrupted
 
 BACKOFF = BackoffSettings(0.2, 2.0)
 MAX_EVENTS = 1000
@@ -76,7 +76,7 @@ class AttachmentStream:
         """Number of successful attaches."""
         self._stub = stub
         self._program = program
-        self._retrying = Retrying("attaching", BACKOFF, patience, SystemClock())
+        self._retrying = StreamRetry("attaching", BACKOFF, patience, SystemClock())
         self._call: Any = None
         self._cause: AioRpcError | None = None
         """The error for which the call was cancelled."""
@@ -151,7 +151,7 @@ class AttachmentStream:
         self.attachments += 1
 
     async def _read(self) -> pb.AttachResponse:
-        with cut_off(lambda: self._cause or failed("the attachment was cut off")):
+        with raise_if_interrupted(lambda: self._cause or failed("the attachment was cut off")):
             response = await self._call.read()
         if not isinstance(response, pb.AttachResponse):
             raise failed("the service has ended the attachment")
@@ -167,7 +167,7 @@ class AttachmentStream:
         """Reattach with backoff. Raises `ServiceError` on a permanent error or timeout."""
         while not self._attached.is_set():
             await self._retrying.wait_after(
-                error if error.code() in RETRIED or not is_lost(error) else failed(str(error.details()))
+                error if error.code() in RETRYABLE_CODES or not is_lost(error) else failed(str(error.details()))
             )
             try:
                 await self._attach()
@@ -204,7 +204,11 @@ class AttachmentStream:
 def is_lost(error: AioRpcError) -> bool:
     """Return whether a call failed because the service or attachment was lost, rather than because of the request."""
     failure = from_rpc_error(error)
-    return error.code() in UNAVAILABLE_CODES or failure.reason in DETACHED_REASONS or is_torn(error.code(), failure)
+    return (
+        error.code() in UNAVAILABLE_CODES
+        or failure.reason in DETACHED_REASONS
+        or is_transport_error(error.code(), failure)
+    )
 
 
 class DeclareResponse(Protocol):

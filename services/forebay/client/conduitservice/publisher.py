@@ -12,7 +12,7 @@ from forebay.client.errors import ClosedError, ProtocolError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
-from forebay.runtime.cancellation import cut_off, failed
+from forebay.runtime.cancellation import failed, raise_if_interrupted
 
 
 class PublishResult(NamedTuple):
@@ -191,7 +191,7 @@ class Publisher:
     async def _write(self, call: Any, request: pb.PublishRequest) -> bool:
         """Write a request and return whether that succeeded. On failure, the reader reports the cause."""
         try:
-            with cut_off(lambda: failed("the stream was cut off")):
+            with raise_if_interrupted(lambda: failed("the stream was cut off")):
                 await call.write(request)
         except (AioRpcError, asyncio.InvalidStateError):
             return False
@@ -199,7 +199,7 @@ class Publisher:
 
     async def _read(self, call: Any) -> None:
         """Resolve batches as their outcomes arrive. Raises `AioRpcError` when the stream ends."""
-        with cut_off(lambda: failed("the stream was cut off")):
+        with raise_if_interrupted(lambda: failed("the stream was cut off")):
             async for response in call:
                 for result in response.results:
                     self._settle(result)

@@ -12,7 +12,7 @@ from forebay.client.conduitservice.attachment_stream import StreamLostCallback, 
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
-from forebay.runtime.cancellation import cut_off, failed
+from forebay.runtime.cancellation import failed, raise_if_interrupted
 
 Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
 """A coroutine function that returns the replies to a query, as pairs of URI and payload."""
@@ -77,7 +77,7 @@ class QueryResponder:
                 for problem in response.faults:
                     log.warning("an answer could not be sent", uri=self._uri, problem=problem.problem)
                 answers = [await self._answer_query(query) for query in response.queries]
-                with suppress(asyncio.InvalidStateError), cut_off(_lost):
+                with suppress(asyncio.InvalidStateError), raise_if_interrupted(_lost):
                     await call.write(pb.AnswerRequest(answers=answers))
         except AioRpcError as error:
             if is_lost(error):
@@ -88,7 +88,7 @@ class QueryResponder:
             call.cancel()
 
     async def _read(self, call: Any) -> pb.AnswerResponse:
-        with cut_off(_lost):
+        with raise_if_interrupted(_lost):
             response = await call.read()
         if not isinstance(response, pb.AnswerResponse):
             raise _lost()

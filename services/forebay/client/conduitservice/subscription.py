@@ -13,7 +13,7 @@ from forebay.client.errors import ClosedError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
-from forebay.runtime.cancellation import cut_off, failed
+from forebay.runtime.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
 
 
@@ -118,7 +118,7 @@ class Subscription:
         """Read one response, or handle the end of the stream."""
         call, client = self._call, self.client
         try:
-            with cut_off(lambda: failed("the stream was cut off")):
+            with raise_if_interrupted(lambda: failed("the stream was cut off")):
                 response = await self._response(call)
             if not isinstance(response, pb.SubscribeResponse):
                 raise failed("the service has ended the stream")

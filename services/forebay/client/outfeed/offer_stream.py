@@ -8,7 +8,7 @@ from grpc.aio import AioRpcError
 from forebay.client.errors import ProtocolError
 from forebay.client.outfeed.article_batcher import ArticleBatcher, Articles
 from forebay.client.outfeed.offer_window import Batch, OfferWindow
-from forebay.client.retrying import Retrying
+from forebay.client.retrying import StreamRetry
 from forebay.client.settings import OfferSettings
 from forebay.client.tally import Tally
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -47,7 +47,9 @@ class OfferStream:
         self._window = OfferWindow()
         self._window_open = asyncio.Event()
         self._sent_all = False
-        self._retrying = Retrying("offering", self._settings.backoff, self._settings.patience, clock or SystemClock())
+        self._retrying = StreamRetry(
+            "offering", self._settings.backoff, self._settings.patience, clock or SystemClock()
+        )
 
     async def __aiter__(self) -> AsyncIterator[pb.Verdict]:
         """Yield runs of verdicts. Articles are numbered from 0 in source order."""

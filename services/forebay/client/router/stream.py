@@ -10,7 +10,7 @@ import structlog
 from google.protobuf.message import DecodeError
 from grpc.aio import AioRpcError
 
-from forebay.client.retrying import Retrying
+from forebay.client.retrying import StreamRetry
 from forebay.client.router.thread import Thread, ThreadHost
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
@@ -22,7 +22,7 @@ from forebay.router.core.message import decode
 from forebay.router.core.sequencing import Disposition, SequenceTracker
 from forebay.router.core.skal import DROP_NAMES, DROP_NO_RECIPIENT
 from forebay.runtime import ClientChannel
-from forebay.runtime.cancellation import cut_off, failed
+from forebay.runtime.cancellation import failed, raise_if_interrupted
 
 Call = grpc.aio.StreamStreamCall[Any, pb.AttachResponse]
 
@@ -76,8 +76,8 @@ class RouterStream:
         process.outgoing.wake_later = self._wake_later
         self._receipt_timer: asyncio.TimerHandle | None = None
         clock = process.clock
-        self._initial_retry = Retrying("attaching", settings.backoff, settings.patience, clock)
-        self._reconnect_retry = Retrying("attaching", settings.backoff, math.inf, clock)
+        self._initial_retry = StreamRetry("attaching", settings.backoff, settings.patience, clock)
+        self._reconnect_retry = StreamRetry("attaching", settings.backoff, math.inf, clock)
 
     async def run(self) -> None:
         """Attach and reattach until the process leaves. Raises `ServiceError` if no router accepts it."""
@@ -85,7 +85,7 @@ class RouterStream:
             channel = self._channels[self._attempt % len(self._channels)]
             self._attempt += 1
             try:
-                with cut_off(lambda: failed("the stream was cancelled")):
+                with raise_if_interrupted(lambda: failed("the stream was cancelled")):
                     await self._attach(RouterServiceStub(channel.get()))
             except AioRpcError as error:
                 # Try the next router immediately, and back off only when all have failed.

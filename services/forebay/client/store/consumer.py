@@ -11,7 +11,7 @@ import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.errors import ProtocolError
-from forebay.client.retrying import Retrying
+from forebay.client.retrying import StreamRetry
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
@@ -46,7 +46,9 @@ class Consumer(Closing):
         self._route = route
         self._start = start
         self._settings = settings or ConsumeSettings()
-        self._retrying = Retrying("consuming", self._settings.backoff, self._settings.patience, clock or SystemClock())
+        self._retrying = StreamRetry(
+            "consuming", self._settings.backoff, self._settings.patience, clock or SystemClock()
+        )
         self._ready: deque[Delivery] = deque()
         self._available = asyncio.Event()
         """Set when deliveries arrive or the consumer ends."""

@@ -94,8 +94,8 @@ def _stub(channel: grpc.aio.Channel) -> StoreServiceStub:
 
 
 def cut_off() -> AbstractContextManager[None]:
-    """Guard a call whose channel may be closed concurrently; see `cancellation.cut_off`."""
-    return cancellation.cut_off(_demoted)
+    """Guard a call whose channel may be closed concurrently; see `cancellation.raise_if_interrupted`."""
+    return cancellation.raise_if_interrupted(_demoted)
 
 
 def _demoted() -> AioRpcError:

@@ -14,7 +14,7 @@ import structlog
 from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError, OversizedError, ProtocolError, not_kept
-from forebay.client.retrying import Retrying
+from forebay.client.retrying import StreamRetry
 from forebay.client.settings import PublishSettings
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
 from forebay.client.tally import PublishTally
@@ -235,7 +235,9 @@ class Publisher:
         self._settings = settings or PublishSettings()
         self._window = PublishWindow(self._settings, first)
         self._confirmations = ConfirmWaiters()
-        self._retrying = Retrying("publishing", self._settings.backoff, self._settings.patience, clock or SystemClock())
+        self._retrying = StreamRetry(
+            "publishing", self._settings.backoff, self._settings.patience, clock or SystemClock()
+        )
         self._has_work = asyncio.Event()
         self._has_capacity = asyncio.Event()
         self._ending = False

@@ -14,7 +14,7 @@ from forebay.conduit.core.errors import ConduitError, SampleTooLargeError, Unkno
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from forebay.conduit.clients.tally import Tally
+    from forebay.conduit.clients.sample_counters import SampleCounters
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
     from forebay.conduit.transport.node_runtime import NodeRuntime
 
@@ -31,7 +31,7 @@ class Publisher:
         self,
         runtime: NodeRuntime,
         handle: PublisherHandle,
-        counters: Tally,
+        counters: SampleCounters,
         spill_queue: PublisherSpillQueue | None,
         deadline: float = inf,
     ) -> None:

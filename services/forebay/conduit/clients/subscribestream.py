@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
     from forebay.conduit.clients.declarations import Subscriber
-    from forebay.conduit.clients.tally import Tally
+    from forebay.conduit.clients.sample_counters import SampleCounters
     from forebay.conduit.core.subscribers import Delivery
 
 BATCH = 4096
@@ -31,7 +31,7 @@ ENVELOPE_BYTES = 128
 class SubscribeStream:
     """One Subscribe call, which reads a subscriber's queue."""
 
-    def __init__(self, subscriber: Subscriber, counters: Tally, max_response_bytes: int = 0) -> None:
+    def __init__(self, subscriber: Subscriber, counters: SampleCounters, max_response_bytes: int = 0) -> None:
         self._receive_limit = receive_limit(max_response_bytes)
         self._subscriber = subscriber
         self._counters = counters

@@ -11,8 +11,8 @@ from forebay.conduit.core.wire.encoder import conduit_marker, encode
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Sequence
 
+    from forebay.conduit.core.authenticator import Authenticator
     from forebay.conduit.core.conduits.transmit import OutgoingDatagram
-    from forebay.conduit.core.sealing import Authenticator
     from forebay.conduit.core.session.peer import PeerTable
     from forebay.conduit.core.wire.messages import AckNack
 

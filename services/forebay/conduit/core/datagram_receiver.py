@@ -28,10 +28,10 @@ from forebay.conduit.core.wire.messages import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
+    from forebay.conduit.core.authenticator import Authenticator
     from forebay.conduit.core.conduits.receive_manager import ReceiveManager
     from forebay.conduit.core.conduits.transmit_manager import TransmitManager
     from forebay.conduit.core.datagram_dispatcher import AddressedDatagram, DatagramDispatcher
-    from forebay.conduit.core.sealing import Authenticator
     from forebay.conduit.core.session.session_manager import SessionManager
 
 STATE_CHANGING = frozenset({Hello, Open, Accept, Close, KeepAlive})

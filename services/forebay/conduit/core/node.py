@@ -6,6 +6,7 @@ from collections import deque
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.conduit.core.authenticator import Authenticator
 from forebay.conduit.core.conduits.item_encoder import MESSAGE_ENCODER
 from forebay.conduit.core.conduits.receive_manager import ReceiveManager
 from forebay.conduit.core.conduits.transmit_manager import TransmitManager
@@ -14,7 +15,6 @@ from forebay.conduit.core.datagram_receiver import DatagramReceiver
 from forebay.conduit.core.declarations.declaration_registry import DeclarationRegistry
 from forebay.conduit.core.errors import SettingError
 from forebay.conduit.core.publisher_manager import PublisherManager
-from forebay.conduit.core.sealing import Authenticator
 from forebay.conduit.core.session.session_housekeeper import SessionHousekeeper
 from forebay.conduit.core.session.session_manager import SessionManager
 from forebay.conduit.core.subscriber_manager import SubscriberManager

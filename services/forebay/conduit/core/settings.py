@@ -14,7 +14,7 @@ from forebay.conduit.core.wire.extras import Extra
 if TYPE_CHECKING:
     from collections.abc import Hashable, Mapping
 
-    from forebay.conduit.core.sealing import Authentication
+    from forebay.conduit.core.authenticator import Authentication
     from forebay.conduit.core.session.settings import SessionSettings
 
 MAX_CONDUITS = 255

@@ -15,7 +15,7 @@ from forebay.spill.errors import SpillFullError
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from forebay.conduit.clients.tally import Tally
+    from forebay.conduit.clients.sample_counters import SampleCounters
     from forebay.conduit.core.conduits.publisher import ConduitWriter
     from forebay.conduit.transport.node_runtime import NodeRuntime
     from forebay.spill import Spool
@@ -48,7 +48,7 @@ class AckWatermark:
 class PublisherHandle:
     """A core publisher, with the operations that its spill queue needs."""
 
-    def __init__(self, runtime: NodeRuntime, number: int, counters: Tally) -> None:
+    def __init__(self, runtime: NodeRuntime, number: int, counters: SampleCounters) -> None:
         self.number = number
         self._runtime = runtime
         self._publisher = runtime.core.publisher(number)

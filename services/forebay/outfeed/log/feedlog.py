@@ -361,7 +361,7 @@ class FeedLog:
 
     # Housekeeping
 
-    async def tidy(self) -> None:
+    async def maintain(self) -> None:
         """Delete dead segments, rewrite sparse ones and compact the journal. Call it periodically.
 
         If the disk is full, the work is left to the next call. Raises `StoreFailedError`.

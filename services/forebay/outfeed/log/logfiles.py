@@ -5,7 +5,7 @@ from threading import Lock
 
 from forebay.feedlog.frames import HEADER_SIZE, Gap, content_start, header
 from forebay.feedlog.logsegment import (
-    FOLDER,
+    DIRECTORY,
     KIND,
     SLOT_MASK,
     Entry,
@@ -94,7 +94,7 @@ class LogFiles:
             self._disk.rename(f"{name}.new", name)
             self.indexes[number] = index
         # The rename must be durable before a new journal omits the removed records.
-        self._disk.sync_folder(FOLDER)
+        self._disk.sync_folder(DIRECTORY)
 
     def delete(self, numbers: Iterable[int]) -> None:
         """Delete segments durably."""
@@ -102,7 +102,7 @@ class LogFiles:
             if number in self.indexes:
                 self._disk.unlink(segment_name(number))
                 del self.indexes[number]
-        self._disk.sync_folder(FOLDER)
+        self._disk.sync_folder(DIRECTORY)
 
     def bytes_from(self, number: int, slot: int) -> int:
         """Return the log's size from a segment and slot onward, accurate to a few hundred records."""

@@ -4,9 +4,9 @@ from array import array
 from dataclasses import dataclass
 
 from forebay.feedlog.frames import Gap, content_start, scan, torn_tail
-from forebay.feedlog.logsegment import FOLDER as LOG_FOLDER
+from forebay.feedlog.logsegment import DIRECTORY as LOG_FOLDER
 from forebay.feedlog.logsegment import SLOT_MASK, Entry, segment_name, segment_number
-from forebay.feedlog.releases import FOLDER as JOURNAL_FOLDER
+from forebay.feedlog.releases import DIRECTORY as JOURNAL_FOLDER
 from forebay.feedlog.releases import KIND, journal_name, journal_number, replay, state
 from forebay.feedlog.segmentbits import SegmentBits
 from forebay.msgstore.disk import Disk

@@ -8,11 +8,11 @@ from typing import NamedTuple
 
 from forebay.feedlog.frames import header
 from forebay.feedlog.logsegment import (
-    FOLDER,
+    DIRECTORY,
     KIND,
     SEGMENT_BITS,
     SEGMENT_ENTRIES,
-    Encoded,
+    EncodedRecords,
     LogRecord,
     encode,
     segment_name,
@@ -44,7 +44,7 @@ class _Chunk(NamedTuple):
     number: int
     first_slot: int
     offset: int
-    encoded: Encoded
+    encoded: EncodedRecords
 
 
 class LogWriter:
@@ -138,7 +138,7 @@ class LogWriter:
             for segment in touched:
                 segment.file.datasync()
             if len(touched) > 1 or self._files.indexes.get(touched[0].number) is None:
-                self._disk.sync_folder(FOLDER)
+                self._disk.sync_folder(DIRECTORY)
         except OSError as error:
             self._failed = True
             raise StoreFailedError(f"feed log: sync failed ({error}); restart after checking the disk") from error

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from forebay.feedlog.frames import header
-from forebay.feedlog.releases import FOLDER, KIND, checkpoints, journal_name, releases, runs
+from forebay.feedlog.releases import DIRECTORY, KIND, checkpoints, journal_name, releases, runs
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.errors import StoreFailedError
 from forebay.outfeed.log.diskfiles import write_fresh
@@ -45,9 +45,9 @@ class OwnershipJournal:
         write_fresh(disk, f"{name}.new", [header(KIND, number), *frames])
         disk.rename(f"{name}.new", name)
         try:
-            disk.sync_folder(FOLDER)
+            disk.sync_folder(DIRECTORY)
         except OSError as error:
-            raise StoreFailedError(f"{FOLDER}: sync failed ({error}); restart after checking the disk") from error
+            raise StoreFailedError(f"{DIRECTORY}: sync failed ({error}); restart after checking the disk") from error
         return cls.open(disk, number)
 
     @classmethod

@@ -4,8 +4,8 @@ import asyncio
 from contextlib import suppress
 
 from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.flow import PeerContext
-from forebay.outfeed.peering.lines import ConnectionPool
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.peeroptions import PeerOptions
 from forebay.outfeed.peering.peerqueue import PeerQueue

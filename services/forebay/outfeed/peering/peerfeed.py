@@ -21,7 +21,7 @@ from forebay.spill import Dropped, Kind
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.backlog import Backlog
-    from forebay.outfeed.peering.lines import ConnectionPool
+    from forebay.outfeed.peering.connection_pool import ConnectionPool
 
 log = structlog.stdlib.get_logger(__name__)
 CATCH_UP_BATCH = 1000

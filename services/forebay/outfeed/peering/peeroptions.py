@@ -8,10 +8,10 @@ from forebay.api.v1alpha1 import Family, Growth, HashMethod, Network, Peerfeed, 
 from forebay.outfeed.incoming.hashfeed import HashShare
 from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.peering.backlog import DeferralBackoff
+from forebay.outfeed.peering.connection_pool import PoolSettings
 from forebay.outfeed.peering.connection_scaler import GrowthSettings
 from forebay.outfeed.peering.feed_hours import FeedHours, feed_hours
 from forebay.outfeed.peering.flow import FlowSettings
-from forebay.outfeed.peering.lines import PoolSettings
 from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.connection import ConnectionSettings
 from forebay.outfeed.sending.dialer import NetworkSettings

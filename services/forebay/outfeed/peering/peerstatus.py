@@ -4,7 +4,7 @@ from enum import StrEnum
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from forebay.outfeed.peering.lines import PooledConnection
+from forebay.outfeed.peering.connection_pool import PooledConnection
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.peerfeed import Peerfeed

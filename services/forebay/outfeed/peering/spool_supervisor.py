@@ -15,7 +15,7 @@ from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.token import Token, read_token
 from forebay.spill import Entry, Kind, LeaseLostError, SpillAnswerError, SpillError, Spool
-from forebay.spill.deadletter import decode as decode_letter
+from forebay.spill.spool.dead_letters import decode as decode_letter
 
 log = structlog.stdlib.get_logger(__name__)
 

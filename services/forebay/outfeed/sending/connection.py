@@ -11,8 +11,8 @@ import structlog
 
 from forebay.msgstore.disk import Buffer
 from forebay.outfeed.errors import CompressionError
+from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.dialer import NetworkSettings, dial
-from forebay.outfeed.sending.ending import Cause, CloseReason
 from forebay.outfeed.sending.feed import Feed
 from forebay.outfeed.sending.feedwindow import FeedWindow
 from forebay.outfeed.sending.handshake import Handshake, HandshakeOptions, Login
@@ -132,13 +132,13 @@ class Connection(asyncio.Protocol):
             async with asyncio.timeout(timeout):
                 await self._open(host, port)
         except TimeoutError:
-            self._end(Cause.TIMEOUT, f"no connection to {host} port {port} within {timeout:g} s")
+            self._end(CloseCause.TIMEOUT, f"no connection to {host} port {port} within {timeout:g} s")
         except ssl.SSLError as error:
-            self._end(Cause.TLS_FAILED, f"TLS handshake with {host} port {port} failed: {error}")
+            self._end(CloseCause.TLS_FAILED, f"TLS handshake with {host} port {port} failed: {error}")
         except (OSError, UnicodeError) as error:
-            self._end(Cause.CONNECT_FAILED, f"cannot connect to {host} port {port}: {error}")
+            self._end(CloseCause.CONNECT_FAILED, f"cannot connect to {host} port {port}: {error}")
         except asyncio.CancelledError:
-            self._end(Cause.WANTED, "connecting was cancelled")
+            self._end(CloseCause.WANTED, "connecting was cancelled")
             raise
         except Exception as error:  # noqa: BLE001 - logged by `_fail`
             self._fail(error)
@@ -169,7 +169,7 @@ class Connection(asyncio.Protocol):
             self._check_window(now)
             self._check_lifetime(now)
         if now >= self._deadline:
-            self._end(Cause.WANTED, self._close_reason)
+            self._end(CloseCause.WANTED, self._close_reason)
 
     def close(self, reason: str, grace: float = 0.0) -> None:
         """Close once all articles are settled, or after `grace` seconds (0: now). Unsettled articles are requeued."""
@@ -177,7 +177,7 @@ class Connection(asyncio.Protocol):
             self._drain_and_close(reason, self._loop.time() + grace)
         else:
             self.close_requested = True
-            self._end(Cause.WANTED, reason)
+            self._end(CloseCause.WANTED, reason)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Attach the transport and wait for the greeting."""
@@ -198,9 +198,9 @@ class Connection(asyncio.Protocol):
             elif self.phase is Phase.FEEDING:
                 self._receive_replies(data)
             else:
-                self._end(Cause.WANTED, self._close_reason)
+                self._end(CloseCause.WANTED, self._close_reason)
         except CompressionError as error:
-            self._end(Cause.PROTOCOL_ERROR, str(error))
+            self._end(CloseCause.PROTOCOL_ERROR, str(error))
         except Exception as error:  # noqa: BLE001 - asyncio would report it as a lost connection
             self._fail(error)
         if self.phase is not Phase.ENDED and not self._transport.wrote:
@@ -216,9 +216,9 @@ class Connection(asyncio.Protocol):
 
     def _closed(self, reason: str) -> None:
         if self.phase is Phase.QUITTING:
-            self._end(Cause.WANTED, self._close_reason)
+            self._end(CloseCause.WANTED, self._close_reason)
         else:
-            self._end(Cause.CONNECTION_LOST, reason)
+            self._end(CloseCause.CONNECTION_LOST, reason)
 
     def pause_writing(self) -> None:
         """Stop sending while the write buffer is full."""
@@ -263,7 +263,7 @@ class Connection(asyncio.Protocol):
     def _secure(self) -> None:
         if self._greeting:
             # Buffered plain text would be mistaken for data that was protected by TLS.
-            self._end(Cause.TLS_FAILED, "the peer sent unencrypted data after accepting STARTTLS")
+            self._end(CloseCause.TLS_FAILED, "the peer sent unencrypted data after accepting STARTTLS")
         else:
             self._securing = self._loop.create_task(self._start_tls(), name="STARTTLS")
 
@@ -272,7 +272,7 @@ class Connection(asyncio.Protocol):
         try:
             await self._transport.secure(self, settings.tls or TlsSettings(), self._host, settings.connect_timeout)
         except OSError as error:
-            self._end(Cause.TLS_FAILED, f"TLS handshake failed: {error}")
+            self._end(CloseCause.TLS_FAILED, f"TLS handshake failed: {error}")
         else:
             self._active_at = self._loop.time()
             self._proceed(self._handshake.secured())
@@ -324,14 +324,14 @@ class Connection(asyncio.Protocol):
     def _check_response_timeout(self, since: float, awaiting: str, now: float) -> None:
         timeout = self._settings.response_timeout
         if now - since >= timeout:
-            self._end(Cause.TIMEOUT, f"no answer to {awaiting} within {timeout:g} s")
+            self._end(CloseCause.TIMEOUT, f"no answer to {awaiting} within {timeout:g} s")
 
     def _fail(self, error: Exception) -> None:
         log.error("internal error on a peer connection", host=self._host, exc_info=error)
         self.failed_internally = True
-        self._end(Cause.INTERNAL_ERROR, f"internal error ({type(error).__name__}); see the service's log")
+        self._end(CloseCause.INTERNAL_ERROR, f"internal error ({type(error).__name__}); see the service's log")
 
-    def _end(self, cause: Cause, reason: str) -> None:
+    def _end(self, cause: CloseCause, reason: str) -> None:
         if self.phase is Phase.ENDED:
             return
         self.phase = Phase.ENDED

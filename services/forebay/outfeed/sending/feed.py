@@ -5,7 +5,7 @@ from enum import Enum
 from typing import Protocol
 
 from forebay.msgstore.disk import Buffer
-from forebay.outfeed.sending.ending import CloseReason
+from forebay.outfeed.sending.close_reason import CloseReason
 from forebay.outfeed.token import Token
 
 Bodies = Sequence[Buffer | None]

@@ -17,7 +17,7 @@ from forebay.outfeed.sending.token_run import SentRun, TokenRun, flatten_tokens,
 from forebay.outfeed.token import Token
 
 if TYPE_CHECKING:
-    from forebay.outfeed.sending.ending import CloseReason
+    from forebay.outfeed.sending.close_reason import CloseReason
 
 BATCH_BYTES = 1 << 17
 """Bytes of bodies to load at once. The last article may exceed it."""

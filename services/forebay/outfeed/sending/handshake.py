@@ -7,7 +7,7 @@ trips.
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from forebay.outfeed.sending.ending import Cause, CloseReason
+from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.replies import FATAL_CODES, fatal_reply, is_reply, printable
 from forebay.runtime.secret import Secret
 
@@ -96,7 +96,7 @@ class Handshake:
             return self._listed(line)
         if is_reply(line):
             return self._step(self._without_password(line))
-        return self._refuse(Cause.PROTOCOL_ERROR, "the answer is not an NNTP reply; is this a news server?", line)
+        return self._refuse(CloseCause.PROTOCOL_ERROR, "the answer is not an NNTP reply; is this a news server?", line)
 
     def _greeting(self, line: bytes) -> bytes:
         # A 201 forbids posting, not feeding.
@@ -111,7 +111,7 @@ class Handshake:
             return b""
         if line[:3] == b"400":
             return self._end(line, "STARTTLS was answered")
-        return self._refuse(Cause.TLS_FAILED, "the peer declined TLS: STARTTLS was answered", line)
+        return self._refuse(CloseCause.TLS_FAILED, "the peer declined TLS: STARTTLS was answered", line)
 
     def secured(self) -> bytes:
         """Continue after the TLS handshake and return the next command, which may be empty."""
@@ -135,7 +135,7 @@ class Handshake:
         if code == b"400":
             return self._end(line, f"{self.awaiting} was answered")
         meaning = LOGIN_REFUSALS.get(code, "the login failed")
-        return self._refuse(Cause.AUTH_FAILED, f"{meaning}: {self.awaiting} was answered", line)
+        return self._refuse(CloseCause.AUTH_FAILED, f"{meaning}: {self.awaiting} was answered", line)
 
     def _compress(self) -> bytes:
         return self._send("CAPABILITIES", self._list) if self._options.compress else self._stream()
@@ -152,7 +152,7 @@ class Handshake:
             label, *arguments = line.upper().split() or [b""]
             self._capabilities[label] = arguments
             if len(self._capabilities) > MAX_CAPABILITIES:
-                return self._refuse(Cause.PROTOCOL_ERROR, "the capability list is too long", line)
+                return self._refuse(CloseCause.PROTOCOL_ERROR, "the capability list is too long", line)
             return b""
         self._listing = False
         if b"DEFLATE" in self._capabilities.get(b"COMPRESS", ()):
@@ -188,7 +188,7 @@ class Handshake:
             self.done = True
             return b""
         return self._refuse(
-            Cause.REFUSED, "the peer does not accept header-only feeds: MODE HEADFEED was answered", line
+            CloseCause.REFUSED, "the peer does not accept header-only feeds: MODE HEADFEED was answered", line
         )
 
     def _send(self, command: str, step: Step, *arguments: str) -> bytes:
@@ -200,7 +200,7 @@ class Handshake:
         self.refusal = fatal_reply(line, f"{prefix}: ")
         return b""
 
-    def _refuse(self, cause: Cause, reason: str, line: bytes) -> bytes:
+    def _refuse(self, cause: CloseCause, reason: str, line: bytes) -> bytes:
         self.refusal = CloseReason(cause, f"{reason}: {printable(line)[:200]}")
         return b""
 

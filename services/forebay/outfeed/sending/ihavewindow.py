@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from forebay.msgstore.disk import Buffer
-from forebay.outfeed.sending.ending import Cause, CloseReason
+from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
 from forebay.outfeed.sending.nocheck import NoCheckFilter
 from forebay.outfeed.sending.replies import TOO_LONG, Command, ReplyBuffer, split
@@ -112,7 +112,7 @@ class IhaveWindow:
         if body is None:
             self._wanted = None
             # The peer now expects the body, and the protocol has no way to cancel.
-            self.error = CloseReason(Cause.WANTED, "the body of the requested article is missing")
+            self.error = CloseReason(CloseCause.WANTED, "the body of the requested article is missing")
             self._feed.settle(Outcome.MISSING, run.tokens, "")
             return []
         self._sent, self._wanted = SentRun(0, run.tokens, Command.ARTICLE, now), None

@@ -2,13 +2,13 @@
 
 from enum import Enum, auto
 
-from forebay.outfeed.sending.ending import Cause, CloseReason
+from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.feed import Outcome
 
 MAX_LINE = 1024
 """Maximum reply length without line ending and message ID. Some servers exceed the 512 bytes of RFC 3977."""
 
-TOO_LONG = CloseReason(Cause.PROTOCOL_ERROR, "the peer sent a reply line that is too long")
+TOO_LONG = CloseReason(CloseCause.PROTOCOL_ERROR, "the peer sent a reply line that is too long")
 
 ACCEPTED = frozenset((b"235", b"239"))
 
@@ -118,5 +118,5 @@ def fatal_reply(line: bytes, prefix: str = "") -> CloseReason:
     """Return the close reason for one of `FATAL_CODES` or a negative greeting, quoting the reply."""
     text = f"{prefix}{printable(line)[:200]}"
     if line[:3] == b"480":
-        return CloseReason(Cause.AUTH_FAILED, f"the peer requires a login, see spec.auth: {text}")
-    return CloseReason(Cause.REFUSED, text)
+        return CloseReason(CloseCause.AUTH_FAILED, f"the peer requires a login, see spec.auth: {text}")
+    return CloseReason(CloseCause.REFUSED, text)

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby
 
-from forebay.outfeed.sending.ending import Cause, CloseReason
+from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.nocheck import NoCheckFilter
 from forebay.outfeed.sending.replies import (
@@ -146,4 +146,4 @@ class ReplyClassifier:
 
 
 def _protocol_error(problem: str, line: bytes) -> CloseReason:
-    return CloseReason(Cause.PROTOCOL_ERROR, f"{problem}: {printable(line)[:200]}")
+    return CloseReason(CloseCause.PROTOCOL_ERROR, f"{problem}: {printable(line)[:200]}")

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, TypeAlias, cast
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.errors import FieldTypeError
 from forebay.router.core.flags import Flag
-from forebay.runtime.protowire import VARINT, opening, tag, varint
+from forebay.runtime.protowire import VARINT, field_header, tag, varint
 
 FieldValue: TypeAlias = int | float | str | bytes | bool
 """The types of a message field. Integers are signed and 64 bits wide."""
@@ -142,8 +142,8 @@ def plain_prefix(name: str, length: int, trailing: int = 0) -> bytes:
     `length` is the size of the body, and `trailing` the size of what follows it.
     """
     text = name.encode()
-    head = opening(_NAME, len(text)) + text + opening(_BODY, length)
-    return opening(_MESSAGES, len(head) + length + trailing) + head
+    head = field_header(_NAME, len(text)) + text + field_header(_BODY, length)
+    return field_header(_MESSAGES, len(head) + length + trailing) + head
 
 
 def encode_correlated(name: str, body: bytes, correlation: int) -> tuple[bytes, bytes, bytes]:
@@ -158,7 +158,7 @@ def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> byte
     for key, value in fields.items():
         _put_value(message.fields[key], value)
     data = message.SerializeToString()
-    return opening(_MESSAGES, len(data)) + data
+    return field_header(_MESSAGES, len(data)) + data
 
 
 def decode(parcel: pb.Parcel, skip: int = 0) -> list[Message]:

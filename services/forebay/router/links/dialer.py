@@ -19,7 +19,7 @@ from forebay.router.links.udp import UDP_MAX_FRAMES, UdpEndpoint, UdpSession, re
 from forebay.router.links.window import MAX_FRAMES
 from forebay.runtime.address import parse_address
 from forebay.runtime.backoff import Backoff
-from forebay.runtime.cancellation import cut_off, failed
+from forebay.runtime.cancellation import failed, raise_if_interrupted
 from forebay.runtime.certificates import CertificateFolder
 from forebay.runtime.channel import ChannelSettings, ClientChannel
 from forebay.runtime.clock import Clock
@@ -387,7 +387,7 @@ async def read(call: Call) -> pb.LinkRequest:
 def translate_cancellation() -> Iterator[None]:
     """Turn the local cancellation of a stream into an error, so that it does not cancel the calling task."""
     try:
-        with cut_off(lambda: AlreadyExistsError("another link to the same router is in use")):
+        with raise_if_interrupted(lambda: AlreadyExistsError("another link to the same router is in use")):
             yield
     except asyncio.InvalidStateError:
         raise failed("the link has ended") from None

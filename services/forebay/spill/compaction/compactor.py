@@ -11,7 +11,7 @@ from types import TracebackType
 
 from forebay.spill.compaction.plan import Batch, Commit, Input, Output, Plan
 from forebay.spill.compaction.staging import DroppedEntryStager, EntryStager, abandon, refresh
-from forebay.spill.keys import Kind, OwnerKeys, Reason, owner_of, registry_key
+from forebay.spill.keys import Kind, OwnerKeys, Reason, decode_owner, registry_key
 from forebay.spill.redis import scripts
 from forebay.spill.redis.blocking import BlockingClient, PendingReply
 from forebay.spill.redis.replies import Entry, parse_entries
@@ -55,7 +55,7 @@ class Compactor:
 
     def owners(self) -> list[str]:
         """Return all owners that may have data in Redis."""
-        return sorted(map(owner_of, self._client.run("SMEMBERS", registry_key(self._service, self._uid))))
+        return sorted(map(decode_owner, self._client.run("SMEMBERS", registry_key(self._service, self._uid))))
 
     def plan(self, owner: str) -> Plan:
         """Return a plan whose inputs are the owner's closed segments, without the resend stream."""

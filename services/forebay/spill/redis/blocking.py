@@ -19,8 +19,8 @@ from redis.exceptions import RedisError, ResponseError
 from redis.retry import Retry
 from redis.sentinel import Sentinel
 
-from forebay.spill.address import Address, Deployment, parse_url
 from forebay.spill.errors import SpillError, SpillUnavailableError
+from forebay.spill.redis.address import Address, Deployment, parse_url
 from forebay.spill.redis.connection import sentinel_arguments, tls_arguments
 from forebay.spill.redis.replies import Reply, translate_error
 from forebay.spill.redis.scripts import Command, with_text

@@ -18,8 +18,8 @@ from redis.asyncio.connection import AbstractConnection, Connection, SSLConnecti
 from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError, ResponseError
 
-from forebay.spill.address import Address, Deployment, Endpoint
 from forebay.spill.errors import SpillUnavailableError
+from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
 from forebay.spill.settings import SpillSettings, TlsFiles

@@ -6,8 +6,8 @@ from random import Random
 from typing import Protocol
 
 from forebay.runtime import Backoff, BackoffSettings, Supervisor, SystemClock
-from forebay.spill.address import Address, Endpoint
 from forebay.spill.errors import SpillCheckError, SpillError, SpillUnavailableError
+from forebay.spill.redis.address import Address, Endpoint
 from forebay.spill.redis.aof_sync import AofSyncBarrier
 from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART, SpillSettings

@@ -6,8 +6,8 @@ from enum import Enum
 
 from redis.exceptions import AuthenticationError, RedisError, ResponseError
 
-from forebay.spill.address import Address, Deployment, Endpoint
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
+from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.connection import PipelinedConnection, new_connection
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from redis.exceptions import AskError, MovedError, NoScriptError, ReadOnlyError, ResponseError, TryAgainError
 
-from forebay.spill.address import Endpoint
 from forebay.spill.errors import LeaseLostError, SpillError, SpillUnavailableError
 from forebay.spill.metrics import SpillMetrics
+from forebay.spill.redis.address import Endpoint
 from forebay.spill.redis.replies import Reply, translate_error
 from forebay.spill.redis.scripts import Command, with_text
 from forebay.spill.redis.server import RedisServer

@@ -14,8 +14,8 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError, ResponseError
 
 from forebay.runtime import Supervisor
-from forebay.spill.address import Address, Deployment, Endpoint
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
+from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.connection import new_connection, sentinel_arguments
 from forebay.spill.redis.server import RedisServer, SessionListener
 from forebay.spill.settings import RESTART, SpillSettings

@@ -7,15 +7,14 @@ from redis.exceptions import ResponseError
 from forebay.spill.durable import Durable
 from forebay.spill.errors import SpillAnswerError, SpillFullError
 from forebay.spill.keys import Kind, OwnerKeys
-from forebay.spill.losses import Losses
-from forebay.spill.metrics import SpillMetrics
+from forebay.spill.lease import LeaseHolder
+from forebay.spill.metrics import LossTracker, SpillMetrics
 from forebay.spill.redis.replies import Entry, Reply, parse_entries
 from forebay.spill.redis.scripts import Argument, Command
 from forebay.spill.redis.session import Channel
 from forebay.spill.redis.slot_router import BatchResult, check_replies, translate_reply
 from forebay.spill.settings import SpoolSettings
 from forebay.spill.spool.metadata import ResendWindow, Segment, SpoolMetadata
-from forebay.spill.tenure import Tenure
 
 MAX_RELOADS = 5
 """Consecutive attempts that may find the metadata stale before an operation fails."""
@@ -25,7 +24,7 @@ class SpoolHost(Protocol):
     """The part of `Spill` that spools and timetables use."""
 
     metrics: SpillMetrics
-    losses: Losses
+    losses: LossTracker
     always_durable: bool
 
     async def register(self, owner: str) -> None:
@@ -41,7 +40,7 @@ class SpoolHost(Protocol):
 class SpoolContext:
     """Shared by the writer, resender and limit enforcer of one spool, which run one at a time."""
 
-    def __init__(self, keys: OwnerKeys, settings: SpoolSettings, lease_holder: Tenure, host: SpoolHost) -> None:
+    def __init__(self, keys: OwnerKeys, settings: SpoolSettings, lease_holder: LeaseHolder, host: SpoolHost) -> None:
         self.keys = keys
         self.settings = settings
         self.lease_holder = lease_holder

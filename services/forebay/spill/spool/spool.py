@@ -5,22 +5,22 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager
 from typing import NamedTuple
 
-from forebay.spill import deadletter
-from forebay.spill.deadletter import DeadLetter
 from forebay.spill.durable import Durable
 from forebay.spill.keys import Kind
+from forebay.spill.lease import LeaseHolder
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Entry, hash_fields
 from forebay.spill.redis.scripts import BATCH_ENTRIES
 from forebay.spill.settings import SpoolSettings
+from forebay.spill.spool import dead_letters as deadletter
 from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_reloads
+from forebay.spill.spool.dead_letters import DeadLetter
 from forebay.spill.spool.dropped_entries import DroppedEntryReader
 from forebay.spill.spool.integrity import SpoolIntegrity
 from forebay.spill.spool.limits import Dropped, LimitEnforcer
 from forebay.spill.spool.metadata import ResendWindow, SpoolMetadata, SpoolState
 from forebay.spill.spool.resend import Promotion, Resender
 from forebay.spill.spool.writer import SpoolWriter
-from forebay.spill.tenure import Tenure
 
 
 class LoadResult(NamedTuple):
@@ -86,7 +86,7 @@ class Spool:
         self._context.settings = settings
 
     @property
-    def lease_holder(self) -> Tenure:
+    def lease_holder(self) -> LeaseHolder:
         """The holder of the owner's lease."""
         return self._context.lease_holder
 

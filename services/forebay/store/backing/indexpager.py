@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from itertools import groupby
 
 from forebay.msgstore import EntryBatch, QueueIndex
-from forebay.msgstore.segment import MOST_DELIVERIES
+from forebay.msgstore.segment import MAX_DELIVERIES
 from forebay.store.backing.run import Run
 
 
@@ -70,7 +70,7 @@ def deliveries_after_requeue(run: Run) -> "array[int] | None":
         return run.deliveries
     if run.deliveries is None:
         return array("H", (1,)) * len(run)
-    return array("H", [min(times + 1, MOST_DELIVERIES) for times in run.deliveries])
+    return array("H", [min(times + 1, MAX_DELIVERIES) for times in run.deliveries])
 
 
 def record_deliveries(index: QueueIndex, first: int, deliveries: Iterable[int]) -> None:

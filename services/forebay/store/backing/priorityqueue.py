@@ -5,7 +5,7 @@ from itertools import groupby
 from math import inf
 from typing import TypeVar
 
-from forebay.msgstore import Taken
+from forebay.msgstore import JournalPosition
 from forebay.msgstore.queuemarks import PINNED
 from forebay.store.backing.protocol import (
     BackingQueue,
@@ -23,7 +23,7 @@ T = TypeVar("T")
 RANK = 48
 """Bit offset of the level's rank in a position. The highest priority has rank 0."""
 
-_IDLE = Batch((Taken(0),), (0,), (0,))
+_IDLE = Batch((JournalPosition(0),), (0,), (0,))
 
 
 class PriorityQueue:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from forebay.msgstore import Taken
+from forebay.msgstore import JournalPosition
 from forebay.store.backing.run import Arrival, Run, Span
 
 
@@ -31,7 +31,7 @@ class Batch(NamedTuple):
     A batch whose write failed may be discarded, because the next one includes it.
     """
 
-    taken: tuple[Taken, ...]
+    taken: tuple[JournalPosition, ...]
     """Index changes to write, per level."""
     arrivals: tuple[int, ...]
     """Number of runs published, per level."""

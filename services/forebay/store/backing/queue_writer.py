@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from forebay.msgstore import QueueIndex, Taken
+from forebay.msgstore import JournalPosition, QueueIndex
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.indexpager import run_to_batch
 from forebay.store.backing.protocol import Batch, Bodies
@@ -82,7 +82,7 @@ class QueueWriter:
         taken = self._index.take()
         if taken is None and not self._uncommitted:
             return None
-        return Batch((taken or Taken(0),), (self._uncommitted.arrived,), (self._uncommitted.released,))
+        return Batch((taken or JournalPosition(0),), (self._uncommitted.arrived,), (self._uncommitted.released,))
 
     def _publish(self, run: Run) -> None:
         if run.persistent:

@@ -5,7 +5,7 @@ from array import array
 from collections.abc import Iterator, Sequence
 from math import inf
 
-from forebay.msgstore import QueueIndex, Taken
+from forebay.msgstore import JournalPosition, QueueIndex
 from forebay.msgstore.record import ID_SIZE
 from forebay.runtime.clock import Clock
 from forebay.store.backing.browsing import browse
@@ -71,7 +71,7 @@ class VariableQueue:
         first, count = index.low_seq, len(index)
         if count:
             delta = queue._stages.delta
-            delta.start, delta.stop, delta.count, delta.size_bytes = first, index.next_seq, count, index.octets_found
+            delta.start, delta.stop, delta.count, delta.size_bytes = first, index.next_seq, count, index.recovered_bytes
             queue._pager.refresh_soonest(delta.seqs)
             await queue._reader.refill()
         queue._after_operation()
@@ -107,7 +107,7 @@ class VariableQueue:
 
     def sync(self) -> None:
         """See `BackingQueue`."""
-        self._index.write(Taken(0))
+        self._index.write(JournalPosition(0))
 
     # Delivery
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence, Set
 
-from forebay.msgstore.queuemarks import NAMES, PINNED
+from forebay.msgstore.queuemarks import MAX_MARKS, PINNED
 from forebay.msgstore.queuerecord import ranges
 from forebay.store.queueing.gaps import SequenceGaps
 
@@ -69,7 +69,7 @@ class PublisherSequences:
         # The index must forget publishers in the same order, or it would keep a highest number without its gaps.
         self._unwritten.pop(name, None)
         self._highest[name] = self._unwritten[name] = highest
-        if len(self._highest) > NAMES:
+        if len(self._highest) > MAX_MARKS:
             oldest = next(iter(self._highest))
             del self._highest[oldest]
             self._refused.pop(oldest, None)
@@ -85,7 +85,7 @@ class PublisherSequences:
 
     def _note_refused(self, name: bytes, number: int) -> None:
         self._refused[name] = max(number, self._refused.pop(name, -1))
-        if len(self._refused) > NAMES:
+        if len(self._refused) > MAX_MARKS:
             del self._refused[next(iter(self._refused))]
 
     def take_marks(self) -> dict[bytes, int]:

@@ -27,7 +27,6 @@ from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing import memory
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.exchange import Exchange
-from forebay.store.queueing.figures import Figures
 from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
 from forebay.store.queueing.hub_consumer import HubConsumer
 from forebay.store.queueing.hub_publisher import HubPublisher
@@ -36,6 +35,7 @@ from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.queueprocess import QueueProcess, not_found
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import Storage, StoredQueue
+from forebay.store.queueing.store_snapshot import StoreSnapshot
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -185,9 +185,9 @@ class QueueHub:
         """See `sessions.QueueHub`."""
         return self._named(queue).describe()
 
-    def snapshot(self) -> Figures:
+    def snapshot(self) -> StoreSnapshot:
         """See `sessions.QueueHub`."""
-        return Figures(
+        return StoreSnapshot(
             persistent=self._storage.persistent.stats,
             transient=self._storage.transient.stats,
             index_writes=self._committer.writes,

@@ -121,7 +121,9 @@ class IncomingBatch:
 def server_fields(taken_ms: int, publisher: str, first: int, count: int) -> list[bytes]:
     """Encode the fields that the store sets. Appended to a serialised message, they override the publisher's."""
     name = publisher.encode()
-    ends = _TAKEN + protowire.varint(taken_ms) + protowire.opening(_FIELDS["publisher"], len(name)) + name + _NUMBER
+    ends = (
+        _TAKEN + protowire.varint(taken_ms) + protowire.field_header(_FIELDS["publisher"], len(name)) + name + _NUMBER
+    )
     return protowire.varints(first, count, ends) if publisher else [ends + b"\0"] * count
 
 

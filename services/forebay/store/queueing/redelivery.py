@@ -4,7 +4,7 @@ import heapq
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
-from forebay.msgstore.segment import MOST_DELIVERIES
+from forebay.msgstore.segment import MAX_DELIVERIES
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing import deadletters
@@ -36,7 +36,7 @@ class Redelivery:
             return
         ready = []
         for run, before in _by_count(core.backing.held(spans)):
-            set_deliveries(core.backing, run.span, min(before + 1, MOST_DELIVERIES))
+            set_deliveries(core.backing, run.span, min(before + 1, MAX_DELIVERIES))
             if 0 < spec.delivery_limit <= before + 1:
                 self._dead_letter(run)
             elif spec.redelivery_delay_ms:

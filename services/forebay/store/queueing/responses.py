@@ -26,7 +26,7 @@ def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int])
         if run.contents is not None:
             heads = _heads(run, first, position(run.span))
             part = [b""] * (3 * len(heads))
-            part[::3] = map(protowire.opening, repeat(DELIVERIES), map(add, map(len, heads), run.sizes))
+            part[::3] = map(protowire.field_header, repeat(DELIVERIES), map(add, map(len, heads), run.sizes))
             part[1::3] = heads
             part[2::3] = run.contents
             chunks += part
@@ -42,5 +42,5 @@ def _heads(run: Run, first: int, position: int) -> list[bytes]:
         columns.append(protowire.varints(first, count, _NUMBER))
     if run.deliveries:
         columns.append([_DELIVERY_COUNT + protowire.varint(times) for times in run.deliveries])
-    columns.append(protowire.openings(_FIELDS["message"], run.sizes))
+    columns.append(protowire.field_headers(_FIELDS["message"], run.sizes))
     return list(map(b"".join, zip(*columns, strict=True)))

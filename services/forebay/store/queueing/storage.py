@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import structlog
 
-from forebay.api.v1alpha1.store import IndexPlace
+from forebay.api.v1alpha1.store import IndexStorage
 from forebay.msgstore import (
     Disk,
     DiskIndex,
@@ -87,11 +87,11 @@ class Storage:
     """Indexes that a mirror keeps open, by directory. Queues take them over, so that a promotion reads no file."""
 
     @classmethod
-    async def open(cls, directory: Path, clock: Clock, index_location: IndexPlace = IndexPlace.MEMORY) -> "Storage":
+    async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> "Storage":
         """Open and recover the message stores, which can take seconds after an unclean shutdown."""
         path = directory / DATA
         await in_thread(lambda: path.mkdir(parents=True, exist_ok=True))
-        if index_location is IndexPlace.DISK:
+        if index_location is IndexStorage.DISK:
             return await cls.open_on(RealDisk(path), clock, index=lambda name: DiskIndex(path / INDEXES / name))
         await in_thread(lambda: shutil.rmtree(path / INDEXES, ignore_errors=True))
         return await cls.open_on(RealDisk(path), clock)

@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 from grpc.aio import AioRpcError
 
-from forebay.runtime.cancellation import cut_off
+from forebay.runtime.cancellation import raise_if_interrupted
 from forebay.runtime.channel import ClientChannel
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.handlers import LOCAL, Context, Handler, shape_of
@@ -115,7 +115,7 @@ class Forwarder:
         calls = upstream.unary if shape.endswith("unary") else upstream.streams
         calls.add(call)
         try:
-            with cut_off(_primary_changed):
+            with raise_if_interrupted(_primary_changed):
                 if calls is upstream.unary:
                     return await call
                 async for response in call:

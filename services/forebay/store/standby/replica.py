@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
-from forebay.api.v1alpha1 import IndexPlace
-from forebay.lifecycle import catalogfile
-from forebay.msgstore import DiskFullError, EntryBatch, Put, QueueIndex, Taken
+from forebay.api.v1alpha1 import IndexStorage
+from forebay.lifecycle import catalog_file
+from forebay.msgstore import DiskFullError, EntryBatch, JournalPosition, Put, QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
@@ -46,7 +46,7 @@ class Replica:
         self._released: list[bytes] = []
 
     @classmethod
-    async def open(cls, directory: Path, clock: Clock, index_location: IndexPlace) -> "Replica":
+    async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage) -> "Replica":
         """Recover everything in a data directory."""
         replica = cls(directory, await Storage.open(directory, clock, index_location))
         await in_thread(replica._open_indexes)
@@ -120,7 +120,7 @@ class Replica:
             await self._change(change)
         await self._write(sync=sync)
         if catalog := step[-1].catalog:
-            await in_thread(lambda: catalogfile.write(self.directory, catalog))
+            await in_thread(lambda: catalog_file.write(self.directory, catalog))
         self.failed = False
 
     def _puts(self, changes: Sequence[pb.QueueChange], bodies: dict[bytes, bytes]) -> list[Put]:
@@ -182,7 +182,7 @@ class Replica:
             await in_thread(partial(index.republish, batch))
         else:
             index.publish_batch(batch)
-        index.octets_found += size
+        index.recovered_bytes += size
         for seq, times in enumerate(entries.deliveries, entries.first):
             if times:
                 index.deliver(range(seq, seq + 1), times)
@@ -197,7 +197,7 @@ class Replica:
             size, ids = await in_thread(partial(_read_sizes_and_ids, index, held)) if held else (0, [])
         for seqs in held:
             index.acknowledge(seqs)
-        index.octets_found -= size
+        index.recovered_bytes -= size
         self._released += ids
         self._changed[index] = None
 
@@ -219,7 +219,7 @@ class Replica:
     async def _write(self, *, sync: bool) -> None:
         self._unsynced.update(self._changed)
         writes = [
-            partial(index.write, index.take() or Taken(0), sync=sync)
+            partial(index.write, index.take() or JournalPosition(0), sync=sync)
             for index in (self._unsynced if sync else self._changed)
         ]
         results = await asyncio.gather(*map(in_thread, writes), return_exceptions=True)

@@ -9,8 +9,8 @@ from uuid import uuid4
 
 import structlog
 
-from forebay.api.v1alpha1 import IndexPlace
-from forebay.lifecycle import catalogfile
+from forebay.api.v1alpha1 import IndexStorage
+from forebay.lifecycle import catalog_file
 from forebay.msgstore import MessageStoreError, RealDisk
 from forebay.msgstore.recovery import kept_name, snapshot_name
 from forebay.msgstore.store import PERSISTENT
@@ -43,7 +43,7 @@ class Volume:
 
     def __init__(self, directory: Path, service: Identity, clock: Clock) -> None:
         self.directory = directory
-        self.index_location = IndexPlace.MEMORY
+        self.index_location = IndexStorage.MEMORY
         self.state = pb.ReplicaState()
         self.is_open = False
         self.verified = False
@@ -64,7 +64,7 @@ class Volume:
         await self.save(suspect=True)
         await in_thread(lambda: _finish_swap(self.directory, state))
         self.replica = await Replica.open(self.directory, self._clock, self.index_location)
-        catalog = await in_thread(lambda: catalogfile.read(self.directory, self._service))
+        catalog = await in_thread(lambda: catalog_file.read(self.directory, self._service))
         lacks_queue = any(
             entry.expected and len(self.replica.queues.get(entry.id, ())) <= entry.immutable.get("maxPriority", 0)
             for entry in catalog.entries.values()
@@ -116,7 +116,7 @@ class Volume:
 
     async def catalog(self) -> bytes:
         """Return the content of the catalog file, if there is one."""
-        path = self.directory / catalogfile.NAME
+        path = self.directory / catalog_file.NAME
         return await in_thread(lambda: path.read_bytes() if path.exists() else b"")
 
     # Full copies
@@ -187,12 +187,12 @@ def _finish_swap(directory: Path, state: pb.ReplicaState) -> None:
     if state.swap_to:
         if disk.exists(f"{INCOMING}/{DATA}"):
             disk.make_folder(state.swap_to)
-            for name in filter(disk.exists, (catalogfile.NAME, DATA)):
+            for name in filter(disk.exists, (catalog_file.NAME, DATA)):
                 disk.rename(name, f"{state.swap_to}/{name}")
             disk.sync_folder(state.swap_to)
             disk.rename(f"{INCOMING}/{DATA}", DATA)
-        if disk.exists(f"{INCOMING}/{catalogfile.NAME}"):
-            disk.rename(f"{INCOMING}/{catalogfile.NAME}", catalogfile.NAME)
+        if disk.exists(f"{INCOMING}/{catalog_file.NAME}"):
+            disk.rename(f"{INCOMING}/{catalog_file.NAME}", catalog_file.NAME)
         disk.sync_folder()
         state.swap_to = ""
         statefile.write(directory, state)

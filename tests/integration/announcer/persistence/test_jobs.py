@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.forwardings import ANSWER, failure, spec
 from support.announcer.keptjobs import life, loaded, name
 from support.common.eventually import eventually
@@ -211,7 +211,7 @@ async def test_a_disabled_forwarder_gets_no_old_jobs(valkey, clock):
         await start(first)
         first.handle_announce()
     async with life(valkey.url, clock) as second:
-        second.core.forwarders.get("f0").disable(Cause.RETRY_NEVER, "never")
+        second.core.forwarders.get("f0").disable(FailureCause.RETRY_NEVER, "never")
         await start(second)
         assert second.core.jobs.pending.count == 0
 

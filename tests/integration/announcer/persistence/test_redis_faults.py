@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from forebay.announcer.lasting import job_store
+from forebay.announcer.persistence import job_store
 from forebay.spill import client
 from support.announcer.forwardings import ANSWER, failure
 from support.announcer.keptjobs import Life, connected, life, loaded
@@ -188,8 +188,8 @@ async def none(valkey):
 
 async def test_a_second_process_waits_and_takes_over(valkey, clock, monkeypatch):
     # Renew often, but keep the lease long enough to outlast a stall.
-    renewer = client.Renewer
-    monkeypatch.setattr(client, "Renewer", lambda *arguments: renewer(*arguments[:-1], 0.3))
+    renewer = client.LeaseRenewer
+    monkeypatch.setattr(client, "LeaseRenewer", lambda *arguments: renewer(*arguments[:-1], 0.3))
     async with life(valkey.url, clock, holder="aa", clean=False) as first:
         await eventually(loaded(first))
         first.handle_announce("of the first")

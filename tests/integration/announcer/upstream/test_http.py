@@ -10,7 +10,7 @@ import pytest
 from cryptography.x509 import IPAddress
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.httpupstream import HttpUpstream
 from forebay.runtime import SystemClock
 from support.announcer.forwardings import announce, octets, spec
@@ -35,29 +35,29 @@ GOOD = UpstreamResponse(900.0, V4, b"", 3, 4)
         ("/partial-peer", UpstreamResponse(900.0, V4)),
         ("/negative-interval", UpstreamResponse(300.0, V4)),
         ("/huge-interval", UpstreamResponse(10_800.0, V4)),
-        ("/retry-in-number", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 300.0)),
-        ("/retry-in-text", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 300.0)),
-        ("/retry-in-ten", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 600.0)),
-        ("/retry-in-zero", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
-        ("/retry-in-negative", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
-        ("/retry-in-words", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
-        ("/retry-in-interval", UpstreamFailure(Cause.FAILURE_REASON, "overloaded", 7200.0)),
-        ("/never", UpstreamFailure(Cause.RETRY_NEVER, "overloaded", math.inf)),
-        ("/failure", UpstreamFailure(Cause.FAILURE_REASON, "overloaded")),
-        ("/400", UpstreamFailure(Cause.REJECTED, "HTTP 400 Bad Request")),
-        ("/403", UpstreamFailure(Cause.REJECTED, "HTTP 403 Forbidden")),
-        ("/404", UpstreamFailure(Cause.REJECTED, "HTTP 404 Not Found")),
-        ("/401", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 401 Unauthorized")),
-        ("/429", UpstreamFailure(Cause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests")),
-        ("/429-after", UpstreamFailure(Cause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests", 42.0)),
-        ("/500", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 500 Internal Server Error")),
-        ("/503", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 503 Service Unavailable")),
-        ("/loop", UpstreamFailure(Cause.BAD_ANSWER, "more than 5 redirects")),
-        ("/to-udp", UpstreamFailure(Cause.BAD_ANSWER, "the redirect target is not an HTTP URL")),
-        ("/to-nowhere", UpstreamFailure(Cause.SERVER_ERROR, "HTTP 302 Found")),
-        ("/long", UpstreamFailure(Cause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
-        ("/bomb", UpstreamFailure(Cause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
-        ("/endless", UpstreamFailure(Cause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
+        ("/retry-in-number", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded", 300.0)),
+        ("/retry-in-text", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded", 300.0)),
+        ("/retry-in-ten", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded", 600.0)),
+        ("/retry-in-zero", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded")),
+        ("/retry-in-negative", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded")),
+        ("/retry-in-words", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded")),
+        ("/retry-in-interval", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded", 7200.0)),
+        ("/never", UpstreamFailure(FailureCause.RETRY_NEVER, "overloaded", math.inf)),
+        ("/failure", UpstreamFailure(FailureCause.FAILURE_REASON, "overloaded")),
+        ("/400", UpstreamFailure(FailureCause.REJECTED, "HTTP 400 Bad Request")),
+        ("/403", UpstreamFailure(FailureCause.REJECTED, "HTTP 403 Forbidden")),
+        ("/404", UpstreamFailure(FailureCause.REJECTED, "HTTP 404 Not Found")),
+        ("/401", UpstreamFailure(FailureCause.SERVER_ERROR, "HTTP 401 Unauthorized")),
+        ("/429", UpstreamFailure(FailureCause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests")),
+        ("/429-after", UpstreamFailure(FailureCause.TOO_MANY_REQUESTS, "HTTP 429 Too Many Requests", 42.0)),
+        ("/500", UpstreamFailure(FailureCause.SERVER_ERROR, "HTTP 500 Internal Server Error")),
+        ("/503", UpstreamFailure(FailureCause.SERVER_ERROR, "HTTP 503 Service Unavailable")),
+        ("/loop", UpstreamFailure(FailureCause.BAD_ANSWER, "more than 5 redirects")),
+        ("/to-udp", UpstreamFailure(FailureCause.BAD_ANSWER, "the redirect target is not an HTTP URL")),
+        ("/to-nowhere", UpstreamFailure(FailureCause.SERVER_ERROR, "HTTP 302 Found")),
+        ("/long", UpstreamFailure(FailureCause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
+        ("/bomb", UpstreamFailure(FailureCause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
+        ("/endless", UpstreamFailure(FailureCause.BAD_ANSWER, "the response exceeds 1048576 bytes")),
     ],
 )
 async def test_each_answer(http, tracker, path, outcome):
@@ -66,11 +66,11 @@ async def test_each_answer(http, tracker, path, outcome):
 
 @pytest.mark.parametrize("path", ["/html", "/empty"])
 async def test_what_is_no_answer(http, tracker, path):
-    assert (await http.announce(spec(url=tracker.url(path)), announce())).cause is Cause.BAD_ANSWER
+    assert (await http.announce(spec(url=tracker.url(path)), announce())).cause is FailureCause.BAD_ANSWER
 
 
 async def test_a_connection_that_is_closed_without_an_answer(http, tracker):
-    assert (await http.announce(spec(url=tracker.url("/reset")), announce())).cause is Cause.CONNECTION_LOST
+    assert (await http.announce(spec(url=tracker.url("/reset")), announce())).cause is FailureCause.CONNECTION_LOST
 
 
 async def test_what_is_no_http(http):
@@ -82,18 +82,18 @@ async def test_what_is_no_http(http):
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
         port = server.sockets[0].getsockname()[1]
         failed = await http.announce(spec(url=f"http://127.0.0.1:{port}/"), announce())
-    assert failed.cause is Cause.CONNECTION_LOST
+    assert failed.cause is FailureCause.CONNECTION_LOST
 
 
 async def test_nobody_listens(http):
     failed = await http.announce(spec(url=f"http://127.0.0.1:{free_port()}/announce"), announce())
-    assert failed.cause is Cause.CONNECTION_REFUSED
+    assert failed.cause is FailureCause.CONNECTION_REFUSED
 
 
 @pytest.mark.usefixtures("no_names")
 async def test_a_name_that_does_not_exist(http):
     failed = await http.announce(spec(url="http://no-such-name.invalid/announce"), announce())
-    assert failed.cause is Cause.NAME_UNKNOWN
+    assert failed.cause is FailureCause.NAME_UNKNOWN
 
 
 async def test_everything_of_the_announce_is_sent(http, tracker):
@@ -227,7 +227,7 @@ async def test_over_tls(tls_tracker):
 async def test_a_certificate_that_is_not_trusted(http, tls_tracker):
     tracker, _ = tls_tracker
     failed = await http.announce(spec(url=tracker.url()), announce())
-    assert failed.cause is Cause.CONNECTION_LOST
+    assert failed.cause is FailureCause.CONNECTION_LOST
     assert "certificate" in failed.reason.lower()
     assert tracker.requests == []
 

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.upstream.upstreams import UpstreamClient
 from forebay.runtime import SystemClock
 from support.announcer.forwardings import announce, octets, spec
@@ -63,7 +63,7 @@ async def test_seeders_and_leechers_are_counted(upstreams, tracker):
 
 async def test_an_unknown_torrent_is_a_failure(upstreams, tracker):
     failed = await upstreams.announce(tracker, announce(UNKNOWN))
-    assert failed.cause in (Cause.FAILURE_REASON, Cause.BAD_ANSWER)
+    assert failed.cause in (FailureCause.FAILURE_REASON, FailureCause.BAD_ANSWER)
 
 
 def _peers(answer):

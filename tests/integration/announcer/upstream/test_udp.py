@@ -5,7 +5,7 @@ import struct
 
 import pytest
 
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.udpchannel import CONNECTION_ID_TTL
 from forebay.announcer.upstream.udpupstream import CHANNEL_TTL, UdpUpstream
 from support.announcer.forwardings import announce, spec
@@ -16,7 +16,7 @@ from support.common.openfiles import open_files
 from support.common.ports import free_port, loopbacks
 
 GOOD = UpstreamResponse(900.0, V4, b"", 3, 4)
-NO_ID = UpstreamFailure(Cause.FAILURE_REASON, "unknown connection id")
+NO_ID = UpstreamFailure(FailureCause.FAILURE_REASON, "unknown connection id")
 
 
 @pytest.fixture
@@ -67,7 +67,7 @@ async def test_after_nine_packets_it_gives_up(udp_tracker):
     client = UdpUpstream(FakeClock(), timeout=0.001)
     udp_tracker.drop_connects = 100
     failed = await client.announce(spec(url=udp_tracker.url()), announce())
-    assert failed == UpstreamFailure(Cause.TIMEOUT, "no response to 9 packets")
+    assert failed == UpstreamFailure(FailureCause.TIMEOUT, "no response to 9 packets")
     await eventually(lambda: len(udp_tracker.connects) >= 9)
     assert len(udp_tracker.connects) == 9
     await client.close()
@@ -137,24 +137,26 @@ async def test_an_error_that_a_new_connection_id_does_not_mend_is_a_failure(udp,
 
 async def test_an_error_to_a_connect_is_a_failure(udp, udp_tracker):
     udp_tracker.refuse_connects = 1
-    assert await udp.announce(spec(url=udp_tracker.url()), announce()) == UpstreamFailure(Cause.FAILURE_REASON, "full")
+    assert await udp.announce(spec(url=udp_tracker.url()), announce()) == UpstreamFailure(
+        FailureCause.FAILURE_REASON, "full"
+    )
     assert await udp.announce(spec(url=udp_tracker.url()), announce()) == GOOD
 
 
 async def test_a_short_answer(udp, udp_tracker):
     udp_tracker.answer = b""
-    assert (await udp.announce(spec(url=udp_tracker.url()), announce())).cause is Cause.BAD_ANSWER
+    assert (await udp.announce(spec(url=udp_tracker.url()), announce())).cause is FailureCause.BAD_ANSWER
 
 
 async def test_nobody_listens(udp):
     failed = await udp.announce(spec(url=f"udp://127.0.0.1:{free_port()}/announce"), announce())
-    assert failed.cause is Cause.CONNECTION_REFUSED
+    assert failed.cause is FailureCause.CONNECTION_REFUSED
 
 
 @pytest.mark.usefixtures("no_names")
 async def test_a_name_that_does_not_exist(udp):
     failed = await udp.announce(spec(url="udp://no-such-name.invalid:6969/announce"), announce())
-    assert failed.cause is Cause.NAME_UNKNOWN
+    assert failed.cause is FailureCause.NAME_UNKNOWN
 
 
 async def test_one_that_is_given_up_does_not_hinder_the_next(udp, udp_tracker):
@@ -173,7 +175,7 @@ async def test_closing_ends_what_is_in_flight(udp_tracker):
     asked = asyncio.create_task(client.announce(spec(url=udp_tracker.url()), announce()))
     await eventually(lambda: udp_tracker.announces)
     await client.close()
-    assert (await asked).cause is Cause.CONNECTION_LOST
+    assert (await asked).cause is FailureCause.CONNECTION_LOST
 
 
 @pytest.mark.external

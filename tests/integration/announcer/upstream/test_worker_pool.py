@@ -6,7 +6,7 @@ from random import Random
 
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses
 from forebay.announcer.forwarding.worker_pool import WorkerPool
@@ -66,10 +66,10 @@ async def test_trackers_of_all_kinds_side_by_side(tracker, udp_tracker):
         states = site.states()
     assert sorted(name for name, _ in site.heard) == ["announce", "gzip", "udp"]
     assert {name: states[name].cause for name in ("dead", "404", "429", "never")} == {
-        "dead": Cause.CONNECTION_REFUSED,
-        "404": Cause.REJECTED,
-        "429": Cause.TOO_MANY_REQUESTS,
-        "never": Cause.RETRY_NEVER,
+        "dead": FailureCause.CONNECTION_REFUSED,
+        "404": FailureCause.REJECTED,
+        "429": FailureCause.TOO_MANY_REQUESTS,
+        "never": FailureCause.RETRY_NEVER,
     }
     assert states["429"].condition is ForwarderCondition.SUSPENDED
     assert states["retry-in-ten"].condition is ForwarderCondition.ENABLED
@@ -92,7 +92,7 @@ async def test_a_tracker_that_never_answers_is_disabled_and_leaves_no_connection
         for number in range(30):
             site.handle_announce(f"t{number}")
         await site.idle()
-        assert site.states()["one"].cause is Cause.TOO_MANY_FAILURES
+        assert site.states()["one"].cause is FailureCause.TOO_MANY_FAILURES
     await eventually(lambda: tracker.open == 0)
 
 

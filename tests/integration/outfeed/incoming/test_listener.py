@@ -8,8 +8,8 @@ import pytest
 import uvloop
 
 from forebay.outfeed.errors import IntakeFullError
-from forebay.outfeed.incoming.feeder import MAX_PENDING_BYTES, Listener, ListenerSettings
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
+from forebay.outfeed.incoming.listener import MAX_PENDING_BYTES, Listener, ListenerSettings
 from support.common.eventually import eventually
 from support.outfeed.articles import Article
 from support.outfeed.nntp import NntpSender

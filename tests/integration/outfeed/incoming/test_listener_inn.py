@@ -4,8 +4,8 @@ import pytest
 
 from forebay.outfeed.errors import ArticleError
 from forebay.outfeed.incoming.article import ArticleLimits, parse
-from forebay.outfeed.incoming.feeder import Listener, ListenerSettings
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
+from forebay.outfeed.incoming.listener import Listener, ListenerSettings
 from support.outfeed import corpus
 
 pytestmark = pytest.mark.inn

@@ -37,7 +37,7 @@ async def test_appending_releasing_reading_and_tidying_at_once_keep_every_bit(tm
             while True:
                 log.history_mark = log.head - 1
                 handed.extend(await log.flush())
-                await log.tidy()
+                await log.maintain()
                 await asyncio.sleep(0.001)
 
         maintenance = asyncio.create_task(maintain())

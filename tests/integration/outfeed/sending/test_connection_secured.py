@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 from cryptography import x509
 
-from forebay.outfeed.sending.ending import Cause
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.peertls import TlsSettings, ssl_context
 from support.common.authority import Authority
@@ -78,7 +78,7 @@ async def test_a_peer_that_cannot_prove_who_it_is_gets_nothing(peer, certify, fe
     await peer.start()
     async with polled(feed, peer.port, tls=TlsSettings(starttls=starttls, **(trusting if trusted else {}))):
         assert "CERTIFICATE_VERIFY_FAILED" in await ended(feed)
-    assert feed.cause is Cause.TLS_FAILED
+    assert feed.cause is CloseCause.TLS_FAILED
     assert not peer.articles
 
 
@@ -100,7 +100,7 @@ async def test_a_peer_without_tls_gets_nothing(peer, feed):
     await peer.start()
     async with polled(feed, peer.port, tls=TlsSettings(starttls=True, verify=False)):
         assert "declined TLS: STARTTLS was answered: 500" in await ended(feed)
-    assert feed.cause is Cause.TLS_FAILED
+    assert feed.cause is CloseCause.TLS_FAILED
 
 
 async def test_a_peer_that_speaks_before_tls_is_not_believed(feed):
@@ -127,7 +127,7 @@ async def test_a_peer_that_is_no_tls_server_is_told(peer, feed):
     await peer.start()
     async with polled(feed, peer.port, connect_timeout=60, tls=TlsSettings(verify=False)):
         assert "TLS handshake" in await ended(feed)
-    assert feed.cause is Cause.TLS_FAILED
+    assert feed.cause is CloseCause.TLS_FAILED
 
 
 @pytest.mark.parametrize("streams", [True, False], ids=["streaming", "ihave"])

@@ -13,7 +13,7 @@ from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.cancellation import failed
 from forebay.runtime.errors import LeaseError, ServiceError
 from forebay.runtime.interceptor import as_status
-from forebay.runtime.kubeapi import Answer
+from forebay.runtime.kubeapi import ApiResponse
 from forebay.runtime.kubelease import NOTE
 
 API = "api"
@@ -197,16 +197,16 @@ class ApiServer:
 
     def answer(self, method, body):
         if method != "POST" and self.lease is None:
-            return Answer(404, {})
+            return ApiResponse(404, {})
         if method == "GET":
-            return Answer(200, deepcopy(self.lease))
+            return ApiResponse(200, deepcopy(self.lease))
         if self.lease and body["metadata"].get("resourceVersion") != str(self._version):
-            return Answer(409, {})
+            return ApiResponse(409, {})
         self._version += 1
         self.lease = {**body, "metadata": {**body["metadata"], "resourceVersion": str(self._version)}}
         if note := body["metadata"]["annotations"][NOTE]:
             self.members = note.split(",")
-        return Answer(201 if method == "POST" else 200, deepcopy(self.lease))
+        return ApiResponse(201 if method == "POST" else 200, deepcopy(self.lease))
 
     def client(self, process):
         return _ApiClient(self, self._network, process)

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.announcer.forwarding.eligibility import RETENTION
 from forebay.announcer.forwarding.load_control import Refusal, RefusalReason
-from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from support.announcer.forwardings import Driven, announce, failure, octets, spec
 
@@ -75,7 +75,7 @@ def test_jobs_are_carried_out_in_order():
 
 def test_a_disabled_forwarder_gets_nothing():
     driven = Driven(forwarders=2)
-    driven.core.forwarders.get("f0").disable(Cause.REJECTED, "HTTP 404")
+    driven.core.forwarders.get("f0").disable(FailureCause.REJECTED, "HTTP 404")
     driven.handle_announce()
     assert names(driven) == ["f1"]
 
@@ -83,7 +83,7 @@ def test_a_disabled_forwarder_gets_nothing():
 def test_jobs_of_a_forwarder_that_was_disabled_meanwhile_are_dropped():
     driven = Driven(forwarders=2)
     driven.handle_announce()
-    driven.core.forwarders.get("f0").disable(Cause.REJECTED, "HTTP 404")
+    driven.core.forwarders.get("f0").disable(FailureCause.REJECTED, "HTTP 404")
     assert names(driven) == ["f1"]
     assert driven.pending == 1
 
@@ -91,7 +91,7 @@ def test_jobs_of_a_forwarder_that_was_disabled_meanwhile_are_dropped():
 def test_jobs_of_a_forwarder_that_was_suspended_meanwhile_are_dropped():
     driven = Driven()
     driven.handle_announce()
-    driven.core.forwarders.get("f0").suspend(driven.now + 300, Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    driven.core.forwarders.get("f0").suspend(driven.now + 300, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     assert driven.take() is None
     assert driven.pending == 0
 
@@ -202,7 +202,7 @@ def test_the_20_are_others_each_time():
 def test_disabled_forwarders_take_no_place_among_the_20():
     driven = Driven(forwarders=50, queue_size=100, throttle_threshold=0)
     for number in range(25):
-        driven.core.forwarders.get(f"f{number}").disable(Cause.REJECTED, "HTTP 404")
+        driven.core.forwarders.get(f"f{number}").disable(FailureCause.REJECTED, "HTTP 404")
     driven.handle_announce()
     chosen = names(driven)
     assert len(chosen) == 20
@@ -237,7 +237,7 @@ def test_failures_of_one_forwarder_do_not_touch_another():
     driven = Driven(forwarders=2)
     driven.handle_announce()
     first, second = driven.take_all()
-    driven.done(first, failure(Cause.REJECTED))
+    driven.done(first, failure(FailureCause.REJECTED))
     driven.done(second)
     assert driven.core.forwarders.get(first.forwarder).disabled
     assert not driven.core.forwarders.get(second.forwarder).disabled

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.announcer.forwarding.eligibility import RETENTION, EligibilityTable
 from forebay.announcer.forwarding.forwarders import ForwarderState
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.forwardings import spec
 
 HASH = b"h" * 20
@@ -35,13 +35,13 @@ def test_torrents_are_apart(table):
 
 def test_a_disabled_forwarder_is_not_due(table):
     state = ForwarderState(spec(), 0, table.invalidate)
-    state.disable(Cause.REJECTED, "HTTP 404")
+    state.disable(FailureCause.REJECTED, "HTTP 404")
     assert table.due(HASH, [state], now=1e12).forwarders == []
 
 
 def test_a_suspended_forwarder_is_due_when_its_time_has_passed(table):
     state = ForwarderState(spec(), 0, table.invalidate)
-    state.suspend(300.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    state.suspend(300.0, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     assert table.due(HASH, [state], now=299.9).forwarders == []
     assert table.due(HASH, [state], now=300.0).forwarders == [state]
 
@@ -121,7 +121,7 @@ def test_a_torrent_that_was_not_due_is_due_when_the_earliest_forwarder_is(table)
 
 def test_a_torrent_that_was_not_due_is_due_when_a_suspension_ends(table):
     state = ForwarderState(spec(), 0, table.invalidate)
-    state.suspend(300.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    state.suspend(300.0, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     table.record_announce(HASH, b"peer", state, next_announce=100.0, now=1.0)
     assert table.due(HASH, [state], now=50.0).forwarders == []
     assert table.due(HASH, [state], now=299.0).forwarders == []
@@ -140,10 +140,10 @@ def test_a_change_of_a_forwarder_holds_for_torrents_that_were_looked_at(table):
     table.record_announce(HASH, b"peer", state, next_announce=10.0, now=1.0)
     for torrent in (HASH, b"o" * 20):
         assert table.due(torrent, [state], now=50.0).forwarders == [state]
-        state.suspend(60.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
+        state.suspend(60.0, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
         assert table.due(torrent, [state], now=50.0).forwarders == []
         assert table.due(torrent, [state], now=60.0).forwarders == [state]
-        state.disable(Cause.REJECTED, "HTTP 404")
+        state.disable(FailureCause.REJECTED, "HTTP 404")
         assert table.due(torrent, [state], now=60.0).forwarders == []
         state.enable()
         assert table.due(torrent, [state], now=50.0).forwarders == [state]

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.forwardings import Driven, failure
 
 
@@ -180,12 +180,12 @@ def test_what_follows_is_dropped_where_the_forwarder_is_disabled():
     driven.handle_announce()
     job = driven.take()
     driven.handle_announce(event=Event.STOPPED)
-    driven.done(job, failure(Cause.REJECTED))
+    driven.done(job, failure(FailureCause.REJECTED))
     assert driven.pending == 0
 
 
 def test_events_of_a_disabled_forwarder_are_not_sent():
     driven = told()
-    driven.core.forwarders.get("f0").disable(Cause.REJECTED, "HTTP 404")
+    driven.core.forwarders.get("f0").disable(FailureCause.REJECTED, "HTTP 404")
     driven.handle_announce(event=Event.STOPPED)
     assert driven.pending == 0

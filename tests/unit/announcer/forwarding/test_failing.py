@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.forwardings import Driven, failure, octets, spec
 
 
@@ -57,7 +57,7 @@ def test_ten_failed_requests_in_a_row_disable(failures, disabled):
     assert driven.core.forwarders.get("f0").disabled is disabled
 
 
-@pytest.mark.parametrize("cause", [Cause.NAME_SERVER_AWAY, Cause.INTERNAL])
+@pytest.mark.parametrize("cause", [FailureCause.NAME_SERVER_AWAY, FailureCause.INTERNAL])
 def test_a_failure_that_is_not_the_trackers_never_disables(cause):
     driven = Driven()
     for number in range(20):
@@ -67,9 +67,9 @@ def test_a_failure_that_is_not_the_trackers_never_disables(cause):
 
 def test_the_reason_of_too_many_failures_names_the_last():
     driven = Driven(fail_threshold=2)
-    failed_for_good(driven, "one", failure(Cause.TIMEOUT, reason="no answer"))
-    failed_for_good(driven, "two", failure(Cause.SERVER_ERROR, reason="HTTP 503"))
-    assert driven.state().cause is Cause.TOO_MANY_FAILURES
+    failed_for_good(driven, "one", failure(FailureCause.TIMEOUT, reason="no answer"))
+    failed_for_good(driven, "two", failure(FailureCause.SERVER_ERROR, reason="HTTP 503"))
+    assert driven.state().cause is FailureCause.TOO_MANY_FAILURES
     assert driven.state().reason == "2 consecutive requests failed; last error: HTTP 503"
 
 
@@ -93,7 +93,14 @@ def test_a_threshold_of_zero_never_disables():
 
 
 @pytest.mark.parametrize(
-    "cause", [Cause.NAME_UNKNOWN, Cause.CONNECTION_REFUSED, Cause.NO_ROUTE, Cause.REJECTED, Cause.RETRY_NEVER]
+    "cause",
+    [
+        FailureCause.NAME_UNKNOWN,
+        FailureCause.CONNECTION_REFUSED,
+        FailureCause.NO_ROUTE,
+        FailureCause.REJECTED,
+        FailureCause.RETRY_NEVER,
+    ],
 )
 def test_what_disables_at_once_holds_for_all_torrents_whatever_the_time(cause):
     driven = Driven()
@@ -109,7 +116,7 @@ def test_what_disables_at_once_holds_for_all_torrents_whatever_the_time(cause):
 def test_a_call_enables_it():
     driven = Driven()
     driven.handle_announce()
-    driven.work(failure(Cause.REJECTED))
+    driven.work(failure(FailureCause.REJECTED))
     assert driven.core.enable("f0")
     driven.handle_announce()
     assert driven.take() is not None
@@ -120,7 +127,7 @@ def test_a_call_enables_it_for_torrents_that_were_found_to_be_due_for_nobody():
     driven.handle_announce("known")
     driven.work()
     driven.now += 1800
-    driven.core.forwarders.get("f0").disable(Cause.REJECTED, "HTTP 404")
+    driven.core.forwarders.get("f0").disable(FailureCause.REJECTED, "HTTP 404")
     driven.handle_announce("known")
     assert driven.take() is None
     driven.core.enable("f0")
@@ -146,7 +153,7 @@ def test_a_call_about_an_unknown_forwarder():
 def test_a_change_of_its_spec_enables_it():
     driven = Driven()
     driven.handle_announce()
-    driven.work(failure(Cause.REJECTED))
+    driven.work(failure(FailureCause.REJECTED))
     driven.configure()
     assert driven.core.forwarders.get("f0").disabled
     driven.specs = [spec("f0", "http://elsewhere.example/announce")]
@@ -158,7 +165,7 @@ def test_a_change_of_its_spec_enables_it():
 def test_too_many_requests_suspend_for_300_seconds_and_no_longer():
     driven = Driven()
     driven.handle_announce()
-    driven.work(failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
+    driven.work(failure(FailureCause.TOO_MANY_REQUESTS, reason="HTTP 429"))
     assert driven.state().condition is ForwarderCondition.SUSPENDED
     assert driven.state().suspended_for == 300
     driven.now += 299.9
@@ -173,14 +180,14 @@ def test_too_many_requests_suspend_for_300_seconds_and_no_longer():
 def test_the_tracker_may_say_how_long():
     driven = Driven()
     driven.handle_announce()
-    driven.work(failure(Cause.TOO_MANY_REQUESTS, wait=42.0))
+    driven.work(failure(FailureCause.TOO_MANY_REQUESTS, wait=42.0))
     assert driven.state().suspended_for == 42
 
 
 def test_a_suspension_is_no_failure():
     driven = Driven(fail_threshold=1)
     driven.handle_announce()
-    driven.work(failure(Cause.TOO_MANY_REQUESTS))
+    driven.work(failure(FailureCause.TOO_MANY_REQUESTS))
     assert driven.state().failures == 0
 
 
@@ -189,7 +196,7 @@ def test_an_answer_that_comes_late_does_not_enable_a_disabled_forwarder():
     driven.handle_announce("one")
     driven.handle_announce("two")
     first, second = driven.take_all()
-    driven.done(first, failure(Cause.REJECTED))
+    driven.done(first, failure(FailureCause.REJECTED))
     driven.done(second)
     assert driven.core.forwarders.get("f0").disabled
 
@@ -200,7 +207,7 @@ def test_what_became_of_a_job_under_an_older_spec_is_ignored():
     job = driven.take()
     driven.specs = [spec("f0", "http://elsewhere.example/announce")]
     driven.configure()
-    driven.done(job, failure(Cause.REJECTED))
+    driven.done(job, failure(FailureCause.REJECTED))
     assert not driven.core.forwarders.get("f0").disabled
     assert driven.take() == job
 
@@ -245,5 +252,5 @@ def test_ten_thousand_failures_leave_nothing_behind():
     for number in range(10_000):
         driven.handle_announce(f"t{number}")
     while (job := driven.take()) is not None:
-        driven.done(job, failure(Cause.TIMEOUT))
+        driven.done(job, failure(FailureCause.TIMEOUT))
     assert (driven.pending, driven.queue.depth, driven.scheduled) == (0, 0, [])

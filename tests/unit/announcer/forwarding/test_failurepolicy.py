@@ -11,24 +11,30 @@ from forebay.announcer.forwarding.failurepolicy import (
     PolicyOverrides,
     decide,
 )
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from support.announcer.forwardings import failure
 
 SETTINGS = ForwardingSettings()
 TRANSIENT = [
-    Cause.SERVER_ERROR,
-    Cause.CONNECTION_LOST,
-    Cause.TIMEOUT,
-    Cause.BAD_ANSWER,
-    Cause.FAILURE_REASON,
-    Cause.INTERNAL,
+    FailureCause.SERVER_ERROR,
+    FailureCause.CONNECTION_LOST,
+    FailureCause.TIMEOUT,
+    FailureCause.BAD_ANSWER,
+    FailureCause.FAILURE_REASON,
+    FailureCause.INTERNAL,
 ]
 
 
 @pytest.mark.parametrize(
     "cause",
-    [Cause.NAME_UNKNOWN, Cause.CONNECTION_REFUSED, Cause.NO_ROUTE, Cause.REJECTED, Cause.RETRY_NEVER],
+    [
+        FailureCause.NAME_UNKNOWN,
+        FailureCause.CONNECTION_REFUSED,
+        FailureCause.NO_ROUTE,
+        FailureCause.REJECTED,
+        FailureCause.RETRY_NEVER,
+    ],
 )
 def test_what_time_does_not_mend_disables(cause):
     assert decide(failure(cause, math.inf), 1, SETTINGS) == FailureDecision(FailureAction.DISABLE)
@@ -38,14 +44,14 @@ def test_what_time_does_not_mend_disables(cause):
     ("wait", "seconds"), [(None, 300), (9.0, 10), (10.0, 10), (77.0, 77), (3600.0, 3600), (3601.0, 3600), (0.0, 10)]
 )
 def test_too_many_requests_suspends(wait, seconds):
-    assert decide(failure(Cause.TOO_MANY_REQUESTS, wait), 1, SETTINGS) == FailureDecision(
+    assert decide(failure(FailureCause.TOO_MANY_REQUESTS, wait), 1, SETTINGS) == FailureDecision(
         FailureAction.SUSPEND, seconds
     )
 
 
 def test_the_suspension_is_a_setting():
     settings = ForwardingSettings(suspension=7)
-    assert decide(failure(Cause.TOO_MANY_REQUESTS), 1, settings) == FailureDecision(FailureAction.SUSPEND, 7)
+    assert decide(failure(FailureCause.TOO_MANY_REQUESTS), 1, settings) == FailureDecision(FailureAction.SUSPEND, 7)
 
 
 @pytest.mark.parametrize("cause", TRANSIENT)
@@ -64,12 +70,12 @@ def test_the_fifth_attempt_is_the_last(cause):
     [(1, FailureAction.RETRY), (9, FailureAction.RETRY), (10, FailureAction.COMPLETE), (600, FailureAction.COMPLETE)],
 )
 def test_what_the_tracker_asks_for_is_scheduled_below_ten_minutes(minutes, step):
-    told = failure(Cause.FAILURE_REASON, minutes * 60.0)
+    told = failure(FailureCause.FAILURE_REASON, minutes * 60.0)
     assert decide(told, 1, SETTINGS) == FailureDecision(step, minutes * 60.0)
 
 
 def test_a_wait_that_the_tracker_asks_for_is_no_failed_attempt():
-    assert decide(failure(Cause.FAILURE_REASON, 60.0), 5, SETTINGS).action is FailureAction.RETRY
+    assert decide(failure(FailureCause.FAILURE_REASON, 60.0), 5, SETTINGS).action is FailureAction.RETRY
 
 
 def test_a_policy_with_nothing_of_its_own_is_that_of_the_announcer():
@@ -89,6 +95,6 @@ def test_zero_is_told_and_none_is_not():
 
 def test_decisions_follow_the_forwarder_s_own_policy():
     own = PolicyOverrides(suspension=7.0, attempts=2, retry_base=0.1).apply_to(SETTINGS)
-    assert decide(failure(Cause.TOO_MANY_REQUESTS), 1, own) == FailureDecision(FailureAction.SUSPEND, 7.0)
-    assert decide(failure(Cause.TIMEOUT), 1, own) == FailureDecision(FailureAction.RETRY, 0.2)
-    assert decide(failure(Cause.TIMEOUT), 2, own).action is FailureAction.GIVE_UP
+    assert decide(failure(FailureCause.TOO_MANY_REQUESTS), 1, own) == FailureDecision(FailureAction.SUSPEND, 7.0)
+    assert decide(failure(FailureCause.TIMEOUT), 1, own) == FailureDecision(FailureAction.RETRY, 0.2)
+    assert decide(failure(FailureCause.TIMEOUT), 2, own).action is FailureAction.GIVE_UP

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.announcer.forwarding.forwarders import ForwarderCondition, ForwarderRegistry, ForwarderState
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.forwardings import spec
 
 
@@ -23,7 +23,7 @@ def test_an_unchanged_spec_keeps_its_state():
 def test_a_changed_spec_begins_anew():
     forwarders = configured(spec("a"))
     old = forwarders.get("a")
-    old.disable(Cause.REJECTED, "HTTP 404")
+    old.disable(FailureCause.REJECTED, "HTTP 404")
     assert forwarders.configure([spec("a", timeout=5)]) == [old]
     assert forwarders.get("a").condition(0.0) is ForwarderCondition.ENABLED
 
@@ -46,13 +46,13 @@ def test_slots_are_used_again_and_never_shared():
 def test_a_paused_one_is_none_and_disabled_still_when_it_goes_on():
     forwarders = configured(spec("a"), spec("b"))
     state = forwarders.get("a")
-    state.disable(Cause.REJECTED, "HTTP 404")
+    state.disable(FailureCause.REJECTED, "HTTP 404")
     assert forwarders.configure([spec("b")], [spec("a")]) == [state]
     assert (forwarders.get("a"), len(forwarders)) == (None, 1)
     forwarders.configure([spec("b")], [spec("a")])
     assert forwarders.configure([spec("a"), spec("b")]) == []
     assert forwarders.get("a").condition(0.0) is ForwarderCondition.DISABLED
-    assert (forwarders.get("a").cause, forwarders.get("a").reason) == (Cause.REJECTED, "HTTP 404")
+    assert (forwarders.get("a").cause, forwarders.get("a").reason) == (FailureCause.REJECTED, "HTTP 404")
 
 
 def test_a_slot_that_another_took_meanwhile_is_not_shared():
@@ -66,7 +66,7 @@ def test_a_slot_that_another_took_meanwhile_is_not_shared():
 @pytest.mark.parametrize("when", ["before", "meanwhile"])
 def test_a_change_of_its_spec_enables_a_paused_one(when):
     forwarders = configured(spec("a"))
-    forwarders.get("a").disable(Cause.REJECTED, "HTTP 404")
+    forwarders.get("a").disable(FailureCause.REJECTED, "HTTP 404")
     forwarders.configure([], [spec("a", timeout=5) if when == "before" else spec("a")])
     forwarders.configure([spec("a", timeout=5)])
     assert forwarders.get("a").condition(0.0) is ForwarderCondition.ENABLED
@@ -74,7 +74,7 @@ def test_a_change_of_its_spec_enables_a_paused_one(when):
 
 def test_one_that_is_left_out_while_it_is_paused_is_forgotten():
     forwarders = configured(spec("a"))
-    forwarders.get("a").disable(Cause.REJECTED, "HTTP 404")
+    forwarders.get("a").disable(FailureCause.REJECTED, "HTTP 404")
     forwarders.configure([], [spec("a")])
     forwarders.configure([])
     forwarders.configure([spec("a")])
@@ -83,38 +83,38 @@ def test_one_that_is_left_out_while_it_is_paused_is_forgotten():
 
 def test_a_suspension_ends_by_time():
     state = ForwarderState(spec(), 0, lambda: None)
-    state.suspend(300.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    state.suspend(300.0, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     assert state.condition(299.9) is ForwarderCondition.SUSPENDED
     assert state.condition(300.0) is ForwarderCondition.ENABLED
 
 
 def test_a_disabling_does_not():
     state = ForwarderState(spec(), 0, lambda: None)
-    state.disable(Cause.REJECTED, "HTTP 404")
+    state.disable(FailureCause.REJECTED, "HTTP 404")
     assert state.condition(1e15) is ForwarderCondition.DISABLED
 
 
 def test_a_suspension_does_not_shorten_a_disabling_or_a_longer_one():
     state = ForwarderState(spec(), 0, lambda: None)
-    state.suspend(300.0, Cause.TOO_MANY_REQUESTS, "first")
-    state.suspend(200.0, Cause.TOO_MANY_REQUESTS, "second")
+    state.suspend(300.0, FailureCause.TOO_MANY_REQUESTS, "first")
+    state.suspend(200.0, FailureCause.TOO_MANY_REQUESTS, "second")
     assert (state.blocked_until, state.reason) == (300.0, "first")
-    state.disable(Cause.REJECTED, "HTTP 404")
-    state.suspend(400.0, Cause.TOO_MANY_REQUESTS, "third")
-    assert (state.disabled, state.cause) == (True, Cause.REJECTED)
+    state.disable(FailureCause.REJECTED, "HTTP 404")
+    state.suspend(400.0, FailureCause.TOO_MANY_REQUESTS, "third")
+    assert (state.disabled, state.cause) == (True, FailureCause.REJECTED)
 
 
 def test_the_first_reason_of_a_disabling_stays():
     state = ForwarderState(spec(), 0, lambda: None)
-    state.disable(Cause.REJECTED, "HTTP 404")
-    state.disable(Cause.NO_ROUTE, "no route")
-    assert (state.cause, state.reason) == (Cause.REJECTED, "HTTP 404")
+    state.disable(FailureCause.REJECTED, "HTTP 404")
+    state.disable(FailureCause.NO_ROUTE, "no route")
+    assert (state.cause, state.reason) == (FailureCause.REJECTED, "HTTP 404")
 
 
 def test_enabling_forgets_reason_and_failures():
     state = ForwarderState(spec(), 0, lambda: None)
     state.failures = 10
-    state.disable(Cause.TOO_MANY_FAILURES, "10 requests failed")
+    state.disable(FailureCause.TOO_MANY_FAILURES, "10 requests failed")
     state.enable()
     assert (state.condition(0.0), state.failures, state.cause, state.reason) == (
         ForwarderCondition.ENABLED,
@@ -138,9 +138,9 @@ def test_each_change_is_told():
     forwarders = ForwarderRegistry(lambda: changes.append(True))
     forwarders.configure([spec("a")])
     state = forwarders.get("a")
-    state.suspend(10.0, Cause.TOO_MANY_REQUESTS, "HTTP 429")
-    state.suspend(5.0, Cause.TOO_MANY_REQUESTS, "it is suspended for longer")
-    state.disable(Cause.REJECTED, "HTTP 404")
+    state.suspend(10.0, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
+    state.suspend(5.0, FailureCause.TOO_MANY_REQUESTS, "it is suspended for longer")
+    state.disable(FailureCause.REJECTED, "HTTP 404")
     state.enable()
     forwarders.configure([])
     assert len(changes) == 5

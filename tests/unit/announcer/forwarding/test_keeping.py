@@ -5,7 +5,7 @@ import pytest
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.load_control import Refusal, RefusalReason
-from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from support.announcer.forwardings import ANSWER, Driven, announce, failure, octets
 
 
@@ -113,7 +113,7 @@ def test_what_is_taken_back_or_dropped_is_not_kept(driven):
     driven.handle_announce("back", event=Event.STOPPED)
     assert kept(driven) == []
     driven.handle_announce("dropped")
-    driven.core.forwarders.get("f0").suspend(driven.now + 10, Cause.TOO_MANY_REQUESTS, "")
+    driven.core.forwarders.get("f0").suspend(driven.now + 10, FailureCause.TOO_MANY_REQUESTS, "")
     assert driven.take() is None
     assert kept(driven) == []
     assert driven.core.jobs.counters.discarded == 1
@@ -221,7 +221,7 @@ def test_requests_of_long_ago_are_not_taken_back(driven, torrent, fields):
 
 @pytest.mark.parametrize("scheduled", [None, 1030.0], ids=["queued", "scheduled"])
 def test_jobs_of_a_disabled_forwarder_are_not_taken_back(driven, scheduled):
-    driven.core.forwarders.get("f0").disable(Cause.RETRY_NEVER, "never")
+    driven.core.forwarders.get("f0").disable(FailureCause.RETRY_NEVER, "never")
     assert not driven.core.restore(job(driven, scheduled=scheduled), driven.now)
 
 
@@ -338,9 +338,9 @@ def test_an_event_that_comes_back_takes_the_place_of_what_its_client_has_waiting
 def test_what_comes_back_to_nobody_is_dropped(driven, block):
     state, waiting = driven.core.forwarders.get("f0"), job(driven)
     if block == "suspend":
-        state.suspend(driven.now + 1, Cause.TOO_MANY_REQUESTS, "")
+        state.suspend(driven.now + 1, FailureCause.TOO_MANY_REQUESTS, "")
     elif block == "disable":
-        state.disable(Cause.RETRY_NEVER, "")
+        state.disable(FailureCause.RETRY_NEVER, "")
     elif block == "remove":
         driven.specs = []
         driven.configure()

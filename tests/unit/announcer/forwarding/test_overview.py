@@ -2,7 +2,7 @@
 
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.jobs import QueueCounters
-from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.forwarding.status import ScheduledJob
 from support.announcer.forwardings import Driven, failure, octets
 
@@ -74,7 +74,7 @@ def test_a_forwarder_that_answered():
 def test_the_reason_of_a_suspension_is_told_while_it_lasts():
     driven = Driven()
     driven.handle_announce()
-    driven.work(failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
-    assert (driven.state().cause, driven.state().reason) == (Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    driven.work(failure(FailureCause.TOO_MANY_REQUESTS, reason="HTTP 429"))
+    assert (driven.state().cause, driven.state().reason) == (FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     driven.now += 300
     assert (driven.state().cause, driven.state().reason, driven.state().suspended_for) == (None, "", 0)

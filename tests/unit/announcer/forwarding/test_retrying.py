@@ -5,12 +5,12 @@ import pytest
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.dispatcher import MAX_JOB_AGE
 from forebay.announcer.forwarding.job import Job
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.forwardings import Driven, announce, failure, octets
 
 
 def asks_again(minutes):
-    return failure(Cause.FAILURE_REASON, minutes * 60.0)
+    return failure(FailureCause.FAILURE_REASON, minutes * 60.0)
 
 
 def retried(minutes=1, **settings):
@@ -110,10 +110,10 @@ def test_a_request_that_is_hours_old_is_not_sent_again():
 def test_never_disables_the_forwarder():
     driven = Driven()
     driven.handle_announce()
-    driven.work(failure(Cause.RETRY_NEVER, reason="go away"))
+    driven.work(failure(FailureCause.RETRY_NEVER, reason="go away"))
     assert driven.pending == 0
     assert driven.core.forwarders.get("f0").disabled
-    assert (driven.state().cause, driven.state().reason) == (Cause.RETRY_NEVER, "go away")
+    assert (driven.state().cause, driven.state().reason) == (FailureCause.RETRY_NEVER, "go away")
 
 
 def test_of_two_clients_of_a_torrent_one_retry_is_scheduled_and_the_other_unmarked():
@@ -196,7 +196,7 @@ def test_a_job_that_is_taken_too_early_goes_back_to_the_schedule():
 
 def test_a_retry_of_a_suspended_forwarder_waits_until_it_is_over():
     driven = retried(minutes=1)
-    driven.core.forwarders.get("f0").suspend(driven.now + 300, Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    driven.core.forwarders.get("f0").suspend(driven.now + 300, FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     driven.tick(60)
     assert [job.scheduled for job in driven.scheduled] == [driven.now + 240]
     driven.tick(240)
@@ -205,7 +205,7 @@ def test_a_retry_of_a_suspended_forwarder_waits_until_it_is_over():
 
 def test_a_retry_of_a_disabled_forwarder_is_dropped():
     driven = retried(minutes=1)
-    driven.core.forwarders.get("f0").disable(Cause.REJECTED, "HTTP 404")
+    driven.core.forwarders.get("f0").disable(FailureCause.REJECTED, "HTTP 404")
     driven.tick(60)
     assert driven.pending == 0
 

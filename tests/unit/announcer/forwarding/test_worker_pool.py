@@ -9,7 +9,7 @@ import pytest
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.job_observer import NullObserver
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses
 from forebay.announcer.forwarding.worker_pool import WorkerPool
@@ -99,9 +99,9 @@ async def test_an_announce_goes_out_at_once_and_its_answer_is_heard():
 async def test_a_failure_is_not_heard():
     async with running() as site:
         await site.handle_announce()
-        await site.upstream.answer(failure(Cause.REJECTED))
+        await site.upstream.answer(failure(FailureCause.REJECTED))
         assert site.heard == []
-        assert site.state.cause is Cause.REJECTED
+        assert site.state.cause is FailureCause.REJECTED
 
 
 async def test_all_forwarders_of_an_announce_are_asked_at_once():
@@ -218,7 +218,7 @@ async def test_a_crash_of_the_client_is_not_charged_to_the_forwarder_and_its_wor
 
 async def test_ten_thousand_failures_need_no_more_workers_and_leave_nothing():
     async with running(fail_threshold=0, attempts=1) as site:
-        site.upstream.answers_at_once = failure(Cause.TIMEOUT)
+        site.upstream.answers_at_once = failure(FailureCause.TIMEOUT)
         tasks = asyncio.all_tasks()
         for number in range(10_000):
             site.dispatcher.handle_announce(announce(f"t{number}"), lambda _: True, site.clock.monotonic())

@@ -6,7 +6,7 @@ from http import HTTPStatus
 
 import pytest
 
-from forebay.announcer.forwarding.outcome import Cause, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.forwarding.status import forwarder_statuses
 from forebay.announcer.frontends.announce_handler import RequestCounters
 from forebay.announcer.frontends.statspage import MAX_FORWARDERS, StatsPage, TrackerStatus, stats_json
@@ -114,7 +114,7 @@ def test_a_disabled_forwarder_is_listed_with_its_reason():
     site = Site(Driven(forwarders=2))
     site.driven.handle_announce()
     job = site.driven.take()
-    site.driven.done(job, failure(Cause.REJECTED, reason="HTTP 404 Not Found"))
+    site.driven.done(job, failure(FailureCause.REJECTED, reason="HTTP 404 Not Found"))
     told = site.stats_json
     assert told["disabled_forwarders"] == [{"name": job.forwarder, "cause": "REJECTED", "reason": "HTTP 404 Not Found"}]
     assert told["active_forwarders"] == 1
@@ -157,7 +157,7 @@ def test_a_paused_forwarder_has_a_condition_of_its_own():
 
 def test_no_more_forwarders_than_a_page_holds_and_the_disabled_ones_first():
     site = with_forwarders(*(spec(f"f{number:04}") for number in range(MAX_FORWARDERS + 10)))
-    site.driven.core.forwarders.get("f0505").disable(Cause.REJECTED, "no")
+    site.driven.core.forwarders.get("f0505").disable(FailureCause.REJECTED, "no")
     site.paused = [spec("off")]
     told = site.stats_json
     assert len(told["forwarders"]) == MAX_FORWARDERS
@@ -234,7 +234,7 @@ def test_all_tables_are_there():
 def test_rows_of_forwarders_and_jobs():
     site = Site(Driven(forwarders=1))
     site.driven.handle_announce()
-    site.driven.work(failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
+    site.driven.work(failure(FailureCause.TOO_MANY_REQUESTS, reason="HTTP 429"))
     forwarder = html(site).tables["Forwarders"][1]
     assert forwarder[:4] == ["f0", "http://tracker.example", "suspended", "HTTP 429, 300 s remaining"]
     site = Site()
@@ -245,7 +245,7 @@ def test_rows_of_forwarders_and_jobs():
 
 def test_what_a_tracker_says_is_escaped():
     site = with_forwarders(spec("one", "http://t.example/<b>"))
-    site.driven.core.forwarders.get("one").disable(Cause.FAILURE_REASON, "<script>alert('x')</script>&amp;")
+    site.driven.core.forwarders.get("one").disable(FailureCause.FAILURE_REASON, "<script>alert('x')</script>&amp;")
     page = StatsPage(site.look, FakeClock())(b"")
     assert b"<script" not in page.body
     assert html(site).tables["Forwarders"][1][3] == "<script>alert('x')</script>&amp;"

@@ -1,7 +1,7 @@
 """What has to be written of what became of jobs."""
 
 from forebay.announcer.forwarding.job import Job
-from forebay.announcer.lasting.change_buffer import ChangeBuffer
+from forebay.announcer.persistence.change_buffer import ChangeBuffer
 from support.announcer.forwardings import announce
 
 

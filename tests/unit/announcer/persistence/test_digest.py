@@ -5,7 +5,7 @@ from dataclasses import fields, replace
 import pytest
 
 from forebay.announcer.forwarding.forwarderspec import ForwarderSpec
-from forebay.announcer.lasting.digest import SIZE, spec_digest
+from forebay.announcer.persistence.digest import SIZE, spec_digest
 from support.announcer.forwardings import spec
 
 OTHERS = {"name": "other", "url": "udp://other.example:80", "host": "other.example", "ip": "192.0.2.1", "timeout": 5.0}

@@ -8,10 +8,10 @@ import pytest
 
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses
-from forebay.announcer.lasting.forwarder_store import NAME, ForwarderStore
+from forebay.announcer.persistence.forwarder_store import NAME, ForwarderStore
 from support.announcer.forwardings import announce, failure, spec
 from support.common.eventually import eventually
 from support.common.fakeclock import FakeClock
@@ -64,7 +64,7 @@ def clock():
 @pytest.fixture
 async def first(tmp_path, clock):
     """One life in which f0 was told never to come back."""
-    life = Life(tmp_path, clock).fail("f0", failure(Cause.RETRY_NEVER, reason="retry in never: go away"))
+    life = Life(tmp_path, clock).fail("f0", failure(FailureCause.RETRY_NEVER, reason="retry in never: go away"))
     await life.keeper.save()
     return life
 
@@ -77,7 +77,7 @@ async def test_never_holds_over_a_restart_with_its_reason(tmp_path, clock, first
     second = Life(tmp_path, later(clock, 30 * 86_400.0))
     assert second.loaded == 1
     assert second.conditions() == {"f0": ForwarderCondition.DISABLED, "f1": ForwarderCondition.ENABLED}
-    assert second.reason("f0") == (Cause.RETRY_NEVER, "retry in never: go away")
+    assert second.reason("f0") == (FailureCause.RETRY_NEVER, "retry in never: go away")
 
 
 async def test_never_holds_over_two_restarts(tmp_path, clock, first):
@@ -119,7 +119,7 @@ async def test_it_holds_over_a_pause_and_restarts_within_it(tmp_path, clock, fir
     third = Life(tmp_path, later(clock), [f1], [f0])
     third.core.configure(third.settings, TWO, third.clock.monotonic())
     assert third.conditions() == {"f0": ForwarderCondition.DISABLED, "f1": ForwarderCondition.ENABLED}
-    assert third.reason("f0") == (Cause.RETRY_NEVER, "retry in never: go away")
+    assert third.reason("f0") == (FailureCause.RETRY_NEVER, "retry in never: go away")
 
 
 async def test_the_other_of_two_is_not_taken_for_it(tmp_path, clock, first):
@@ -128,11 +128,11 @@ async def test_the_other_of_two_is_not_taken_for_it(tmp_path, clock, first):
 
 
 async def test_a_suspension_goes_on_by_the_wall_clock_and_ends_by_time(tmp_path, clock):
-    first = Life(tmp_path, clock).fail("f0", failure(Cause.TOO_MANY_REQUESTS, reason="HTTP 429"))
+    first = Life(tmp_path, clock).fail("f0", failure(FailureCause.TOO_MANY_REQUESTS, reason="HTTP 429"))
     await first.keeper.save()
     second = Life(tmp_path, later(clock, 299.0))
     assert second.conditions()["f0"] is ForwarderCondition.SUSPENDED
-    assert second.reason("f0") == (Cause.TOO_MANY_REQUESTS, "HTTP 429")
+    assert second.reason("f0") == (FailureCause.TOO_MANY_REQUESTS, "HTTP 429")
     second.clock.advance(1.1)
     assert second.conditions()["f0"] is ForwarderCondition.ENABLED
     assert Life(tmp_path, later(clock, 301.0)).conditions()["f0"] is ForwarderCondition.ENABLED
@@ -160,7 +160,7 @@ async def test_a_damaged_file_is_told_and_all_are_tried_again(tmp_path, clock, c
 async def test_changes_are_written_within_a_second(tmp_path, clock, first):
     second = Life(tmp_path, clock)
     running = asyncio.create_task(second.keeper.run())
-    second.fail("f1", failure(Cause.REJECTED))
+    second.fail("f1", failure(FailureCause.REJECTED))
     await clock.run(1.0)
     await eventually(lambda: Life(tmp_path, later(clock)).loaded == 2)
     running.cancel()

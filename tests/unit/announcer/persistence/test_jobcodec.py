@@ -8,12 +8,12 @@ from hypothesis import strategies as some
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.forwarding.job import Job
-from forebay.announcer.lasting.jobcodec import Times, decode, due, encode, row_key
+from forebay.announcer.persistence.jobcodec import ClockReading, decode, due, encode, row_key
 from support.announcer.forwardings import announce, octets
 
 DIGEST = b"12345678"
-NOW = Times(monotonic=1000.0, wall=1_700_000_000.0)
-LATER = Times(monotonic=50.0, wall=1_700_000_600.0)
+NOW = ClockReading(monotonic=1000.0, wall=1_700_000_000.0)
+LATER = ClockReading(monotonic=50.0, wall=1_700_000_600.0)
 """Ten minutes later, after the machine was started anew."""
 
 ANNOUNCES = some.builds(

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as some
 
 from forebay.announcer.announce import Event
-from forebay.announcer.lasting.snapshotfile import DAMAGED, NAME, TEMPORARY, SnapshotReader, SnapshotWriter
-from forebay.announcer.lasting.swarm_store import SwarmStore
+from forebay.announcer.persistence.snapshotfile import DAMAGED, NAME, TEMPORARY, SnapshotReader, SnapshotWriter
+from forebay.announcer.persistence.swarm_store import SwarmStore
 from forebay.announcer.swarms.snapshot import HEAD, pack_block, pack_swarm
 from support.announcer.swarms import V6, announce, octets, swarm_table
 from support.common.eventually import eventually

@@ -5,21 +5,21 @@ import socket
 
 import pytest
 
-from forebay.announcer.forwarding.outcome import Cause
+from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.upstream.connection_errors import connection_failure
 
 
 @pytest.mark.parametrize(
     ("error", "cause"),
     [
-        (ConnectionRefusedError(errno.ECONNREFUSED, "refused"), Cause.CONNECTION_REFUSED),
-        (OSError(errno.EHOSTUNREACH, "no route"), Cause.NO_ROUTE),
-        (OSError(errno.ENETUNREACH, "unreachable"), Cause.NO_ROUTE),
-        (TimeoutError(errno.ETIMEDOUT, "timed out"), Cause.TIMEOUT),
-        (ConnectionResetError(errno.ECONNRESET, "reset"), Cause.CONNECTION_LOST),
-        (OSError("no number"), Cause.CONNECTION_LOST),
-        (socket.gaierror(socket.EAI_NONAME, "Name or service not known"), Cause.NAME_UNKNOWN),
-        (socket.gaierror(socket.EAI_AGAIN, "Temporary failure"), Cause.NAME_SERVER_AWAY),
+        (ConnectionRefusedError(errno.ECONNREFUSED, "refused"), FailureCause.CONNECTION_REFUSED),
+        (OSError(errno.EHOSTUNREACH, "no route"), FailureCause.NO_ROUTE),
+        (OSError(errno.ENETUNREACH, "unreachable"), FailureCause.NO_ROUTE),
+        (TimeoutError(errno.ETIMEDOUT, "timed out"), FailureCause.TIMEOUT),
+        (ConnectionResetError(errno.ECONNRESET, "reset"), FailureCause.CONNECTION_LOST),
+        (OSError("no number"), FailureCause.CONNECTION_LOST),
+        (socket.gaierror(socket.EAI_NONAME, "Name or service not known"), FailureCause.NAME_UNKNOWN),
+        (socket.gaierror(socket.EAI_AGAIN, "Temporary failure"), FailureCause.NAME_SERVER_AWAY),
     ],
     ids=str,
 )

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.response_parser import parse_response, printable
 from support.announcer.trackers import bencode
 
@@ -46,14 +46,14 @@ def test_counts_that_are_none():
 )
 def test_retry_in(retry, wait):
     failed = read({"failure reason": "overloaded", "retry in": retry})
-    cause = Cause.RETRY_NEVER if wait == math.inf else Cause.FAILURE_REASON
+    cause = FailureCause.RETRY_NEVER if wait == math.inf else FailureCause.FAILURE_REASON
     assert failed == UpstreamFailure(cause, "overloaded", wait)
 
 
 @pytest.mark.parametrize("retry", [0, -1, "abc"])
 def test_a_failure_with_an_interval_is_left_alone_for_so_long(retry):
     failed = read({"failure reason": "unregistered torrent", "retry in": retry, "interval": 7200})
-    assert failed == UpstreamFailure(Cause.FAILURE_REASON, "unregistered torrent", 7200.0)
+    assert failed == UpstreamFailure(FailureCause.FAILURE_REASON, "unregistered torrent", 7200.0)
 
 
 def test_retry_in_counts_more_than_the_interval():
@@ -61,7 +61,7 @@ def test_retry_in_counts_more_than_the_interval():
 
 
 def test_a_failure_whose_reason_is_no_text():
-    assert read({"failure reason": 7}) == UpstreamFailure(Cause.FAILURE_REASON, "7")
+    assert read({"failure reason": 7}) == UpstreamFailure(FailureCause.FAILURE_REASON, "7")
     assert read({"failure reason": ""}).reason == "failure without a reason"
 
 
@@ -75,7 +75,7 @@ def test_retry_in_without_a_failure_means_nothing():
     ids=["nothing", "html", "list", "number", "cut off", "text"],
 )
 def test_what_is_no_answer(body):
-    assert parse_response(body).outcome.cause is Cause.BAD_ANSWER
+    assert parse_response(body).outcome.cause is FailureCause.BAD_ANSWER
 
 
 def test_octets_behind_the_answer_are_ignored():

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.announce import Event
-from forebay.announcer.forwarding.outcome import Cause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.udpmessages import (
     announce_request,
     connect_request,
@@ -134,11 +134,13 @@ def test_a_nonsense_interval(interval, seconds):
 @pytest.mark.parametrize("length", [8, 19])
 def test_a_short_answer(length):
     failed = read_announce_response(answered()[:length], ipv6=False)
-    assert failed == UpstreamFailure(Cause.BAD_ANSWER, f"truncated response of {length} bytes")
+    assert failed == UpstreamFailure(FailureCause.BAD_ANSWER, f"truncated response of {length} bytes")
 
 
 def test_an_error():
-    assert read_error(struct.pack(">II", 3, 2) + b"go away\0") == UpstreamFailure(Cause.FAILURE_REASON, "go away")
+    assert read_error(struct.pack(">II", 3, 2) + b"go away\0") == UpstreamFailure(
+        FailureCause.FAILURE_REASON, "go away"
+    )
     assert read_error(struct.pack(">II", 3, 2)).reason == "an error without a message"
 
 

@@ -9,7 +9,7 @@ import pytest
 from forebay.cli.channel.channel_feeder import ChannelFeeder
 from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.lines import ArticleRef
-from forebay.cli.errors import ConfigurationError, UndoneError
+from forebay.cli.errors import ConfigurationError, IncompleteError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import ServiceError
 from support.common.fakeclock import FakeClock, settle
@@ -212,7 +212,7 @@ async def test_without_a_journal_what_is_left_at_the_end_is_told_as_lost(channel
     client.judge(1)
     await settle(100)
     lines.end()
-    with pytest.raises(UndoneError, match="2 articles were not confirmed") as caught:
+    with pytest.raises(IncompleteError, match="2 articles were not confirmed") as caught:
         await task
     assert "--journal" in caught.value.remedy
 
@@ -225,7 +225,7 @@ async def test_the_journal_keeps_what_is_left_and_the_next_channel_begins_with_i
         client.judge(1)
         await settle(100)
         lines.end()
-        with pytest.raises(UndoneError, match="2 articles were not confirmed"):
+        with pytest.raises(IncompleteError, match="2 articles were not confirmed"):
             await task
     assert (tmp_path / "j").read_text().splitlines() == places(2, first=1)
     second, more = Client(), Lines()

@@ -6,7 +6,7 @@ import pytest
 from forebay.cli.errors import InputError
 from forebay.cli.hosting import compaction as compacting
 from forebay.cli.hosting.compaction import BacklogCompaction
-from forebay.cli.spark.launcher import Outcome
+from forebay.cli.spark.launcher import JobOutcome
 from support.common.fakeclock import settle
 
 FIGURES = {
@@ -40,7 +40,7 @@ def ends(monkeypatch, events):
                 raise result
             return result
 
-        monkeypatch.setattr(compacting, "outcome_of", outcome_of)
+        monkeypatch.setattr(compacting, "run_job_quietly", outcome_of)
         return BacklogCompaction(nullcontext(["--uid", "its-uid"]), lambda: events.append("released"))
 
     return ends_with
@@ -48,7 +48,7 @@ def ends(monkeypatch, events):
 
 async def test_it_begins_once_all_is_offered_and_releases_once_it_has_ended(ends, events):
     offered, let = asyncio.Event(), asyncio.Event()
-    task = asyncio.ensure_future(ends(Outcome(FIGURES, ""), let).run(offered))
+    task = asyncio.ensure_future(ends(JobOutcome(FIGURES, ""), let).run(offered))
     await settle()
     assert events == []
     offered.set()
@@ -77,7 +77,7 @@ async def test_what_goes_wrong_is_its_outcome_and_releases_too(ends, events, err
 
 
 async def test_one_that_is_cut_short_says_so(ends, events, capsys):
-    work = ends(Outcome(FIGURES, ""))
+    work = ends(JobOutcome(FIGURES, ""))
     task = asyncio.ensure_future(work.run(asyncio.Event()))
     await settle()
     task.cancel()
@@ -88,8 +88,8 @@ async def test_one_that_is_cut_short_says_so(ends, events, capsys):
 
 
 def test_figures_are_a_table_of_before_and_after(ends, capsys):
-    work = ends(Outcome(FIGURES, ""))
-    work.outcome = Outcome(FIGURES, "west: its entries are sent just now")
+    work = ends(JobOutcome(FIGURES, ""))
+    work.outcome = JobOutcome(FIGURES, "west: its entries are sent just now")
     work.print()
     assert [line.rstrip() for line in capsys.readouterr().out.splitlines()] == [
         "Compacted the closed backlog streams in 3.3 s: dropped 1 duplicate",

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.v1alpha1 import ConduitNode
-from forebay.cli.hosting.storecluster import POD, ConduitPods, pod_ordinal
+from forebay.cli.hosting.replicas import POD, ConduitPods, pod_ordinal
 from forebay.runtime.errors import SettingsError
 
 

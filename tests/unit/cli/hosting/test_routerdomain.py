@@ -5,7 +5,7 @@ from pathlib import Path
 
 from forebay.api.manifests import read_object
 from forebay.cli.hosting.host_options import HostOptions
-from forebay.cli.hosting.storecluster import router_pod_environment
+from forebay.cli.hosting.replicas import router_pod_environment
 
 
 def router(**spec):

@@ -4,7 +4,13 @@ from forebay.api import read_objects
 from forebay.api.manifests import Manifests
 from forebay.api.v1alpha1 import API_VERSION, Outfeed, Store
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.selection import all_services, check_delayed_names, fed_one, one_of, parse_delays
+from forebay.cli.hosting.selection import (
+    all_services,
+    check_delayed_names,
+    outfeed_with_peers,
+    parse_delays,
+    select_service,
+)
 
 
 def manifests(*outfeeds, peers=(), stores=()):
@@ -48,42 +54,42 @@ def test_none_at_all_is_an_error():
 
 def test_none_of_a_kind_is_an_error():
     with pytest.raises(InputError, match="no Store to run"):
-        one_of(manifests("default/hub"), Store, "")
+        select_service(manifests("default/hub"), Store, "")
 
 
 def test_the_only_one_of_its_kind_needs_no_name():
     both = manifests("default/hub", stores=["default/main"])
-    assert one_of(both, Outfeed, "").metadata.name == "hub"
-    assert one_of(both, Store, "").metadata.name == "main"
+    assert select_service(both, Outfeed, "").metadata.name == "hub"
+    assert select_service(both, Store, "").metadata.name == "main"
 
 
 @pytest.mark.parametrize("name", ["east", "default/east"])
 def test_one_is_found_by_its_name(name):
-    assert one_of(manifests("default/hub", "default/east"), Outfeed, name).metadata.name == "east"
+    assert select_service(manifests("default/hub", "default/east"), Outfeed, name).metadata.name == "east"
 
 
 def test_a_name_in_two_namespaces_needs_the_namespace():
     both = manifests("here/hub", "there/hub")
     with pytest.raises(InputError, match="several matching Outfeeds") as caught:
-        one_of(both, Outfeed, "hub")
+        select_service(both, Outfeed, "hub")
     assert "here/hub, there/hub" in caught.value.remedy
-    assert one_of(both, Outfeed, "there/hub").metadata.namespace == "there"
+    assert select_service(both, Outfeed, "there/hub").metadata.namespace == "there"
 
 
 def test_an_unknown_name_is_an_error_that_tells_the_known_ones():
     with pytest.raises(InputError, match="no Store hub") as caught:
-        one_of(manifests("default/hub", stores=["default/main"]), Store, "hub")
+        select_service(manifests("default/hub", stores=["default/main"]), Store, "hub")
     assert "default/main" in caught.value.remedy
 
 
 def test_the_outfeed_with_peers_is_fed():
     found = manifests("default/hub", "default/east", peers=["default/hub", "default/hub"])
-    assert fed_one(found).metadata.name == "hub"
+    assert outfeed_with_peers(found).metadata.name == "hub"
 
 
 def test_peers_of_the_same_name_elsewhere_do_not_count():
     found = manifests("here/hub", "there/hub", peers=["there/hub"])
-    assert fed_one(found).metadata.namespace == "there"
+    assert outfeed_with_peers(found).metadata.namespace == "there"
 
 
 @pytest.mark.parametrize(
@@ -96,7 +102,7 @@ def test_peers_of_the_same_name_elsewhere_do_not_count():
 def test_which_one_to_feed_has_to_be_clear(peers, message):
     found = manifests("default/hub", "default/east", peers=peers)
     with pytest.raises(InputError, match=message):
-        fed_one(found)
+        outfeed_with_peers(found)
 
 
 def test_delays_are_read_by_name():

@@ -48,13 +48,13 @@ def test_it_ends_as_the_job_ends(job, capsys):
 
 
 async def test_the_outcome_of_a_job_is_its_figures(job):
-    outcome = await launcher.outcome_of(["0"])
+    outcome = await launcher.run_job_quietly(["0"])
     assert outcome == ({"entriesIn": 3, "dropped": {"duplicate": 1}}, "")
 
 
 async def test_the_problem_of_a_job_that_failed_is_what_it_said_last(monkeypatch):
     monkeypatch.setattr(launcher, "PROGRAM", "no_such_program")
-    figures, problem = await launcher.outcome_of([])
+    figures, problem = await launcher.run_job_quietly([])
     assert (figures, problem.endswith("No module named no_such_program")) == ({}, True)
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.spill.location import embedded_url, given_place, place_of
+from forebay.cli.spill.location import embedded_url, location_from_manifests, location_from_options
 
 QUICKSTART = Path(__file__).parents[4] / "examples" / "quickstart"
 OUTFEED = """\
@@ -38,12 +38,12 @@ def manifests(folder: Path, spill: str) -> list[Path]:
 
 
 def test_the_outfeed_with_peers_is_meant(data):
-    with place_of([QUICKSTART], data, "", "redis://127.0.0.1:1") as arguments:
+    with location_from_manifests([QUICKSTART], data, "", "redis://127.0.0.1:1") as arguments:
         assert url_in(arguments) == "redis://127.0.0.1:1"
 
 
 def test_a_url_is_that_of_the_spill(data):
-    with place_of(manifests(data, "  url: redis://host:6379\n"), data, "hub", "") as arguments:
+    with location_from_manifests(manifests(data, "  url: redis://host:6379\n"), data, "hub", "") as arguments:
         assert url_in(arguments) == "redis://host:6379"
 
 
@@ -56,7 +56,7 @@ kind: Secret
 metadata: {name: redis}
 stringData: {url: "redis://user:hunter2@host:6379"}
 """
-    with place_of(manifests(data, secret), data, "hub", "") as arguments:
+    with location_from_manifests(manifests(data, secret), data, "hub", "") as arguments:
         assert "hunter2" in url_in(arguments)
         assert "hunter2" not in str(arguments)
         file = Path(arguments[3])
@@ -76,7 +76,7 @@ def test_an_embedded_valkey_that_does_not_run_is_told(data):
 
 
 def test_an_outfeed_that_never_ran_is_told(tmp_path):
-    with pytest.raises(InputError, match="never ran"), place_of([QUICKSTART], tmp_path, "", ""):
+    with pytest.raises(InputError, match="never ran"), location_from_manifests([QUICKSTART], tmp_path, "", ""):
         pass
 
 
@@ -87,9 +87,9 @@ def test_an_outfeed_that_never_ran_is_told(tmp_path):
 )
 def test_what_names_a_place_is_all_given_and_once(given):
     with pytest.raises(InputError, match="--uid"):
-        given_place(*given)
+        location_from_options(*given)
 
 
 def test_a_place_is_named_by_identity_and_url():
-    with given_place("uid", "", Path("/run/url")) as arguments:
+    with location_from_options("uid", "", Path("/run/url")) as arguments:
         assert arguments == ["--uid", "uid", "--url-file", "/run/url"]

@@ -1,12 +1,12 @@
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.store.publish import MessageTemplate, bodies_of, outcome_counts, parse_headers, parse_seconds
+from forebay.cli.store.publish import MessageTemplate, outcome_counts, parse_headers, parse_seconds, read_bodies
 from forebay.client import PublishTally
 
 
 async def bodies(*given, paths=(), lines=False):
-    return [body async for body in bodies_of(given, paths, lines)]
+    return [body async for body in read_bodies(given, paths, lines)]
 
 
 async def test_bodies_of_the_command_line_come_before_those_of_files(tmp_path):

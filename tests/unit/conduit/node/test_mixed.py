@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from forebay.conduit.core.authenticator import Authentication
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import SampleTooLargeError
-from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.wire.encoder import conduit_marker, encode
 from forebay.conduit.core.wire.extras import Extra, Extras, extras_property
 from forebay.conduit.core.wire.header import EXTENSION_IDS

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.conduit.core.sealing import Authentication
+from forebay.conduit.core.authenticator import Authentication
 from forebay.conduit.core.session.identity import SESSION
 from forebay.conduit.core.wire.encoder import encode
 from forebay.conduit.core.wire.extras import Extra, Extras, extras_property

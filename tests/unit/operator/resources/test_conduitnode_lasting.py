@@ -2,8 +2,8 @@
 
 import pytest
 
-from forebay.api.v1alpha1.conduitlisteners import ConduitListeners
 from forebay.api.v1alpha1.conduitnode import Authentication, ConduitLimits, ConduitNodeSpec, Scouting
+from forebay.api.v1alpha1.conduits import ConduitListeners
 from forebay.conduit import specs
 from forebay_operator.resources import conduitnode as resources
 from support.kube.operatorobjects import conduitnode
@@ -91,7 +91,7 @@ def test_each_field_is_tried():
 def test_pods_are_replaced_for_what_a_service_does_not_change_live(field):
     before, after = conduitnode(**spec()), conduitnode(**spec(field))
     rolls = resources.restart_fields(before) != resources.restart_fields(after)
-    stays = specs.lasting(before.spec) != specs.lasting(after.spec)
+    stays = specs.restart_only_fields(before.spec) != specs.restart_only_fields(after.spec)
     assert before != after
     assert rolls is (stays or field in OF_THE_POD)
     assert not (stays and field in OF_THE_POD)
@@ -100,4 +100,4 @@ def test_pods_are_replaced_for_what_a_service_does_not_change_live(field):
 def test_the_first_key_and_the_last_one_replace_the_pods():
     without, with_keys = conduitnode(), conduitnode(authentication=KEYED)
     assert resources.restart_fields(without) != resources.restart_fields(with_keys)
-    assert specs.lasting(without.spec) != specs.lasting(with_keys.spec)
+    assert specs.restart_only_fields(without.spec) != specs.restart_only_fields(with_keys.spec)

@@ -139,7 +139,7 @@ async def test_the_head_does_not_fall_when_the_newest_segment_is_empty(disk):
     disk.create("log/0000000001.log")
     async with opened(disk) as log:
         log.history_mark = log.head - 1
-        await log.tidy()
+        await log.maintain()
         assert disk.names("log") == ["0000000001.log"]
         assert log.head == SEGMENT_ENTRIES
         assert await log.append(records(3, 1)) == 2 * SEGMENT_ENTRIES
@@ -200,10 +200,10 @@ async def test_segments_that_nobody_needs_are_deleted(disk):
         await log.append(records(0, SEGMENT_ENTRIES + 1))
         log.release(0, tokens(0, SEGMENT_ENTRIES))
         await log.flush()
-        await log.tidy()
+        await log.maintain()
         assert disk.names("log") == ["0000000000.log", "0000000001.log"], "the history does not have it yet"
         log.history_mark = log.head - 1
-        await log.tidy()
+        await log.maintain()
         assert disk.names("log") == ["0000000001.log"]
         assert replayed(log) == tokens(SEGMENT_ENTRIES, 1)
     async with opened(disk) as log:
@@ -215,7 +215,7 @@ async def test_the_newest_segment_is_kept_for_its_number(disk):
         await log.append(records(0, 3))
         log.release(0, tokens(0, 3))
         log.history_mark = SEGMENT_ENTRIES * 2
-        await log.tidy()
+        await log.maintain()
         assert disk.names("log") == ["0000000000.log"]
 
 
@@ -226,7 +226,7 @@ async def test_one_stuck_article_does_not_keep_a_whole_segment(disk):
         log.release(0, [t for t in tokens(0, SEGMENT_ENTRIES) if t.seq != 5000])
         await log.flush()
         log.history_mark = log.head - 1
-        await log.tidy()
+        await log.maintain()
         assert log.size_bytes < before / 1000
         assert replayed(log) == [token(5000, 5000), *tokens(SEGMENT_ENTRIES, 1)]
         assert log.groups_of([5000]) == [b"misc.test"]
@@ -244,7 +244,7 @@ async def test_a_grown_journal_is_replaced_by_a_short_one(disk, monkeypatch):
             log.advance(1, n)
             await log.flush()
         before = disk.contents("ownership/0000000000.journal")
-        await log.tidy()
+        await log.maintain()
         (name,) = disk.names("ownership")
         assert len(disk.contents(f"ownership/{name}")) < len(before) / 4
         log.release(0, tokens(1, 1))

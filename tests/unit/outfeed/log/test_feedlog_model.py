@@ -65,9 +65,9 @@ class FeedLogMachine(RuleBasedStateMachine):
         self.flushed(self.run(self.log.flush()))
 
     @rule()
-    def tidy(self) -> None:
+    def maintain(self) -> None:
         self.log.history_mark = self.log.head - 1
-        self.run(self.log.tidy())
+        self.run(self.log.maintain())
 
     @rule()
     def reopen(self) -> None:

@@ -77,16 +77,16 @@ async def scenario(disk: PowerLossDisk, witness: Witness) -> None:
         log = FeedLog.open(disk, SETTINGS)
         await witness.append(log, 80, 5)
         log.history_mark = log.head - 1
-        await log.tidy()
+        await log.maintain()
         assert log.size_bytes < 4096, "it was compacted"
         for seq in range(72, 80):
             witness.release(log, 1, range(seq, seq + 1))
             await witness.flush(log)
-        await log.tidy()
+        await log.maintain()
         assert "0000000001.journal" in disk.names("ownership"), "it was replaced"
         witness.release(log, 1, range(5, 10))
         await witness.flush(log)
-        await log.tidy()
+        await log.maintain()
         assert disk.names("log") == ["0000000001.log"], "one was deleted"
         witness.release(log, 0, range(SECOND, SECOND + 3))
         await witness.flush(log)

@@ -162,7 +162,7 @@ class Day:
         """What the service does every few seconds, done every hour."""
         self.log.advance(self.number, self.peer.feed.checkpoint)
         await self.log.flush()
-        await self.log.tidy()
+        await self.log.maintain()
 
     @property
     def tables(self) -> dict[str, int]:

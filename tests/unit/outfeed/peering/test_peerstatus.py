@@ -5,7 +5,7 @@ import pytest
 from forebay.outfeed.peering.peer import PAUSED_BY_CALL
 from forebay.outfeed.peering.peermetrics import peer_metrics
 from forebay.outfeed.peering.peerstatus import backlog_sample, peer_refusals, peer_state, peer_status
-from forebay.outfeed.sending.ending import Cause
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.common.fakeclock import settle
@@ -59,7 +59,7 @@ async def test_a_peer_that_is_tried_again_still_shows_the_last_error(house, peer
 
 async def test_a_failed_login_is_told_in_a_word_until_a_line_is_up(house, peer, made):
     assert status(house, peer).error_reason == ""
-    made.last.end("AUTHINFO PASS was answered: 481 no", Cause.AUTH_FAILED)
+    made.last.end("AUTHINFO PASS was answered: 481 no", CloseCause.AUTH_FAILED)
     assert status(house, peer).error_reason == "AUTH_FAILED"
     assert samples([peer])["forebay_outfeed_peer_error", "AUTH_FAILED"] == 1
     house.clock.advance(60)

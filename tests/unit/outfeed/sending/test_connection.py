@@ -8,8 +8,8 @@ import pytest
 
 from forebay.msgstore import COLD
 from forebay.outfeed.body_cache import BodyCache
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.connection import QUIT_TIMEOUT, Connection, ConnectionSettings, Phase
-from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import BATCH_BYTES
 from forebay.outfeed.sending.nocheck import NoCheckSettings
@@ -514,7 +514,7 @@ async def test_an_error_while_loading_is_internal_and_loses_no_reply():
     bench.feed.load = Mock(side_effect=AttributeError("RWF_NOWAIT"))
     bench.up()
     bench.say(*lines(438, 0), *lines(238, 1))
-    assert (bench.feed.cause, bench.connection.failed_internally) == (Cause.INTERNAL_ERROR, True)
+    assert (bench.feed.cause, bench.connection.failed_internally) == (CloseCause.INTERNAL_ERROR, True)
     assert bench.feed.outcomes == {b"<0@t>": Outcome.REFUSED}
     assert bench.returned == ids(1, 2)
 
@@ -528,14 +528,14 @@ async def test_a_failed_background_read_returns_its_articles(replies):
         bench.say(reply)
     await bodies.close()
     bench.later(0)
-    assert (bench.feed.cause, bench.returned, bench.feed.outcomes) == (Cause.INTERNAL_ERROR, ids(0), {})
+    assert (bench.feed.cause, bench.returned, bench.feed.outcomes) == (CloseCause.INTERNAL_ERROR, ids(0), {})
 
 
 async def test_an_error_while_connecting_is_internal(monkeypatch):
     monkeypatch.setattr("forebay.outfeed.sending.connection.dial", AsyncMock(side_effect=AttributeError))
     bench = Bench(1)
     await bench.connection.connect("127.0.0.1", 119)
-    assert bench.feed.cause is Cause.INTERNAL_ERROR
+    assert bench.feed.cause is CloseCause.INTERNAL_ERROR
 
 
 async def test_feeding_works_without_quick_acknowledgements(monkeypatch):

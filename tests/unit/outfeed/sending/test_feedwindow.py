@@ -3,7 +3,7 @@
 import pytest
 import structlog
 
-from forebay.outfeed.sending.ending import Cause
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.feedwindow import BATCH_BYTES, FeedWindow
 from forebay.outfeed.sending.nocheck import NoCheckFilter, NoCheckSettings
@@ -343,7 +343,7 @@ def test_a_reply_without_a_command_ends_the_connection():
 
 
 def test_a_400_without_a_command_is_the_reason():
-    assert Bench().reply(b"400 idle for too long") == (Cause.REFUSED, "400 idle for too long")
+    assert Bench().reply(b"400 idle for too long") == (CloseCause.REFUSED, "400 idle for too long")
 
 
 # No CHECK

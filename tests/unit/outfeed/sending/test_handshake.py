@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.sending.ending import Cause
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.handshake import Handshake, HandshakeOptions, Login
 from forebay.runtime.secret import Secret
 
@@ -110,19 +110,19 @@ def test_a_user_may_need_no_password():
 def test_a_refused_login_tells_what_it_means(before, line, meaning):
     handshake, sent = logging_in(b"200 welcome", *before, line)
     assert sent == b""
-    assert handshake.refusal.cause is Cause.AUTH_FAILED
+    assert handshake.refusal.cause is CloseCause.AUTH_FAILED
     assert meaning in handshake.refusal.reason
     assert handshake.refusal.reason.endswith(line.decode())
 
 
 def test_a_second_question_for_the_password_is_no_success():
     handshake, _ = logging_in(b"200 welcome", b"381 password", b"381 password")
-    assert handshake.refusal.cause is Cause.AUTH_FAILED
+    assert handshake.refusal.cause is CloseCause.AUTH_FAILED
 
 
 def test_a_server_that_ends_during_the_login_has_not_refused_it():
     handshake, _ = logging_in(b"200 welcome", b"400 too busy")
-    assert handshake.refusal == (Cause.REFUSED, "AUTHINFO USER was answered: 400 too busy")
+    assert handshake.refusal == (CloseCause.REFUSED, "AUTHINFO USER was answered: 400 too busy")
 
 
 def test_the_password_shows_nowhere():
@@ -137,16 +137,16 @@ def test_a_peer_that_wants_a_login_says_so(lines):
     handshake = Handshake()
     for line in lines:
         handshake.answer(line)
-    assert handshake.refusal.cause is Cause.AUTH_FAILED
+    assert handshake.refusal.cause is CloseCause.AUTH_FAILED
     assert "the peer requires a login, see spec.auth" in handshake.refusal.reason
 
 
 @pytest.mark.parametrize(
     ("lines", "cause"),
     [
-        ([b"400 busy"], Cause.REFUSED),
-        ([b"SSH-2.0"], Cause.PROTOCOL_ERROR),
-        ([b"200 hello", b"502 no"], Cause.REFUSED),
+        ([b"400 busy"], CloseCause.REFUSED),
+        ([b"SSH-2.0"], CloseCause.PROTOCOL_ERROR),
+        ([b"200 hello", b"502 no"], CloseCause.REFUSED),
     ],
 )
 def test_a_refusal_has_a_cause(lines, cause):
@@ -182,7 +182,8 @@ def test_starttls_comes_before_everything_that_is_secret():
 
 
 @pytest.mark.parametrize(
-    ("line", "cause"), [(b"580 no", Cause.TLS_FAILED), (b"502 no", Cause.TLS_FAILED), (b"400 busy", Cause.REFUSED)]
+    ("line", "cause"),
+    [(b"580 no", CloseCause.TLS_FAILED), (b"502 no", CloseCause.TLS_FAILED), (b"400 busy", CloseCause.REFUSED)],
 )
 def test_a_peer_that_does_not_secure_is_told_no_password(line, cause):
     handshake, sent = after(HandshakeOptions(starttls=True, login=LOGIN), b"200 welcome", line)
@@ -200,7 +201,7 @@ def test_a_peer_need_not_compress(line):
 def test_a_peer_that_wants_a_login_for_compression_says_so():
     for before in ([], [b"500 what?"]):
         handshake, _ = after(HandshakeOptions(compress=True), b"200 welcome", *before, b"480 log in")
-        assert handshake.refusal.cause is Cause.AUTH_FAILED
+        assert handshake.refusal.cause is CloseCause.AUTH_FAILED
 
 
 def listing(*capabilities):
@@ -239,7 +240,7 @@ def test_a_peer_whose_list_names_no_way_to_feed_it_is_asked_to_stream():
 
 def test_a_list_without_end_is_a_refusal():
     handshake, _ = listing(*(b"X-%d" % number for number in range(200)))
-    assert handshake.refusal.cause is Cause.PROTOCOL_ERROR
+    assert handshake.refusal.cause is CloseCause.PROTOCOL_ERROR
     assert "is too long" in handshake.refusal.reason
 
 
@@ -257,5 +258,5 @@ def test_headers_alone_are_asked_for_last(answer):
 
 def test_a_peer_that_wants_bodies_is_not_fed_headers():
     refusal = after(HandshakeOptions(headfeed=True, streaming=False), b"200 welcome", b"500 what?")[0].refusal
-    assert refusal.cause is Cause.REFUSED
+    assert refusal.cause is CloseCause.REFUSED
     assert "does not accept header-only feeds" in refusal.reason

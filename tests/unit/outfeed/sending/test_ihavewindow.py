@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.outfeed.sending.ending import Cause
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.ihavewindow import IhaveWindow
 from forebay.outfeed.sending.nocheck import NoCheckFilter, NoCheckSettings
@@ -132,13 +132,13 @@ def test_what_is_not_settled_is_given_back(said):
 @pytest.mark.parametrize(
     ("lines", "cause"),
     [
-        ([b"400 bye"], Cause.REFUSED),
-        ([b"480 log in"], Cause.AUTH_FAILED),
-        ([b"hello"], Cause.PROTOCOL_ERROR),
-        ([b"435 no", b"435 no"], Cause.PROTOCOL_ERROR),
-        ([b"335 go", b"235 thanks"], Cause.PROTOCOL_ERROR),
-        ([b"436 <9@t>"], Cause.PROTOCOL_ERROR),
-        ([b"x" * 5000], Cause.PROTOCOL_ERROR),
+        ([b"400 bye"], CloseCause.REFUSED),
+        ([b"480 log in"], CloseCause.AUTH_FAILED),
+        ([b"hello"], CloseCause.PROTOCOL_ERROR),
+        ([b"435 no", b"435 no"], CloseCause.PROTOCOL_ERROR),
+        ([b"335 go", b"235 thanks"], CloseCause.PROTOCOL_ERROR),
+        ([b"436 <9@t>"], CloseCause.PROTOCOL_ERROR),
+        ([b"x" * 5000], CloseCause.PROTOCOL_ERROR),
     ],
 )
 def test_what_ends_the_connection(lines, cause):

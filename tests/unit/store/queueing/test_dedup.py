@@ -56,7 +56,7 @@ def test_messages_for_other_queues_cost_no_marks():
 
 def test_the_least_recent_publisher_is_forgotten_with_its_gaps(monkeypatch):
     for module in (dedup, queuemarks):
-        monkeypatch.setattr(module, "NAMES", 2)
+        monkeypatch.setattr(module, "MAX_MARKS", 2)
     marks = QueueMarks()
     numbers = restarted(marks)
     for number, name in enumerate((b"a", b"b", b"a", b"c"), 1):

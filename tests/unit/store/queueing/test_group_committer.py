@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from forebay.msgstore import Taken
+from forebay.msgstore import JournalPosition
 from forebay.store.backing.protocol import Batch
 from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
 from support.common.fakeclock import FakeClock
@@ -22,7 +22,7 @@ class Member:
         self.take_marks = asyncio.Event()
 
     def take(self):
-        return Batch((Taken(self.happened),), (self.happened,), (0,))
+        return Batch((JournalPosition(self.happened),), (self.happened,), (0,))
 
     def write(self, batch, *, sync):
         assert sync

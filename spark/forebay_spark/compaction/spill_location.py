@@ -5,13 +5,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from forebay.spill.address import with_options
 from forebay.spill.compaction import Compactor
+from forebay.spill.redis.address import with_options
 from forebay_spark.errors import OptionError
 
 
 @dataclass(frozen=True)
-class SpillPlace:
+class SpillLocation:
     """A Redis URL and the service that owns the entries. Picklable, so that each executor opens its own connection."""
 
     service: str
@@ -33,7 +33,7 @@ class SpillPlace:
                 raise OptionError(f"{name} is missing: specify the service that owns the entries")
 
     @classmethod
-    def of(cls, options: Mapping[str, str]) -> "SpillPlace":
+    def of(cls, options: Mapping[str, str]) -> "SpillLocation":
         """Build a location from data source options. Raises `OptionError`."""
         given = (options.get(name, "") for name in ("service", "uid", "url", "urlFile", "urlOptions"))
         return cls(*given)
@@ -55,7 +55,7 @@ class SpillPlace:
         return Compactor.connect(url, self.service, self.uid)
 
 
-def add_places(parser: ArgumentParser) -> None:
+def add_location_arguments(parser: ArgumentParser) -> None:
     """Add the options that select services on one Redis deployment."""
     parser.add_argument("--service", action="append", help="kind of service, once for each --uid (default: outfeed)")
     parser.add_argument("--uid", action="append", required=True, help="UID of the service's resource; may be repeated")
@@ -64,10 +64,10 @@ def add_places(parser: ArgumentParser) -> None:
     parser.add_argument("--url-options", default="", metavar="QUERY", help="query string to add to the URL")
 
 
-def places(options: Namespace) -> list[SpillPlace]:
+def parse_locations(options: Namespace) -> list[SpillLocation]:
     """Return the locations that the parsed options specify. Raises `OptionError`."""
     services = options.service or ["outfeed"] * len(options.uid)
     if len(services) != len(options.uid):
         raise OptionError("service: specify one for each uid, in the same order, or omit it")
     pairs = zip(services, options.uid, strict=True)
-    return [SpillPlace(service, uid, options.url, options.url_file, options.url_options) for service, uid in pairs]
+    return [SpillLocation(service, uid, options.url, options.url_file, options.url_options) for service, uid in pairs]

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 import structlog
 
-from forebay.announcer.lasting.snapshotfile import DAMAGED, NAME, SnapshotReader, SnapshotWriter
+from forebay.announcer.persistence.snapshotfile import DAMAGED, NAME, SnapshotReader, SnapshotWriter
 from forebay.announcer.swarms.snapshot import pack_block, pack_swarm
 from forebay.msgstore.disk import RealDisk
 

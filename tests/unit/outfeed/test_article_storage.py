@@ -4,7 +4,7 @@ import pytest
 
 from forebay.feedlog.logsegment import LogRecord
 from forebay.msgstore import DiskFullError, Put
-from forebay.outfeed.storeroom import UNAUDITED
+from forebay.outfeed.article_storage import UNAUDITED
 from forebay.outfeed.token import Token, message_key
 from support.common.fakeclock import FakeClock
 from support.outfeed.storerooms import message_id, opened, wire
@@ -107,7 +107,7 @@ async def test_tidying_forgets_what_is_too_old(tmp_path, clock):
 
 async def test_a_disk_with_less_than_the_reserve_is_full(tmp_path, clock, monkeypatch):
     async with opened(tmp_path, clock) as storage:
-        monkeypatch.setattr("forebay.outfeed.storeroom.RealDisk.free_bytes", lambda disk: 1 << 40)
+        monkeypatch.setattr("forebay.outfeed.article_storage.RealDisk.free_bytes", lambda disk: 1 << 40)
         assert not storage.disk_full
-        monkeypatch.setattr("forebay.outfeed.storeroom.RealDisk.free_bytes", lambda disk: 1)
+        monkeypatch.setattr("forebay.outfeed.article_storage.RealDisk.free_bytes", lambda disk: 1)
         assert storage.disk_full

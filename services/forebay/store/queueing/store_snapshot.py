@@ -8,7 +8,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 
 @dataclass(frozen=True)
-class Figures:
+class StoreSnapshot:
     """Store-wide statistics at one instant. Disk and memory values are in bytes."""
 
     persistent: StoreStats

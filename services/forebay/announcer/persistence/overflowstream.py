@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, NamedTuple
 import structlog
 
 from forebay.announcer.announce import Event
-from forebay.announcer.lasting.digest import NO_DIGEST, spec_digest
-from forebay.announcer.lasting.jobcodec import Times, decode, encode
+from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
+from forebay.announcer.persistence.jobcodec import ClockReading, decode, encode
 from forebay.spill import Kind, SpillFullError
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.job import Job, PendingKey
     from forebay.runtime.clock import Clock
     from forebay.spill import Entry, Spill
-    from forebay.spill.tenure import Tenure
+    from forebay.spill.lease import LeaseHolder
 
 OWNER = "overflow"
 BATCH = 1000
@@ -81,7 +81,7 @@ class OverflowStream:
         return bool(self._unacknowledged or self._unwritten)
 
     @property
-    def lease_holder(self) -> Tenure:
+    def lease_holder(self) -> LeaseHolder:
         """The holder of the stream's lease."""
         return self._spool.lease_holder
 
@@ -168,11 +168,11 @@ class OverflowStream:
         if not entries and (await self._spool.promote(0)).done:
             entries = await self._spool.read(count)
         self._count()
-        times = Times(self._clock.monotonic(), self._clock.wall())
+        times = ClockReading(self._clock.monotonic(), self._clock.wall())
         for entry in entries:
             self._receive(entry, times)
 
-    def _receive(self, entry: Entry, times: Times) -> None:
+    def _receive(self, entry: Entry, times: ClockReading) -> None:
         try:
             job, _ = decode(entry.data, times)
         except ValueError as error:
@@ -185,7 +185,7 @@ class OverflowStream:
     async def _store(self) -> None:
         """Write one batch of buffered jobs."""
         batch = list(islice(self._unwritten, BATCH))
-        times = Times(self._clock.monotonic(), self._clock.wall())
+        times = ClockReading(self._clock.monotonic(), self._clock.wall())
         try:
             await self._spool.append(Kind.BACKLOG, [self._encode(job, times) for job in batch])
         except SpillFullError as error:
@@ -193,7 +193,7 @@ class OverflowStream:
             raise
         self._mark_stored(len(batch))
 
-    def _encode(self, job: Job, times: Times) -> bytes:
+    def _encode(self, job: Job, times: ClockReading) -> bytes:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)
         return encode(job, spec_digest(forwarder.spec) if forwarder else NO_DIGEST, times)
 

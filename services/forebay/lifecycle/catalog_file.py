@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
-from forebay.lifecycle.catalog import Catalog, Entry
+from forebay.lifecycle.catalog import Catalog, CatalogEntry
 from forebay.msgstore import RealDisk, replace
 from forebay.runtime.changes import Identity
 from forebay.runtime.errors import SettingsError
@@ -16,7 +16,7 @@ VERSION = 1
 DATA_ID = re.compile(r"[0-9A-Za-z-]{0,64}")
 """IDs become directory names and parts of Redis keys."""
 
-_ENTRIES = TypeAdapter(list[Entry])
+_ENTRIES = TypeAdapter(list[CatalogEntry])
 
 
 class CatalogError(SettingsError):

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.spill import DeadLetter, SpillAnswerError
-from forebay.spill.deadletter import decode
+from forebay.spill.spool.dead_letters import decode
 
 
 @given(st.binary(max_size=300), st.text(max_size=200), st.integers(0, 65535), st.integers(0, 2**63))

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 @dataclass
-class Tally:
+class SampleCounters:
     """Sample counts by outcome."""
 
     accepted: int = 0

@@ -28,7 +28,7 @@ _NUMBERS = {event: number for number, event in enumerate(_EVENTS)}
 _MICRO = 1_000_000
 
 
-class Times(NamedTuple):
+class ClockReading(NamedTuple):
     """Simultaneous readings of the monotonic and wall clocks, for converting between them."""
 
     monotonic: float
@@ -59,12 +59,12 @@ def row_key(key: PendingKey) -> bytes:
     return info_hash + peer_id + forwarder.encode()
 
 
-def due(job: Job, times: Times) -> int:
+def due(job: Job, times: ClockReading) -> int:
     """Return a job's scheduled time, or else its creation time, in microseconds since the epoch."""
     return times.to_stored(job.created if job.scheduled is None else job.scheduled)
 
 
-def encode(job: Job, digest: bytes, times: Times) -> bytes:
+def encode(job: Job, digest: bytes, times: ClockReading) -> bytes:
     """Serialize a job."""
     announce = job.announce
     flags = (
@@ -93,7 +93,7 @@ def encode(job: Job, digest: bytes, times: Times) -> bytes:
     return b"".join([head, _sized(announce.address), _sized(announce.key), job.forwarder.encode()])
 
 
-def decode(data: bytes, times: Times) -> StoredJob:
+def decode(data: bytes, times: ClockReading) -> StoredJob:
     """Deserialize a job. Raises `ValueError`."""
     try:
         version, flags, event, attempt, port, *numbers, created, scheduled, digest, info_hash, peer_id = (

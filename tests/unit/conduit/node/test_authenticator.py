@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.conduit.core.authenticator import Authentication
 from forebay.conduit.core.errors import SettingError
-from forebay.conduit.core.sealing import Authentication
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.wire import header

@@ -66,7 +66,7 @@ def new_nonce() -> str:
     return secrets.token_hex(8)
 
 
-class Tenure:
+class LeaseHolder:
     """Holds the exclusive lease of one owner. Only the holder may drain or modify the owner's streams."""
 
     def __init__(self, keys: OwnerKeys, router: SlotRouter, settings: SpillSettings, metrics: SpillMetrics) -> None:
@@ -216,11 +216,11 @@ def _milliseconds(seconds: float) -> int:
     return round(seconds * 1000)
 
 
-class Renewer:
+class LeaseRenewer:
     """Renews all leases in the background, in one batch per server. A lease that is not renewed expires."""
 
     def __init__(
-        self, topology: Topology, router: SlotRouter, holders: Callable[[], Iterable[Tenure]], interval: float
+        self, topology: Topology, router: SlotRouter, holders: Callable[[], Iterable[LeaseHolder]], interval: float
     ) -> None:
         self._topology = topology
         self._router = router
@@ -236,13 +236,13 @@ class Renewer:
     async def _work(self) -> None:
         while True:
             await asyncio.sleep(self._interval)
-            groups: dict[RedisServer, list[Tenure]] = defaultdict(list)
+            groups: dict[RedisServer, list[LeaseHolder]] = defaultdict(list)
             for lease_holder in self._lease_holders():
                 with suppress(*UNAVAILABLE):
                     groups[self._topology.server(lease_holder.keys.slot)].append(lease_holder)
             await asyncio.gather(*(self._renew(server, holders) for server, holders in groups.items()))
 
-    async def _renew(self, server: RedisServer, holders: list[Tenure]) -> None:
+    async def _renew(self, server: RedisServer, holders: list[LeaseHolder]) -> None:
         with suppress(*UNAVAILABLE):
             session = server.session()
             held = [
@@ -263,7 +263,7 @@ class Renewer:
             moved = [(lease_holder, lease) for lease_holder, lease, reply in outcomes if isinstance(reply, RETRYABLE)]
             await asyncio.gather(*(self._renew_alone(lease_holder, lease) for lease_holder, lease in moved))
 
-    async def _renew_alone(self, lease_holder: Tenure, lease: Lease) -> None:
+    async def _renew_alone(self, lease_holder: LeaseHolder, lease: Lease) -> None:
         """Renew a lease whose slot has moved to another server."""
         with suppress(LeaseLostError, *UNAVAILABLE):
             sent = asyncio.get_running_loop().time()

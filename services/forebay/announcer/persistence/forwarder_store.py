@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 import structlog
 
-from forebay.announcer.forwarding.outcome import Cause
-from forebay.announcer.lasting.digest import spec_digest
+from forebay.announcer.forwarding.outcome import FailureCause
+from forebay.announcer.persistence.digest import spec_digest
 from forebay.msgstore.disk import RealDisk, replace
 
 if TYPE_CHECKING:
@@ -98,11 +98,11 @@ class ForwarderStore:
 
     def _apply(self, block: BlockedForwarder, state: ForwarderState) -> None:
         if block.until is None:
-            state.disable(Cause(block.cause), block.reason)
+            state.disable(FailureCause(block.cause), block.reason)
         else:
             wait = block.until - self._clock.wall()
             if wait > 0:
-                state.suspend(self._clock.monotonic() + wait, Cause(block.cause), block.reason)
+                state.suspend(self._clock.monotonic() + wait, FailureCause(block.cause), block.reason)
 
     def _blocks(self) -> list[BlockedForwarder]:
         """Return the current entries. Deadlines are rounded so that clock drift does not count as a change."""
@@ -111,7 +111,7 @@ class ForwarderStore:
             BlockedForwarder(
                 spec_digest(state.spec).hex(),
                 state.name,
-                state.cause.value if state.cause else Cause.INTERNAL.value,
+                state.cause.value if state.cause else FailureCause.INTERNAL.value,
                 state.reason,
                 None if state.blocked_until == math.inf else round(state.blocked_until - now + wall, 1),
             )
@@ -133,5 +133,5 @@ def _parse(content: bytes) -> list[BlockedForwarder]:
     except (KeyError, TypeError) as error:
         raise ValueError(f"missing or invalid field: {error!r}") from error
     for block in blocks:
-        Cause(block.cause)
+        FailureCause(block.cause)
     return blocks

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
+from forebay.outfeed.peering.connection_pool import ConnectionPool, PoolSettings
 from forebay.outfeed.peering.connection_scaler import PERIOD, GrowthSettings
-from forebay.outfeed.peering.lines import ConnectionPool, PoolSettings
 from forebay.outfeed.peering.poison import MAX_TRACKED, DisconnectTracker
+from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.connection import ConnectionSettings
-from forebay.outfeed.sending.ending import Cause
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.handshake import Login
 from forebay.runtime.backoff import BackoffSettings
@@ -243,11 +243,11 @@ async def test_the_reason_and_time_of_the_last_failure_are_kept(lines, made):
 
 async def test_why_no_line_is_up_is_told_until_one_is(lines, made):
     lines.connect_if_needed()
-    made.last.end("AUTHINFO PASS was answered: 481 no", Cause.AUTH_FAILED)
-    assert lines.error_cause is Cause.AUTH_FAILED
+    made.last.end("AUTHINFO PASS was answered: 481 no", CloseCause.AUTH_FAILED)
+    assert lines.error_cause is CloseCause.AUTH_FAILED
     wait(lines, 60)
     lines.connect_if_needed()
-    assert lines.error_cause is Cause.AUTH_FAILED
+    assert lines.error_cause is CloseCause.AUTH_FAILED
     made.last.open()
     assert lines.error_cause is None
     assert lines.last_error
@@ -260,7 +260,7 @@ async def test_while_a_line_is_up_the_failure_of_another_counts_for_nothing(line
     made.last.open(capacity=0)
     lines.poll(10, 0.0)
     lines.poll(10, 0.0)
-    made.last.end("502 too many connections", Cause.REFUSED)
+    made.last.end("502 too many connections", CloseCause.REFUSED)
     assert (lines.error_cause, lines.last_error) == (None, "502 too many connections")
 
 
@@ -268,7 +268,7 @@ async def test_a_peer_that_is_wrong_altogether_has_a_cause_of_its_own(lines, mad
     lines.connect_if_needed()
     made.last.open()
     lines.fail("the peer replies only with errors")
-    assert lines.error_cause is Cause.ARTICLES_FAILED
+    assert lines.error_cause is CloseCause.ARTICLES_FAILED
 
 
 async def test_a_line_that_was_asked_to_end_is_no_failure(lines, made):
@@ -399,7 +399,7 @@ async def test_a_line_is_opened_with_the_login_of_the_moment(lines, made):
 async def test_a_new_login_is_tried_at_once_even_if_nothing_waits(lines, made):
     lines.renew(settings(login=Login("feeder", Secret("old"))), 10.0)
     lines.connect_if_needed()
-    made.last.end("481 no", Cause.AUTH_FAILED)
+    made.last.end("481 no", CloseCause.AUTH_FAILED)
     lines.poll(0, 0.0)
     assert len(made.made) == 1
     lines.renew(settings(login=Login("feeder", Secret("new"))), 10.0)

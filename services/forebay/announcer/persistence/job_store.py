@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, NoReturn
 
 import structlog
 
-from forebay.announcer.lasting.change_buffer import ChangeBuffer
-from forebay.announcer.lasting.digest import NO_DIGEST, spec_digest
-from forebay.announcer.lasting.jobcodec import Times, decode, due, encode, row_key
-from forebay.announcer.lasting.overflowstream import OverflowStream
+from forebay.announcer.persistence.change_buffer import ChangeBuffer
+from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
+from forebay.announcer.persistence.jobcodec import ClockReading, decode, due, encode, row_key
+from forebay.announcer.persistence.overflowstream import OverflowStream
 from forebay.spill import LeaseLostError, Row, SpillError
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.dispatcher import Dispatcher
     from forebay.announcer.forwarding.job import Job, PendingKey
-    from forebay.announcer.lasting.change_buffer import Batch
+    from forebay.announcer.persistence.change_buffer import Batch
     from forebay.runtime.clock import Clock
     from forebay.spill import Spill
 
@@ -190,7 +190,7 @@ class JobStore:
         self._dispatcher.wake()
         return restored
 
-    def _restore(self, job: Job, digest: bytes, times: Times) -> bool:
+    def _restore(self, job: Job, digest: bytes, times: ClockReading) -> bool:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)
         if forwarder is not None and digest not in (NO_DIGEST, spec_digest(forwarder.spec)):
             job = job.restarted()
@@ -244,10 +244,10 @@ class JobStore:
         rows = [self._row(job, times) for job in batch.values() if job is not None]
         await self._timetable.change(rows, [row_key(key) for key, job in batch.items() if job is None])
 
-    def _row(self, job: Job, times: Times) -> Row:
+    def _row(self, job: Job, times: ClockReading) -> Row:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)
         digest = spec_digest(forwarder.spec) if forwarder else NO_DIGEST
         return Row(row_key(job.pending_key), due(job, times), encode(job, digest, times))
 
-    def _times(self) -> Times:
-        return Times(self._clock.monotonic(), self._clock.wall())
+    def _times(self) -> ClockReading:
+        return ClockReading(self._clock.monotonic(), self._clock.wall())

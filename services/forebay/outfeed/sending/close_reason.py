@@ -4,7 +4,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 
-class Cause(StrEnum):
+class CloseCause(StrEnum):
     """The cause of a connection closing or failing to open."""
 
     WANTED = "WANTED"
@@ -32,6 +32,6 @@ class Cause(StrEnum):
 class CloseReason(NamedTuple):
     """The reason that a connection closed."""
 
-    cause: Cause
+    cause: CloseCause
     reason: str
     """Human-readable message, including the peer's reply if there was one."""

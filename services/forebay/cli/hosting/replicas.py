@@ -72,7 +72,7 @@ class StorePods:
 
 def router_pod_environment(
     service: str, address: str, managed_url: ManagedUrl | None, tls: Path | None
-) -> router_configuration.Surroundings:
+) -> router_configuration.RouterEnvironment:
     """Return the environment of this Router pod, whose name is the host name.
 
     `service` is the DNS name of the Router's Service, which the pods' certificates contain. `address` is the default
@@ -80,7 +80,7 @@ def router_pod_environment(
     """
     stateful_set, namespace = service.split(".")[:2]
     pods = RouterPods(stateful_set, namespace)
-    return router_configuration.Surroundings(
+    return router_configuration.RouterEnvironment(
         managed_url, address, socket.gethostname(), pods.addresses, tls, service if tls else ""
     )
 
@@ -110,7 +110,9 @@ def conduit_pod(
     stateful_set, namespace = service.split(".")[:2]
     pods = ConduitPods(stateful_set, namespace, pod_ordinal(stateful_set))
     return ConduitNodeService(
-        identity, directory, conduit_configuration.Surroundings(managed_url, address, pods.ordinal, pods.addresses)
+        identity,
+        directory,
+        conduit_configuration.ConduitEnvironment(managed_url, address, pods.ordinal, pods.addresses),
     )
 
 

@@ -12,8 +12,8 @@ import structlog
 
 from forebay.outfeed.peering.connection_scaler import ConnectionScaler, GrowthSettings
 from forebay.outfeed.peering.poison import DisconnectTracker
+from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.connection import Connection, ConnectionSettings
-from forebay.outfeed.sending.ending import Cause, CloseReason
 from forebay.outfeed.sending.feed import Bodies, FeedConnection, OnLoaded, Outcome
 from forebay.outfeed.sending.handshake import Login
 from forebay.outfeed.token import Token
@@ -146,7 +146,7 @@ class ConnectionPool:
         self._connections: list[PooledConnection] = []
         self._numbers = count(1)
         self._host = 0
-        self._cause: Cause | None = None
+        self._cause: CloseCause | None = None
         self._dial: asyncio.Task[None] | None = None
         self._initial = settings.initial
         """Initial connections that remain to be opened."""
@@ -167,7 +167,7 @@ class ConnectionPool:
         return any(pooled.is_up for pooled in self._connections)
 
     @property
-    def error_cause(self) -> Cause | None:
+    def error_cause(self) -> CloseCause | None:
         """The cause of `last_error`; None while connected or if there was no error."""
         return None if self.is_up else self._cause
 
@@ -260,7 +260,7 @@ class ConnectionPool:
 
     def fail(self, reason: str) -> None:
         """Record that the peer is failing on every article, close all connections and back off."""
-        self._record_error(CloseReason(Cause.ARTICLES_FAILED, reason))
+        self._record_error(CloseReason(CloseCause.ARTICLES_FAILED, reason))
         self._backoff.fail()
         for pooled in list(self._connections):
             pooled.connection.close(reason)
@@ -289,7 +289,7 @@ class ConnectionPool:
         if not pooled.connection.close_requested:
             self._record_error(close_reason)
             self._backoff.fail()
-            if close_reason.cause is not Cause.INTERNAL_ERROR:
+            if close_reason.cause is not CloseCause.INTERNAL_ERROR:
                 self._host += 1
         log.info(
             "connection closed",

@@ -29,7 +29,7 @@ RELEASE_BATCH = 500
 
 
 @dataclass(frozen=True)
-class Storeroom:
+class ArticleStorage:
     """The stores in an outfeed's data directory. Create it with `open`."""
 
     directory: Path
@@ -40,12 +40,12 @@ class Storeroom:
     bodies: BodyCache
 
     @classmethod
-    async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "Storeroom":
+    async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
         """Open a data directory and recover its state. Takes seconds for millions of articles."""
         return await asyncio.to_thread(cls._open, directory, log_limit, remember, clock)
 
     @classmethod
-    def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "Storeroom":
+    def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
         feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit))
         store = MessageStore.open(RealDisk(directory / "messages"))
         store.hold(UNAUDITED)
@@ -103,7 +103,7 @@ class Storeroom:
         self.history.expire(now)
         await asyncio.to_thread(self.history.flush)
         self.feedlog.history_mark = front - 1
-        await self.feedlog.tidy()
+        await self.feedlog.maintain()
 
     async def close(self) -> None:
         """Flush and close all stores."""
