@@ -98,7 +98,7 @@ def test_the_main_job_runs_after_following_the_advice_to_install_spark(installed
     installed(installed.remedy("forebay spark verify --data .forebay", 2))
     output = installed(f"{MAIN_JOB} --compact").stdout
     assert "Delivery complete" in output
-    assert "compacted in" in output
+    assert "Compacted the closed" in output
 
 
 def test_pip_installs_from_a_git_url_and_adds_an_extra(tmp_path):

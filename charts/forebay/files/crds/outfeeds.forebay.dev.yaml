@@ -538,7 +538,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAntiAffinity:
-                        description: Pods to keep away from.
+                        description: Pod anti-affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:

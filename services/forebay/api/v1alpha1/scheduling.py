@@ -142,7 +142,7 @@ class Affinity(Model):
     pod_affinity: PodAffinity | None = None
     """Pods to run near."""
     pod_anti_affinity: PodAffinity | None = None
-    """Pods to keep away from."""
+    """Pod anti-affinity rules, as in a Pod."""
 
 
 class TolerationOperator(StrEnum):

@@ -42,9 +42,9 @@ class Subscription:
     def take(self, delivery: Delivery) -> int:
         """Queue a delivery and return how many samples fit. Internal: called by the node."""
         payloads = delivery.payloads
-        room = self._limit - self._samples
-        if len(payloads) > room:
-            payloads = payloads[:room]
+        space = self._limit - self._samples
+        if len(payloads) > space:
+            payloads = payloads[:space]
             delivery = delivery._replace(payloads=payloads)
         if payloads:
             self._samples += len(payloads)

@@ -196,8 +196,8 @@ async def test_a_udp_port_that_is_taken_is_told_and_the_rest_is_in_effect(pair):
 @pytest.mark.parametrize(
     ("key", "problem"),
     [
-        pytest.param("", "there is no key key in a Secret links: add it", id="missing"),
-        pytest.param("short", "the value has 5 octets; give 16 to 64", id="short"),
+        pytest.param("", "key key not found in Secret links: create the Secret or add the key", id="missing"),
+        pytest.param("short", "the key must be 16 to 64 bytes, not 5", id="short"),
     ],
 )
 async def test_a_key_that_cannot_be_used(pair, key, problem):

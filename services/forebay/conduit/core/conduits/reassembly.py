@@ -161,12 +161,12 @@ class ReassemblyManager:
         """Call `Reassembly.add`. Without memory, an unreliable sample is lost and a reliable one is retransmitted."""
         reassembly = self._peers.get(peer) or self._reassembly(peer)
         long = fragment.conduit == peer.long_conduit
-        room, sample = reassembly.add(fragment, LONG_NUMBER_BITS if long else self._settings.number_bits, now)
-        if not room and not fragment.reliable:
+        accepted, sample = reassembly.add(fragment, LONG_NUMBER_BITS if long else self._settings.number_bits, now)
+        if not accepted and not fragment.reliable:
             self._lose(
                 SampleLoss(peer.peer_id, fragment.conduit, False, fragment.total, 0, "the reassembly buffer is full")
             )
-        return room, sample
+        return accepted, sample
 
     def delivered(self, peer: Peer, fragment: Fragment) -> None:
         """Release the sample that this fragment completed."""

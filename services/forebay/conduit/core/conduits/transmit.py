@@ -203,9 +203,9 @@ class TransmitConduit:
         if not self.members:
             return len(items)
         window, written = self.window, 0
-        while written < len(items) and (room := window.free_samples):
+        while written < len(items) and (space := window.free_samples):
             # Encode in batches, to waste little work on samples that do not fit.
-            some = items[written : written + min(room, ENCODE_BATCH)]
+            some = items[written : written + min(space, ENCODE_BATCH)]
             messages = take_fitting(encoder.encode(window.next, self.numbers, some), window.free_bytes)
             window.append(messages)
             self._packer.add_reliable(messages, now)

@@ -86,12 +86,12 @@ class TransmitWindow:
             self.draining = False
         return self.draining
 
-    def _copy(self, nbytes: bytes) -> None:
+    def _copy(self, data: bytes) -> None:
         at = self.end % self._nbytes
-        room = self._nbytes - at
-        self._ring[at : at + len(nbytes[:room])] = nbytes[:room]
-        if len(nbytes) > room:
-            self._ring[: len(nbytes) - room] = nbytes[room:]
+        space = self._nbytes - at
+        self._ring[at : at + len(data[:space])] = data[:space]
+        if len(data) > space:
+            self._ring[: len(data) - space] = data[space:]
 
     def _slice(self, first: int, stop: int) -> bytes:
         at, length = first % self._nbytes, stop - first

@@ -44,8 +44,8 @@ class SampleBuffer:
         """Serve a pull request, or return False if the subscription's mode does not allow pulls."""
         if subscription.mode not in PULLING:
             return False
-        room = subscription.kept.maxlen or 0
-        subscription.asked = min(room, room if limit is None else limit)
+        capacity = subscription.kept.maxlen or 0
+        subscription.asked = min(capacity, capacity if limit is None else limit)
         self._serve(subscription, now)
         return True
 
