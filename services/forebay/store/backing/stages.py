@@ -175,6 +175,7 @@ class QueueStages:
 
     def check(self) -> None:
         """Raise `BrokenQueueError` when an invariant does not hold."""
+        queues = (self.q1, self.q2, self.q3, self.q4)
         rules = {
             "q1 without q3": self.q1.count and not self.q3.count,
             "q2 without delta": self.q2.count and not self.delta.count,
@@ -183,10 +184,9 @@ class QueueStages:
             "a paged-out message in q1 or q4": any(run.contents is None for run in (*self.q1, *self.q4)),
             "a negative count": min(self.delta.count, self.delta.size_bytes) < 0,
             "messages out of order": not self._ascending(),
+            "a wrong count": any(queue.count != sum(map(len, queue)) for queue in queues),
+            "a wrong size": any(queue.size_bytes != sum(sum(run.sizes) for run in queue) for queue in queues),
         }
-        for queue in (self.q1, self.q2, self.q3, self.q4):
-            rules["a wrong count"] = queue.count != sum(map(len, queue))
-            rules["a wrong size"] = queue.size_bytes != sum(sum(run.sizes) for run in queue)
         if broken := [rule for rule, holds in rules.items() if holds]:
             raise BrokenQueueError(f"queue invariant violated: {', '.join(broken)}: {self}")
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.msgstore import MessageStoreError
 from forebay.store.backing.run import spans_of
-from forebay.store.errors import UnknownSpanError
+from forebay.store.errors import BrokenQueueError, UnknownSpanError
 from support.common.powerloss import PowerLossDisk
 from support.store.backingqueues import ALL, contents, deliveries, drain, fetch, publish, seqs, settle, span, stages
 from unit.store.backing.small import shrink
@@ -183,3 +183,10 @@ async def test_power_loss_at_every_operation_loses_nothing_confirmed(stores, mon
         assert not found & acknowledged, crash_at
         assert len(published - found - acknowledged) <= (0 if ended else 4), crash_at
         queue.close()
+
+
+@pytest.mark.parametrize("stage", ["q1", "q2", "q3", "q4"])
+async def test_the_invariant_check_covers_every_stage(queue, stage):
+    getattr(queue._stages, stage).size_bytes += 1
+    with pytest.raises(BrokenQueueError, match="a wrong size"):
+        queue.check()
