@@ -244,9 +244,9 @@ class ReceiveManager:
         return 1
 
     def _deliver_fragment(self, peer: Peer, fragment: Fragment, taken: set[int], now: float) -> int:
-        accepted, sample = self.reassembly.add(peer, fragment, now)
+        has_space, sample = self.reassembly.add(peer, fragment, now)
         if sample is None:
-            return int(accepted)
+            return int(has_space)
         accepted = self._deliver_samples(peer, [sample], taken)
         if accepted or not fragment.reliable:
             self.reassembly.delivered(peer, fragment)
