@@ -57,7 +57,7 @@ class QueueEntry(NamedTuple):
     body: bytes | None = None
     """The message if it is embedded, or None if it is in the message store."""
     deliveries: int = 0
-    """How many times it has been delivered to a consumer."""
+    """Number of deliveries to consumers so far."""
 
 
 def embeds(size: int, queues: int) -> bool:
