@@ -1,6 +1,4 @@
-"""A reference-counted message store that keeps one copy of each body, and the on-disk indexes of the queues that use
-it.
-"""
+"""A reference-counted message store that keeps one copy of each body, and the on-disk queue indexes."""
 
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.disk import Buffer, Disk, File, RealDisk, replace

@@ -282,7 +282,7 @@ def sub(
 
 @group.command(epilog="Example: `forebay conduit peers --watch`")
 def peers(
-    watch: Annotated[bool, typer.Option("--watch", help="Print each session change until Ctrl-C.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", help="Print peer connects and disconnects until Ctrl-C.")] = False,
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
@@ -296,16 +296,16 @@ def peers(
 @group.command(epilog="Example: `forebay conduit declarations /plant --kind subscriber`")
 def declarations(
     prefix: Annotated[str, typer.Argument(metavar="[PREFIX]", help="Show only URIs with this prefix.")] = "",
-    kind: Annotated[KindChoice | None, typer.Option("--kind", help="Show only this kind of declaration.")] = None,
+    kind: Annotated[KindChoice | None, typer.Option("--kind", help="Show only entries of this kind.")] = None,
     peer: Annotated[
         str,
-        typer.Option("--peer", metavar="ID", help="Show only the declarations of this peer, or of the node itself."),
+        typer.Option("--peer", metavar="ID", help="Show only the entries of this peer ID, or the node's own."),
     ] = "",
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """List the declarations of the node and its peers, sorted by URI."""
+    """List the resources, publishers, subscribers and other entries that the node and its peers have declared."""
     from forebay.cli.conduit.views import show_declarations
 
     _run(show_declarations(prefix, kind, peer, address, tls, output))
@@ -338,7 +338,7 @@ def close(
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
 ) -> None:
-    """Close the session with a peer. A peer that is still scouting reconnects soon afterwards."""
+    """Close the session with a peer. A peer that is still looking for nodes reconnects soon afterwards."""
     from forebay.cli.conduit.views import close_session
 
     _run(close_session(peer, reason, address, tls))

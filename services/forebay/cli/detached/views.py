@@ -30,7 +30,7 @@ async def reattach(source: str, target: str, swap: bool, address: str, tls: Path
     if output is Output.JSON:
         print_json(message_to_dict(response))
     elif response.attached:
-        print(f"Reattached {data.messages:,} messages to {owner}.")
+        print(f"Moved {data.messages:,} detached messages to {owner}.")
     else:
         print(f"{owner} is not configured. Apply it, and it adopts the {data.messages:,} messages.")
 

@@ -380,7 +380,7 @@ def backup(
 def restore(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="The backup.")],
     name: Annotated[
-        str, typer.Option("--name", metavar="NAME", help="The service to restore for. Default: the original name.")
+        str, typer.Option("--name", metavar="NAME", help="Name of the restored service. Default: the original name.")
     ] = "",
     size: Annotated[
         str, typer.Option("--size", metavar="SIZE", help="Size of the volume, e.g. 50GiB. Default: the original size.")

@@ -1,3 +1,1 @@
-"""Sans-I/O protocol core of a conduit node, shared by the service and the client library: no sockets, clock or
-tasks.
-"""
+"""The conduit protocol, shared by the service and the client library. It uses no sockets, clock or tasks."""

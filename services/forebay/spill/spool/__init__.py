@@ -1,1 +1,1 @@
-"""Spools: the Redis streams of one owner, with their metadata, resend logic, limits and dead letters."""
+"""Spools: durable queues in Redis streams, one for each receiver (its "owner") that has a backlog."""

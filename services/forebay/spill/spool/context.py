@@ -1,4 +1,4 @@
-"""State shared by the parts of one spool: its keys, lease and metadata, with helpers to run commands."""
+"""State shared by the parts of one Redis queue (spool): its keys, lease and metadata, and command helpers."""
 
 from typing import Protocol
 

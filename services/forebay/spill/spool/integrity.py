@@ -1,4 +1,4 @@
-"""Verification of a spool's metadata against its streams, and repair of the metadata after Redis lost data."""
+"""Verifies the metadata of a Redis queue (spool) against its streams, and repairs it after Redis lost data."""
 
 import json
 from collections.abc import Sequence

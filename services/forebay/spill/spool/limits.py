@@ -1,4 +1,4 @@
-"""Enforces a spool's size and age limits by dropping its oldest entries."""
+"""Enforces the size and age limits of a Redis queue (spool) by dropping its oldest entries."""
 
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -1,4 +1,4 @@
-"""In-memory state of a spool: a copy of its `meta` hash in Redis, and the entries awaiting acknowledgement."""
+"""In-memory state of a Redis queue (spool): a copy of its `meta` hash, and the entries awaiting acknowledgement."""
 
 from collections import deque
 from collections.abc import Iterable, Sequence

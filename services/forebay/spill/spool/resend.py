@@ -1,4 +1,4 @@
-"""Drains a spool: promotes the oldest segment to the resend stream, reads it in order and advances its checkpoint."""
+"""Drains a Redis queue (spool): promotes the oldest segment to the resend stream, reads it and saves its position."""
 
 from typing import TYPE_CHECKING, NamedTuple
 

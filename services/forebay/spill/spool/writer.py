@@ -1,4 +1,4 @@
-"""Appends entries to a spool and moves them between its streams."""
+"""Appends entries to a Redis queue (spool), and moves them between its streams."""
 
 from collections.abc import Sequence
 from itertools import chain

@@ -234,7 +234,7 @@ class InSyncSet:
         if (found.holder, found.epoch, found.cluster) == (ours.holder, ours.epoch, ours.cluster):
             return
         if found.epoch >= ours.epoch or (found.holder and found.cluster != ours.cluster):
-            raise DeposedError(f"the Lease is held by {found.holder or 'nobody'} in epoch {found.epoch}")
+            raise DeposedError(f"the primary's Lease is now held by {found.holder or 'nobody'} in epoch {found.epoch}")
         log.warning("the Lease was deleted or reverted; it is restored once all in-sync mirrors have answered")
         self._change_membership()
         self._unverified_until = self._step
