@@ -71,7 +71,7 @@ class Application:
     async def _watch(self) -> None:
         """Wait for the CRDs, then watch all kinds. Restart when the set of kinds or namespaces changes."""
         while problem := await self._watch_problem():
-            log.warning("cannot start watches yet", problem=problem)
+            log.warning("cannot watch the API server yet", problem=problem)
             await asyncio.sleep(CRD_POLL_SECONDS)
         heartbeat = self.heartbeats.setdefault("watches", Heartbeat(SystemClock()))
         kinds, namespaces = self._reconciler.optional_kinds, self._reconciler.namespaces

@@ -56,7 +56,7 @@ class NamespaceAccess:
             except ForbiddenError as error:
                 self._deny(namespace, error)
             except KubeError as error:
-                log.debug("namespace probe failed", namespace=namespace, problem=str(error))
+                log.debug("cannot check access to the namespace", namespace=namespace, problem=str(error))
             else:
                 self._allow(namespace)
 

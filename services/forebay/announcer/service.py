@@ -129,7 +129,11 @@ def degradations(tracker: Tracker, announcer: Announcer) -> list[Degradation]:
     if tracker.jobs:
         found += tracker.jobs.losses.degradations("jobs in memory are stored again, and overflow jobs are lost")
     if tracker.blocked.problem:
-        found.append(Degradation("SnapshotFailed", f"{tracker.blocked.problem}; a restart would enable them again"))
+        found.append(
+            Degradation(
+                "SnapshotFailed", f"{tracker.blocked.problem}; a restart would re-enable the disabled forwarders"
+            )
+        )
     if tracker.swarms.problem:
         found.append(Degradation("SnapshotFailed", f"{tracker.swarms.problem}; a restart would lose peers"))
     return found

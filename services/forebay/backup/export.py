@@ -80,7 +80,9 @@ class BackupExport:
     def _check_space(self) -> None:
         retained = self._image.retained_bytes
         if retained > NEGLIGIBLE_BYTES and shutil.disk_usage(self._directory).free < self._source.min_free_bytes:
-            raise BackupError(f"the volume is nearly full, and the backup was holding {retained} deleted bytes")
+            raise BackupError(
+                f"the volume is nearly full, and the backup was keeping {retained} bytes of deleted files on it"
+            )
 
 
 def _describe(resource: Store | Outfeed) -> BackupInfo:

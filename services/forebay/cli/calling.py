@@ -1,4 +1,4 @@
-"""Runs the coroutine of a client command."""
+"""Runs a command's asynchronous call to a service in an event loop."""
 
 from collections.abc import Coroutine
 from typing import Any

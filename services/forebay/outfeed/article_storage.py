@@ -89,7 +89,7 @@ class ArticleStorage:
         try:
             keys = await self.feedlog.flush()
         except DiskFullError as error:
-            log.warning("cannot write releases to the feed log; will retry", reason=str(error))
+            log.warning("cannot record delivered articles in the feed log; will retry", reason=str(error))
             return
         for first in range(0, len(keys), RELEASE_BATCH):
             self.store.remove(keys[first : first + RELEASE_BATCH])

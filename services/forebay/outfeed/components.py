@@ -1,4 +1,4 @@
-"""The components of a running outfeed service."""
+"""A record that bundles the parts of a running outfeed, such as its storage, masterfeed and peers."""
 
 from dataclasses import dataclass
 

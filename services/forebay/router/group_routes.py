@@ -1,4 +1,4 @@
-"""The multicast routing table: the outlets that lead to the members of each group."""
+"""The multicast routing table: the processes and links that lead to the members of each group."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""The directory of all threads in the domain, and the outlet that leads to each."""
+"""The directory of all threads in the domain, and the process or link that leads to each."""
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator

@@ -265,7 +265,11 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     if queue.dead_letter_problem:
         yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
     if counters.dead_letters_dropped:
-        yield Degradation("DeadLettersDropped", "check that spec.deadLetter is set and forms no cycle", *subject)
+        yield Degradation(
+            "DeadLettersDropped",
+            "dead letters were dropped: check that spec.deadLetter is set and forms no cycle",
+            *subject,
+        )
 
 
 EXCLUDED = (f"{DATA}/{TRANSIENT}", f"{DATA}/{INDEXES}", statefile.NAME, RETAINED)

@@ -1,4 +1,4 @@
-"""The in-memory compaction algorithm for the entries of one owner and kind.
+"""The in-memory compaction algorithm for one peer's backlog or deferred entries.
 
 Entries are sorted by arrival time. An entry is dropped if it is too old, if it duplicates another entry's message ID,
 or if the total size exceeds the limit (oldest first). A corrupt entry, one that is too short to be a token, has no

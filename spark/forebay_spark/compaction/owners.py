@@ -1,4 +1,4 @@
-"""Compact owners that are small enough for one task to read, compact and write in memory."""
+"""Compact the backlogs that are small enough for one task to read, compact and write in memory."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator

@@ -1,4 +1,4 @@
-"""Compact an owner that is too large for one task by spreading it across many.
+"""Compact a backlog that is too large for one task by spreading it across many.
 
 Every entry is shuffled twice: by message ID to find duplicates, then by arrival time for writing. No entry passes
 through the driver.

@@ -46,7 +46,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--max-bytes",
         type=size,
         metavar="SIZE",
-        help="limit each owner's backlog and deferred entries to this size each, dropping the oldest, "
+        help="limit each peer's backlog and deferred entries to this size each, dropping the oldest, "
         "e.g. 1GB (default: no limit)",
     )
     parser.add_argument(
@@ -61,7 +61,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         type=size,
         default=TASK_BYTES,
         metavar="SIZE",
-        help="split larger owners across tasks; a worker needs five times this much memory (default: 64MB)",
+        help="split larger backlogs across tasks; a worker needs five times this much memory (default: 64MB)",
     )
 
 

@@ -11,7 +11,7 @@ async def test_a_kind_that_goes_and_comes_back_is_followed_again(site: Site, api
     await site.until_ready()
     await in_thread(apiserver.admin.kubectl, "delete", "crd", "peerfeeds.forebay.dev")
     try:
-        await eventually(lambda: "cannot start watches yet" in site.operator.log.read_text(), within=90)
+        await eventually(lambda: "cannot watch the API server yet" in site.operator.log.read_text(), within=90)
     finally:
         await in_thread(apiserver.install_resources)
     await site.apply(peerfeed("after"))
@@ -24,7 +24,7 @@ async def test_an_operator_that_starts_before_its_kinds_waits_for_them(site: Sit
     await in_thread(apiserver.admin.kubectl, "delete", "crd", "spills.forebay.dev")
     try:
         site.operator.start()
-        await eventually(lambda: "cannot start watches yet" in site.operator.log.read_text(), within=90)
+        await eventually(lambda: "cannot watch the API server yet" in site.operator.log.read_text(), within=90)
     finally:
         await in_thread(apiserver.install_resources)
     await site.apply(*hub())

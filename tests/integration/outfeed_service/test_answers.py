@@ -26,7 +26,7 @@ async def test_a_431_to_takethis_is_a_rejection(outfeed, fake_peer):
     assert (counters.accepted, counters.rejected, counters.deferred) == (19, 1, 0)
     await eventually(lambda: peer.replies("TAKETHIS").count((articles[7].message_id, "431")))
     assert [reply for message_id, reply in peer.replies("TAKETHIS") if message_id == articles[7].message_id] == ["431"]
-    assert outfeed.logged("a 431 to TAKETHIS counts as rejected")
+    assert outfeed.logged("the peer answered TAKETHIS with 431; the article counts as rejected")
     assert not (await outfeed.peers())["wrong"].backlog.entries
     await outfeed.emptied()
 

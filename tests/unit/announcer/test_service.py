@@ -50,6 +50,6 @@ async def test_a_disk_that_cannot_be_written(make_tracker):
     tracker = make_tracker()
     tracker.blocked.problem, tracker.swarms.problem = "no room for forwarders", "no room for swarms"
     assert [(reason, message) for reason, *_, message in found(tracker)] == [
-        ("SnapshotFailed", "no room for forwarders; a restart would enable them again"),
+        ("SnapshotFailed", "no room for forwarders; a restart would re-enable the disabled forwarders"),
         ("SnapshotFailed", "no room for swarms; a restart would lose peers"),
     ]

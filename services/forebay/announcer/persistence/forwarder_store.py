@@ -62,7 +62,7 @@ class ForwarderStore:
             return 0
         except (OSError, ValueError) as error:
             log.error(
-                "cannot read the blocked forwarders; all forwarders are enabled",
+                "cannot read the list of disabled and suspended forwarders; all forwarders are enabled",
                 path=str(self._path),
                 problem=str(error),
             )
@@ -91,8 +91,12 @@ class ForwarderStore:
                 await asyncio.to_thread(replace, self._disk, NAME, json.dumps(content, indent=1).encode())
             except OSError as error:
                 if not self.problem:
-                    log.error("cannot save the blocked forwarders", path=str(self._path), problem=str(error))
-                self.problem = f"cannot save the blocked forwarders: {error}"
+                    log.error(
+                        "cannot save the list of disabled and suspended forwarders",
+                        path=str(self._path),
+                        problem=str(error),
+                    )
+                self.problem = f"cannot save the list of disabled and suspended forwarders: {error}"
             else:
                 self._written, self.problem = blocks, ""
 

@@ -59,7 +59,9 @@ def restore(
     data: DataOption = Path(".forebay"),
     name: Annotated[
         str,
-        typer.Option("--name", metavar="[NAMESPACE/]NAME", help="The service to restore for. Default: the original."),
+        typer.Option(
+            "--name", metavar="[NAMESPACE/]NAME", help="Name of the restored service. Default: the original name."
+        ),
     ] = "",
     verify_only: Annotated[bool, typer.Option("--verify-only", help="Check the backup and write nothing.")] = False,
     output: OutputOption = Output.TABLE,

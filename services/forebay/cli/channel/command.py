@@ -25,7 +25,8 @@ def channel(
         typer.Option("--grace", metavar="SECONDS", min=0, help="How long to wait for a reply after the input ends."),
     ] = 30.0,
     articles: Annotated[
-        Path, typer.Option("--articles", metavar="DIR", file_okay=False, help="Base directory for relative paths.")
+        Path,
+        typer.Option("--articles", metavar="DIR", file_okay=False, help="Base directory for relative article paths."),
     ] = Path(),
     sm: Annotated[
         Path, typer.Option("--sm", metavar="FILE", help="Path of INN's sm program, which reads articles by token.")

@@ -183,7 +183,10 @@ def pub(
         bool, typer.Option("--unreliable", help="Send without acknowledgements. Samples may be lost.")
     ] = False,
     conduit: Annotated[
-        int, typer.Option("--conduit", metavar="NUMBER", min=0, help="Number of the multicast conduit to send on.")
+        int,
+        typer.Option(
+            "--conduit", metavar="NUMBER", min=0, help="Number of the multicast channel (conduit) to send on."
+        ),
     ] = 0,
     congestion: Annotated[
         CongestionChoice | None,
@@ -195,10 +198,15 @@ def pub(
     ] = None,
     deadline: Annotated[
         float | None,
-        typer.Option("--deadline", metavar="SECONDS", min=0, help="Maximum wait for window space; 0 is unlimited."),
+        typer.Option(
+            "--deadline",
+            metavar="SECONDS",
+            min=0,
+            help="Maximum wait while the transmit window is full; 0 is unlimited.",
+        ),
     ] = None,
     switching: Annotated[
-        bool, typer.Option("--switching", help="Use a peer's unicast conduit while it is the only subscriber.")
+        bool, typer.Option("--switching", help="Send by unicast instead of multicast while only one peer subscribes.")
     ] = False,
     history: Annotated[
         int,

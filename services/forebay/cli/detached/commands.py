@@ -21,7 +21,7 @@ TargetOption = Annotated[
     str, typer.Option("--to", metavar="NAME", help="StoreQueue or Peerfeed to attach it to. Default: its former name.")
 ]
 SwapOption = Annotated[
-    bool, typer.Option("--swap", help="Allow a target that holds messages. Those are detached in exchange.")
+    bool, typer.Option("--swap", help="Reattach even if the target holds messages, which then become detached data.")
 ]
 
 group = typer.Typer(no_args_is_help=True, help=HELP)

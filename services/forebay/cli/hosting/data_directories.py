@@ -30,7 +30,11 @@ async def adopt_volume(directory: Path) -> None:
         disk = RealDisk(directory.parent)
         disk.rename(former.name, directory.name)
         disk.sync_folder()
-        log.warning("data of another namespace or name adopted", found=str(former), now=str(directory))
+        log.warning(
+            "using a data directory that was created under another namespace or name",
+            found=str(former),
+            now=str(directory),
+        )
 
 
 def warn_of_unused(used: Collection[Path]) -> None:

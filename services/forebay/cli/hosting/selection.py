@@ -1,4 +1,4 @@
-"""Selects services from the manifests according to command-line options."""
+"""Finds the services to run and the Outfeed that `--offer` feeds, and validates `--name` and `--start-later`."""
 
 from collections.abc import Sequence
 from difflib import get_close_matches

@@ -53,7 +53,7 @@ class PortForward:
             start_new_session=True,
         )
         if process.stdout is None or process.stderr is None:
-            raise ValueError("the child has no pipes")
+            raise ValueError("internal error: cannot read the output of kubectl port-forward")
         forward = cls(process, process.stdout, process.stderr)
         try:
             await forward._until_forwarding()

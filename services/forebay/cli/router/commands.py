@@ -39,7 +39,10 @@ def send(
     ] = False,
     urgent: Annotated[bool, typer.Option("--urgent", help="Have the message handled before non-urgent ones.")] = False,
     ttl: Annotated[
-        int, typer.Option("--ttl", metavar="ROUTERS", min=0, max=255, help="Maximum number of routers to pass.")
+        int,
+        typer.Option(
+            "--ttl", metavar="ROUTERS", min=0, max=255, help="Hop limit: the maximum number of routers on the path."
+        ),
     ] = 4,
     reply: Annotated[
         float | None,

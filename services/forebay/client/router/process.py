@@ -156,7 +156,10 @@ class Process:
             async with asyncio.timeout(self.settings.farewell):
                 await self.flush()
         except TimeoutError:
-            log.warning("process is exiting with unacknowledged messages", messages=self.outboxes.unresolved())
+            log.warning(
+                "process is exiting before all messages that it sent were received; they may be lost",
+                messages=self.outboxes.unresolved(),
+            )
         if self._stream.attached.is_set():
             self._stream.leave()
             await asyncio.wait([self._running])

@@ -1,4 +1,4 @@
-"""Collects a process's outgoing parcels, receipts, signals and registrations into batched `AttachRequest`s."""
+"""Collects a process's outgoing messages, receipts, signals and registrations into batched `AttachRequest`s."""
 
 from collections import deque
 from typing import TYPE_CHECKING

@@ -266,7 +266,7 @@ class FreightDispatcher:
         try:
             messages = decode(parcel, skip)
         except DecodeError:
-            log.error("cannot decode the messages of a parcel", sender=parcel.sender, recipient=parcel.recipient)
+            log.error("cannot decode a batch of received messages", sender=parcel.sender, recipient=parcel.recipient)
             return
         if thread.deliver(messages, parcel.sender, parcel.flags):
             self._process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)

@@ -1,4 +1,4 @@
-"""Tracks the local subscribers, including those whose resource ID is not settled yet."""
+"""Tracks the local subscribers, including those whose resource ID is not yet agreed with the peers."""
 
 from __future__ import annotations
 

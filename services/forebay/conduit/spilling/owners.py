@@ -1,4 +1,4 @@
-"""Spool names. A name encodes its publisher's options, so that a restarted node can replay the spool."""
+"""Names of the Redis queues of publishers. A name encodes the options that a restarted node needs to replay it."""
 
 from __future__ import annotations
 

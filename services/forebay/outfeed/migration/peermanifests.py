@@ -1,4 +1,4 @@
-"""Turns draft peers into valid Peerfeed manifests, noting every field that has to be removed."""
+"""Builds valid Peerfeed manifests from peers parsed from INN's files, noting every field that has to be removed."""
 
 import re
 from collections.abc import Iterable, Iterator

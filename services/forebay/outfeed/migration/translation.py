@@ -1,4 +1,4 @@
-"""Combines parsed innfeed.conf and newsfeeds files into draft Peerfeeds."""
+"""Combines parsed innfeed.conf and newsfeeds files into Peerfeed settings that are not yet validated."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,4 @@
-"""A peer's backlog: moves tokens between its memory queue and its spool in Redis.
-
-A spool has backlog (B), deferred (D) and dead-letter streams, and one resend stream (R) that is being drained.
-"""
+"""A peer's backlog: moves article references (tokens) between its memory queue and its streams in Redis."""
 
 import asyncio
 from collections import deque

@@ -340,7 +340,12 @@ class Peerfeed:
     def _rejected(self, tokens: list[Token], reply: str) -> None:
         self.counters.reject(len(tokens), _total_size(tokens))
         if reply.startswith("431"):
-            log.warning("a 431 to TAKETHIS counts as rejected", peer=self.name, articles=len(tokens), reply=reply)
+            log.warning(
+                "the peer answered TAKETHIS with 431; the article counts as rejected",
+                peer=self.name,
+                articles=len(tokens),
+                reply=reply,
+            )
         self._answered(tokens)
 
     def _answered(self, tokens: list[Token]) -> None:

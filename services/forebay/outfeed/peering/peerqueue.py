@@ -1,4 +1,4 @@
-"""A peer's memory queue: decides which tokens are sent next and which overflow to the backlog."""
+"""A peer's memory queue: decides which articles are sent next and which overflow to the backlog."""
 
 from collections import deque
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,4 @@
-"""Detects tokens in Redis that were not written from this feed log.
-
-A new or restored data directory reuses sequence numbers that Redis may still hold for other articles.
-"""
+"""Detects backlog entries in Redis that were not written from this data directory, as after a restore."""
 
 from collections.abc import Iterable
 

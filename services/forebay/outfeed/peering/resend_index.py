@@ -1,4 +1,4 @@
-"""Tracks the resend stream entry of each token that is in memory or in flight, so that it can be acknowledged."""
+"""Maps each article that was read back from Redis to its stream entry, so that the entry can be acknowledged."""
 
 from collections.abc import Iterable, Sequence
 

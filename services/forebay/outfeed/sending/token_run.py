@@ -1,4 +1,4 @@
-"""Runs of tokens that a connection handles as a unit, so that its queues need no per-token work."""
+"""Batches of article references that a connection handles as a unit, to avoid work per article."""
 
 from collections import deque
 from collections.abc import Iterable

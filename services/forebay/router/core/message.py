@@ -1,4 +1,4 @@
-"""The `Message` class, and its encoding in parcels."""
+"""The `Message` class, and its encoding in batches (parcels)."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache

@@ -1,4 +1,4 @@
-"""Creates an overflow queue for each outlet that is full, and moves their parcels to and from Redis."""
+"""Creates an overflow queue for each full output queue, and moves their message batches to and from Redis."""
 
 import secrets
 
@@ -77,4 +77,8 @@ class OverflowPump(SpillPump[OverflowQueue]):
     def _discard(self, owner: str, parcels: int) -> None:
         if parcels:
             self.discarded += parcels
-            log.warning("spilled parcels were discarded; senders resend those they keep", owner=owner, parcels=parcels)
+            log.warning(
+                "messages spilled to Redis were discarded; senders resend those that they still hold",
+                owner=owner,
+                parcels=parcels,
+            )

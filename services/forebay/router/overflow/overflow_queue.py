@@ -1,4 +1,4 @@
-"""The overflow queue of one outlet: a write buffer, a spool in Redis and a read buffer, in FIFO order."""
+"""The overflow queue of one process or link: a write buffer, Redis streams and a read buffer, in FIFO order."""
 
 from collections import deque
 from itertools import islice
@@ -216,7 +216,7 @@ class OverflowQueue:
             try:
                 self._read.append(pb.Parcel.FromString(entry.data))
             except DecodeError:
-                log.warning("dropped a damaged parcel from Redis", outlet=self.outlet.name)
+                log.warning("dropped a damaged message batch from Redis", outlet=self.outlet.name)
         if not entries:
             # The spool was deleted from outside; senders retransmit what they retain.
             self._stored = 0

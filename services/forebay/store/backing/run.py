@@ -1,7 +1,4 @@
-"""Runs: messages with consecutive sequence numbers, stored as columns.
-
-Queues operate on runs, so that handling a hundred adjacent messages costs little more than handling one.
-"""
+"""A run: a batch of messages with consecutive sequence numbers, stored as columns."""
 
 from collections.abc import Iterable, Sequence
 from itertools import compress

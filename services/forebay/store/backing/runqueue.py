@@ -1,4 +1,4 @@
-"""A deque of runs, ordered by sequence number."""
+"""A deque of message batches (runs), ordered by sequence number."""
 
 from bisect import bisect_left
 from collections import deque

@@ -95,7 +95,7 @@ class CatchUp:
         """
         followers = self._followers
         if followers.restarts != self._restarts:
-            raise LinkError("a queue was restarted during the comparison")
+            raise LinkError("a queue was restarted while it was being compared with the mirror's copy")
         setup = [changes.removed(uid) for uid in sorted(self._theirs.difference(followers.queues))]
         removals: list[list[pb.QueueChange]] = []
         unsent = _unsent(followers.pending)

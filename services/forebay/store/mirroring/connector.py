@@ -169,8 +169,8 @@ async def _ask(call: ReplicateCall, request: pb.FollowRequest) -> pb.FollowRespo
             await call.write(request)
         except asyncio.InvalidStateError as error:  # the call has ended, and reading raises its status
             await call.read()
-            raise LinkError("the stream has ended") from error
+            raise LinkError("the replication stream has ended") from error
         response = await call.read()
     if not isinstance(response, pb.FollowResponse):
-        raise LinkError("the stream has ended")
+        raise LinkError("the replication stream has ended")
     return response

@@ -1,4 +1,4 @@
-"""Splits a replication step into gRPC requests of bounded size."""
+"""Splits one batch of replicated changes (a step) into gRPC requests of bounded size."""
 
 from collections.abc import Iterable, Sequence
 

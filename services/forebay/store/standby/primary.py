@@ -44,4 +44,4 @@ class Primary:
             await self._clock.sleep(HEARTBEAT_SECONDS)
         await self.in_sync.hand_over()
         await self._volume.save(damaged=True)
-        raise DeposedError("its data is damaged, so a mirror takes over and repairs it")
+        raise DeposedError("the primary's data is damaged, so a mirror takes over and repairs it")

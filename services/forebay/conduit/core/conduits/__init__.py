@@ -1,1 +1,1 @@
-"""Reliable delivery over conduits: transmit windows, receive ordering, retransmission, packing and fragmentation."""
+"""Reliable delivery over conduits (numbered channels): windows, ordering, retransmission and fragmentation."""

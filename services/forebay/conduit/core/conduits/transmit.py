@@ -1,4 +1,4 @@
-"""Sender side of one conduit: sequence numbers, members, packing, acknowledgements and retransmission."""
+"""Sender side of one channel (conduit): sequence numbers, receivers, acknowledgements and retransmission."""
 
 from __future__ import annotations
 
