@@ -109,12 +109,13 @@ class BaseService(ResourceService, Generic[R, S]):
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         """Apply a configuration. An invalid resource keeps its last valid settings."""
         selection = self._select(document, dry_run=False)
-        resource, name = selection.resource or self._applied, "/".join(self._identity)
+        resource = selection.resource or self._applied
+        subject = {self.kind.lower(): "/".join(self._identity)}
         if resource is None or not self._can_run(selection):
-            log.error("cannot start: the resource or a dependency is missing or invalid", kind=self.kind, name=name)
+            log.error("cannot start: the resource or a dependency is missing or invalid", **subject)
             return selection.not_running(self.kind)
         if not selection.present:
-            log.error("configuration ignored: it does not contain this service's resource", kind=self.kind, name=name)
+            log.error("configuration ignored: it does not contain this service's resource", **subject)
             return selection.results
         return await self._configure(resource, selection)
 

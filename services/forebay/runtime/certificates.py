@@ -100,7 +100,7 @@ class CertificateDirectory:
         changed = fresh != self.current
         self.current, self._stamp, self.problem = fresh, stamp, ""
         if changed:
-            log.info("certificates reloaded", directory=str(self.folder), expires=fresh.expires.isoformat())
+            log.info("certificates reloaded", folder=str(self.folder), expires=fresh.expires.isoformat())
         return changed
 
 

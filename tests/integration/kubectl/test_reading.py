@@ -153,4 +153,4 @@ async def test_purges_tell_which_services_are_gone(read, hub):
     job = {"template": {"spec": pod_spec("purge")}}
     await hub.create("Job", "purge-1234-abcd", made("purge", "main"), spec=job)
     [found] = read("purges", "-n", hub.name, "-o", "json").json()
-    assert (found["spill"], found["name"], found["state"]) == ("main", "old", "deleted, being purged")
+    assert (found["spill"], found["name"], found["state"]) == ("main", "old", "gone, being purged")

@@ -138,7 +138,7 @@ class ChannelFeeder:
                     log.warning("skipping an article that is no longer in the spool", line=line)
                 elif len(article) > RETRY_FOREVER.article_octets:
                     self.skipped += 1
-                    log.warning("skipping an article that exceeds the gRPC size limit", line=line, bytes=len(article))
+                    log.warning("skipping an article that exceeds the gRPC size limit", line=line, octets=len(article))
                 else:
                     self._sent.append(line)
                     yield article

@@ -64,8 +64,8 @@ def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: 
         given = spill.spec.get("detachedRetention")
         retention = parse_duration(given) if given else SpillSpec.model_fields["detached_retention"].default
         purge_now = f"kubectl annotate --overwrite spill {spill.name} forebay.dev/purge={uid} -n {spill.namespace}"
-        return f"deleted, retained until {parse_time(detached_at) + retention:%Y-%m-%dT%H:%M:%SZ}", purge_now
-    return "deleted, no purge yet", f"kubectl describe spill {spill.name} -n {spill.namespace}"
+        return f"gone, retained until {parse_time(detached_at) + retention:%Y-%m-%dT%H:%M:%SZ}", purge_now
+    return "gone, no purge yet", f"kubectl describe spill {spill.name} -n {spill.namespace}"
 
 
 def job_state(job: Object) -> tuple[str, str]:
@@ -73,7 +73,7 @@ def job_state(job: Object) -> tuple[str, str]:
     ended = {name for name, condition in job.conditions.items() if condition.status == TRUE}
     logs = f"kubectl logs job/{job.name} -n {job.namespace}"
     if "Complete" in ended:
-        return "deleted, purged", ""
+        return "gone, purged", ""
     if "Failed" in ended:
-        return f"deleted, purge failed: {job.conditions['Failed'].message}", logs
-    return "deleted, being purged", logs
+        return f"gone, purge failed: {job.conditions['Failed'].message}", logs
+    return "gone, being purged", logs

@@ -269,7 +269,7 @@ class ConnectionPool:
         """Reset the backoff when a connection receives its first valid reply to an article."""
         pooled.has_replied = True
         self._backoff.reset()
-        log.debug("first valid reply from peer", peer=self._peer, connection=pooled.number, address=pooled.address)
+        log.debug("first valid reply from peer", peer=self._peer, line=pooled.number, address=pooled.address)
 
     def up(self, pooled: PooledConnection) -> None:
         """Handle a completed handshake."""
@@ -277,7 +277,7 @@ class ConnectionPool:
         pooled.is_up = True
         pooled.opened = self._clock.wall()
         self._cause = None
-        log.info("connection established", peer=self._peer, connection=pooled.number, address=pooled.address)
+        log.info("connection established", peer=self._peer, line=pooled.number, address=pooled.address)
         if first:
             self.source.connected()
         pooled.connection.wake()
@@ -294,7 +294,7 @@ class ConnectionPool:
         log.info(
             "connection closed",
             peer=self._peer,
-            connection=pooled.number,
+            line=pooled.number,
             address=pooled.address,
             reason=close_reason.reason,
         )

@@ -213,7 +213,7 @@ class SpoolSupervisor:
         owner.counters.recover(
             inventory.deferred + self._backlog.pending_deferrals, inventory.dead + self._backlog.pending_dead_letters
         )
-        log.info("backlog audited", peer=owner.name, restored=len(orphans), deferred=inventory.deferred)
+        log.info("backlog audited", peer=owner.name, put_back=len(orphans), deferred=inventory.deferred)
         if orphans:
             owner.counters.restored += len(orphans)
             log.warning(

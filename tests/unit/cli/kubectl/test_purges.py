@@ -27,7 +27,7 @@ def test_a_service_that_is_there_uses_the_spill():
 
 def test_a_namesake_of_a_service_that_is_gone_is_another():
     reborn = {"kind": "Outfeed", "name": "hub", "uid": "an older one"}
-    assert states(services=[reborn]) == [("hub", "deleted, no purge yet", "kubectl describe spill main -n news")]
+    assert states(services=[reborn]) == [("hub", "gone, no purge yet", "kubectl describe spill main -n news")]
 
 
 @pytest.mark.parametrize(
@@ -39,17 +39,17 @@ def test_a_namesake_of_a_service_that_is_gone_is_another():
     ],
 )
 def test_other_jobs_do_not_count(other):
-    assert states(other)[0][1] == "deleted, no purge yet"
+    assert states(other)[0][1] == "gone, no purge yet"
 
 
 @pytest.mark.parametrize(
     ("conditions", "state", "step"),
     [
-        pytest.param([], "deleted, being purged", "kubectl logs job/purge-uid-of-old-1234 -n news", id="running"),
-        pytest.param([condition("Complete")], "deleted, purged", "", id="done"),
+        pytest.param([], "gone, being purged", "kubectl logs job/purge-uid-of-old-1234 -n news", id="running"),
+        pytest.param([condition("Complete")], "gone, purged", "", id="done"),
         pytest.param(
             [condition("Failed", message="too many tries")],
-            "deleted, purge failed: too many tries",
+            "gone, purge failed: too many tries",
             "kubectl logs job/purge-uid-of-old-1234 -n news",
             id="failed",
         ),
@@ -63,5 +63,5 @@ def test_the_job_tells_how_far_the_purge_is(conditions, state, step):
 def test_retained_keys_are_shown_with_their_deadline(spec, day):
     services = [GONE | {"detachedAt": "2026-01-01T12:00:00Z"}]
     [user] = users([resource("Spill", "main", condition("Ready"), spec=spec, services=services)], [])
-    assert user.state == f"deleted, retained until 2026-01-{day}T12:00:00Z"
+    assert user.state == f"gone, retained until 2026-01-{day}T12:00:00Z"
     assert user.next_step == "kubectl annotate --overwrite spill main forebay.dev/purge=uid-of-old -n news"
