@@ -185,7 +185,10 @@ def pub(
     conduit: Annotated[
         int,
         typer.Option(
-            "--conduit", metavar="NUMBER", min=0, help="Number of the multicast channel (conduit) to send on."
+            "--conduit",
+            metavar="NUMBER",
+            min=0,
+            help="Index of the multicast stream to use. Each has its own ordering and window.",
         ),
     ] = 0,
     congestion: Annotated[

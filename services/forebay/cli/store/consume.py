@@ -59,7 +59,8 @@ async def consume_messages(
             _SETTLE[action](delivery)
         if not await consumer.flush():
             raise IncompleteError(
-                "the connection was lost, or dead letters are blocked: messages may be delivered again"
+                "some messages were not settled and may be delivered again: the connection was lost, or a dead-letter "
+                "queue did not accept them"
             )
 
 

@@ -1,9 +1,4 @@
-"""Errors raised by the bridge, in addition to those of a node.
-
-ForebayError
-└── BridgeError
-    └── BridgeSettingError    a bridge or zenoh setting is invalid
-"""
+"""Errors raised by the conduit-to-zenoh bridge, in addition to those of an embedded node."""
 
 from __future__ import annotations
 

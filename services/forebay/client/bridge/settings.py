@@ -1,4 +1,4 @@
-"""Settings of the bridge and of its zenoh session."""
+"""Settings of the conduit-to-zenoh bridge: the URI patterns that it forwards, and its zenoh session."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The bridge's zenoh session: opened with retries, read on worker threads, and writable from any thread."""
+"""The zenoh side of the conduit-to-zenoh bridge: a session that is opened with retries and read on worker threads."""
 
 from __future__ import annotations
 

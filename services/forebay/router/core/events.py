@@ -1,4 +1,4 @@
-"""Events that a thread receives in addition to messages."""
+"""Notices to a thread that a message it sent was dropped, or that a process has crashed."""
 
 from dataclasses import dataclass
 
