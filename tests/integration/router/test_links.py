@@ -68,7 +68,7 @@ async def test_ttl_counts_the_routers_of_all_domains(stack):
     [event] = await told.told(Dropped)
     assert (event.name, event.extra) == (
         "skal-drop-ttl",
-        "router west-0@west was one too many: send it with a higher ttl",
+        "ttl expired at router west-0@west: send the message with a higher ttl",
     )
     alice.send("bob@west", "m", b"3", ttl=3)
     await inbox.got(1)

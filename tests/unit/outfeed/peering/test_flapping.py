@@ -124,7 +124,7 @@ class Day:
 
     def converse(self) -> None:
         """Take a connection or turn it away, take articles, and answer some."""
-        for line in [line for line in self.peer.pool._lines if not line.is_up]:
+        for line in [line for line in self.peer.pool._connections if not line.is_up]:
             if self.is_up:
                 line.connection.open(WINDOW)
             else:
