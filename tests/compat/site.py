@@ -18,7 +18,8 @@ from support.outfeed.corpus import synthetic
 from support.outfeed.server import OutfeedServer
 from support.store.server import StoreServer
 
-RELEASED = DATA / "released"
+RELEASES = {commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90")}
+"""The directory of each release's fixtures."""
 ENDINGS = ("stopped", "killed")
 ARTICLES = list(synthetic(60, 1000))
 # Small bodies are kept in the queue index, large ones in the message store.

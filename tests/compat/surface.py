@@ -13,7 +13,7 @@ from typer.main import get_command
 
 PACKAGES = (
     *("api", "api.v1alpha1", "msgstore", "outfeed", "runtime", "spill", "store.backing"),
-    *("client", "client.bridge", "client.conduit", "client.conduitservice", "client.router"),
+    *("client", "client.bridge", "client.conduit", "client.conduitservice", "client.router", "client.sync"),
 )
 """Everything in their `__all__` is public."""
 NAMES = (

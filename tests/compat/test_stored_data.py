@@ -1,13 +1,14 @@
-"""Data that commit 84a5cdb wrote (format version 1) opens whole, after a clean stop and after SIGKILL."""
+"""Data that a release wrote opens whole, after a clean stop and after SIGKILL."""
 
 import asyncio
 import json
 import tarfile
+from itertools import product
 
 import pytest
 import pytest_asyncio
 
-from compat.site import ACKNOWLEDGED, ARTICLES, ENDINGS, MESSAGES, RELEASED, SAMPLES, TORRENTS, TRACKER, URI, Site
+from compat.site import ACKNOWLEDGED, ARTICLES, ENDINGS, MESSAGES, RELEASES, SAMPLES, TORRENTS, TRACKER, URI, Site
 from forebay.client import OutfeedClient
 from support.announcer.trackers import HttpTracker, Reply
 from support.common.eventually import eventually
@@ -16,10 +17,11 @@ from support.peers.recordingpeer import RecordingPeer
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module", params=ENDINGS)
+@pytest_asyncio.fixture(scope="module", loop_scope="module", params=product(RELEASES, ENDINGS), ids="-".join)
 async def site(request, tmp_path_factory):
-    folder = tmp_path_factory.mktemp(request.param)
-    with tarfile.open(RELEASED / f"{request.param}.tar.xz") as archive:
+    release, ending = request.param
+    folder = tmp_path_factory.mktemp(ending)
+    with tarfile.open(RELEASES[release] / f"{ending}.tar.xz") as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(folder)  # noqa: S202
     servers = east, west, tracker = RecordingPeer(), RecordingPeer(), HttpTracker()

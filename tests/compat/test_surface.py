@@ -1,11 +1,11 @@
-"""Programs, scripts and manifests written for the released version keep working."""
+"""Programs, scripts and manifests written for a released version keep working."""
 
 import subprocess
 
 import pytest
 import yaml
 
-from compat.site import RELEASED
+from compat.site import RELEASES
 from compat.surface import breaks, cli_surface, crd_surface, python_surface
 from support.common.environment import CHECKOUT, FOREBAY
 
@@ -16,8 +16,9 @@ def current_crds():
 
 
 @pytest.mark.parametrize(("name", "current"), [("python", python_surface), ("cli", cli_surface), ("crd", current_crds)])
-def test_the_released_surface_is_still_offered(name, current):
-    released = (RELEASED / f"{name}.txt").read_text().splitlines()
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_released_surface_is_still_offered(release, name, current):
+    released = (RELEASES[release] / f"{name}.txt").read_text().splitlines()
     assert released
     assert breaks(released, list(current())) == []
 
@@ -37,7 +38,9 @@ def test_only_additions_are_compatible(current, expected):
     assert breaks(["send 0:body ttl="], [current]) == expected
 
 
-def test_the_protos_have_no_breaking_change():
-    command = [FOREBAY.with_name("buf"), "breaking", CHECKOUT / "protos", "--against", RELEASED / "protos.binpb"]
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_protos_have_no_breaking_change(release):
+    released = RELEASES[release] / "protos.binpb"
+    command = [FOREBAY.with_name("buf"), "breaking", CHECKOUT / "protos", "--against", released]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
