@@ -75,6 +75,11 @@ class StoreServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.GetStoreRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.GetStoreResponse.FromString,
                 _registered_method=True)
+        self.GetPublisher = channel.unary_unary(
+                '/forebay.store.v1.StoreService/GetPublisher',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.GetPublisherRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.GetPublisherResponse.FromString,
+                _registered_method=True)
         self.ClaimQueue = channel.unary_unary(
                 '/forebay.store.v1.StoreService/ClaimQueue',
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ClaimQueueRequest.SerializeToString,
@@ -169,6 +174,14 @@ class StoreServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetPublisher(self, request, context):
+        """Returns the last sequence number that the queues have stored from a named publisher, so that a restarted publisher
+        can continue after it.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ClaimQueue(self, request, context):
         """Claims a durable queue for a reader that reads by position. Until the claim is released, Consume, Get, Purge and
         other owners fail with FAILED_PRECONDITION (`CLAIMED`). The claim survives restarts and failovers. The queue's TTL
@@ -248,6 +261,11 @@ def add_StoreServiceServicer_to_server(servicer, server):
                     servicer.GetStore,
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.GetStoreRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.GetStoreResponse.SerializeToString,
+            ),
+            'GetPublisher': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetPublisher,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.GetPublisherRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.GetPublisherResponse.SerializeToString,
             ),
             'ClaimQueue': grpc.unary_unary_rpc_method_handler(
                     servicer.ClaimQueue,
@@ -492,6 +510,33 @@ class StoreService:
             '/forebay.store.v1.StoreService/GetStore',
             forebay_dot_store_dot_v1_dot_store__pb2.GetStoreRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_store__pb2.GetStoreResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetPublisher(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/GetPublisher',
+            forebay_dot_store_dot_v1_dot_store__pb2.GetPublisherRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.GetPublisherResponse.FromString,
             options,
             channel_credentials,
             insecure,
