@@ -22,6 +22,8 @@ class Admission:
     refused: Sequence[int] = ()
     reason: str = ""
     """Reason for the refusal."""
+    oversized: Sequence[int] = ()
+    """Those of `refused` that exceed the queue's whole size limit, so that a retry cannot succeed."""
     broken: bool = False
     """The queue is not running, so a retry may succeed."""
     overdue: Set[int] = frozenset()
@@ -65,7 +67,11 @@ def _expire(admission: Admission, late: Sequence[int]) -> None:
 
 
 def _refuse(admission: Admission, spec: QueueSpec, incoming: IncomingBatch, depth: QueueDepth) -> None:
-    kept = admission.kept
-    fits = limits.count_fitting(spec, depth, (incoming.sizes[position] for position in kept))
-    if fits < len(kept):
-        admission.kept, admission.refused, admission.reason = kept[:fits], kept[fits:], limits.refusal_reason(spec)
+    kept, sizes = admission.kept, incoming.sizes
+    if spec.max_bytes is not None and incoming.largest > spec.max_bytes:
+        admission.oversized = [position for position in kept if sizes[position] > spec.max_bytes]
+        kept = [position for position in kept if sizes[position] <= spec.max_bytes]
+    fits = limits.count_fitting(spec, depth, (sizes[position] for position in kept))
+    if fits < len(admission.kept):
+        admission.kept, admission.refused = kept[:fits], sorted([*admission.oversized, *kept[fits:]])
+        admission.reason = limits.refusal_reason(spec)

@@ -58,6 +58,11 @@ def refusal_reason(spec: QueueSpec) -> str:
     return f"queue {spec.name} is full ({' and '.join(limits)}): consume from it or raise its limit, then republish"
 
 
+def oversize_reason(spec: QueueSpec, size: int) -> str:
+    """Return the reason and remedy for refusing a message that would not fit even in the empty queue."""
+    return f"its {size} bytes exceed the {spec.max_bytes} of queue {spec.name}: split it, or raise spec.maxLengthBytes"
+
+
 def _counted(spec: QueueSpec, depth: QueueDepth) -> tuple[int, int]:
     """Return the message count and size that the limits apply to."""
     if spec.count_unacked:

@@ -13,7 +13,7 @@ from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import BackingQueue, Batch
 from forebay.store.backing.run import Run, spans_of, total
-from forebay.store.queueing import admission, deadletters
+from forebay.store.queueing import admission, deadletters, limits
 from forebay.store.queueing.admission import Admission
 from forebay.store.queueing.claim import QueueClaim
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher, Forward
@@ -22,7 +22,14 @@ from forebay.store.queueing.delivery_dispatcher import DeliveryDispatcher
 from forebay.store.queueing.group_committer import CommitWaiter, FutureWaiter, GroupCommitter
 from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.length_limiter import LengthLimiter
-from forebay.store.queueing.pending_confirm import CONFIRMED, DUPLICATE, REFUSED, ConfirmWaiter, PendingConfirm
+from forebay.store.queueing.pending_confirm import (
+    CONFIRMED,
+    DUPLICATE,
+    REFUSED,
+    TOO_LARGE,
+    ConfirmWaiter,
+    PendingConfirm,
+)
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.queuecore import QueueCore
 from forebay.store.queueing.responses import ENVELOPE_BYTES
@@ -135,6 +142,8 @@ class LiveQueue:
             confirm.note(admitted.expired, CONFIRMED)
         if admitted.refused:
             counters.refused += len(admitted.refused)
+            for position in admitted.oversized:
+                confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
             confirm.note(admitted.refused, REFUSED, admitted.reason)
             if core.spec.overflow == "reject-publish-dead-letter":
                 self._dead_letter_refused(incoming, admitted.refused, confirm)

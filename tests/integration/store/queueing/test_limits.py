@@ -50,6 +50,15 @@ async def test_refused_by_octets(queues):
     assert await queues.publish("q", b"") == [CONFIRMED]
 
 
+async def test_a_message_above_the_whole_size_limit_is_too_large_and_later_ones_are_accepted(queues):
+    await queues.open(queue("q", max_bytes=octets(2), **REJECT_PUBLISH))
+    source = Source(queues.hub, "till")
+    source.send([message("q", body) for body in (bytes(octets(3)), b"fits", bytes(SIZE), bytes(SIZE))])
+    assert await source.outcomes(4) == [REFUSED, CONFIRMED, CONFIRMED, REFUSED]
+    assert [confirm.too_large for confirm in source.confirms] == [True, False, False]
+    assert "raise spec.maxLengthBytes" in source.confirms[0].reason
+
+
 async def test_one_queue_refuses_and_the_other_keeps(queues):
     await queues.open(queue("small", bindings=("a",), max_length=1, **REJECT_PUBLISH), queue("large", bindings=("a",)))
     assert await queues.publish("a", bytes(10_000), bytes(9_000)) == [CONFIRMED, REFUSED]
