@@ -53,7 +53,7 @@ async def test_refused_by_octets(queues):
 async def test_a_message_above_the_whole_size_limit_is_too_large_and_later_ones_are_accepted(queues):
     await queues.open(queue("q", max_bytes=octets(2), **REJECT_PUBLISH))
     source = Source(queues.hub, "till")
-    source.send([message("q", body) for body in (bytes(octets(3)), b"fits", bytes(SIZE), bytes(SIZE))])
+    source.send([message("q", body) for body in (bytes(octets(3)), b"fits", bytes(SIZE), bytes(octets(1)))])
     assert await source.outcomes(4) == [REFUSED, CONFIRMED, CONFIRMED, REFUSED]
     assert [confirm.too_large for confirm in source.confirms] == [True, False, False]
     assert "raise spec.maxLengthBytes" in source.confirms[0].reason
