@@ -1,0 +1,181 @@
+"""The publishers and consumers of a workload. They use the plain stubs, and reconnect after any error."""
+
+import asyncio
+import time
+from collections import Counter
+from contextlib import suppress
+from itertools import count
+
+from grpc.aio import AioRpcError, Channel, insecure_channel
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.store.workload.audit import Audit, Copy
+from support.store.workload.plan import DEAD, Plan, Publishers
+from support.store.workload.site import Site
+
+OPTIONS = [
+    ("grpc.max_receive_message_length", -1),
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.initial_reconnect_backoff_ms", 200),
+    ("grpc.max_reconnect_backoff_ms", 500),
+]
+RETRY_SECONDS = 0.5
+BLOCKED_SECONDS = 1.0
+"""Time after which blocked publishers give up."""
+STALL_SECONDS = 45.0
+"""Time without any progress that counts as a failure. It allows for a failover on a busy machine."""
+BROKEN = (AioRpcError, asyncio.InvalidStateError)
+"""What a call raises once its stream has ended."""
+
+
+class Clients:
+    """The connections of all clients."""
+
+    def __init__(self, plan: Plan, site: Site, audit: Audit) -> None:
+        self._plan, self._site, self.audit = plan, site, audit
+        self._channels: dict[tuple[str, str], Channel] = {}
+        self._retried: set[Copy] = set()
+        self.errors: Counter[str] = Counter()
+
+    def stub(self, connection: str, address: str = "") -> StoreServiceStub:
+        """Return a stub on the connection of that name."""
+        key = connection, address or self._site.address
+        if key not in self._channels:
+            self._channels[key] = insecure_channel(key[1], OPTIONS)
+        return StoreServiceStub(self._channels[key])
+
+    async def disconnect(self, prefix: str = "") -> None:
+        """Close the connections whose names start with a prefix."""
+        for channel in [self._channels.pop(key) for key in list(self._channels) if key[0].startswith(prefix)]:
+            await channel.close()
+
+    async def failed(self, error: Exception) -> None:
+        """Note an error for the report, and wait before the next attempt."""
+        if isinstance(error, AioRpcError):
+            self.errors[f"{error.code().name}: {error.details():.160}"] += 1
+        await asyncio.sleep(RETRY_SECONDS)
+
+    async def consume(self, connection: str, queue: str, prefetch: int, behavior: str = "fast") -> None:
+        """Consume until cancelled."""
+        start = pb.ConsumeStart(queue=queue, consumer=behavior, prefetch=prefetch, credit=(1 << 32) - 1)
+        while True:
+            call = self.stub(connection).Consume()
+            try:
+                await call.write(pb.ConsumeRequest(start=start))
+                if behavior == "deaf":
+                    await call.code()
+                acked: dict[int, Copy] = {}
+                while behavior != "deaf" and (response := await call.read()):
+                    if behavior != "blocked" and (request := self._settle(queue, response, acked, behavior)):
+                        await asyncio.sleep(0.2 if behavior == "slow" else 0)
+                        await call.write(request)
+                await asyncio.sleep(RETRY_SECONDS)
+            except BROKEN as error:
+                await self.failed(error)
+            finally:
+                call.cancel()
+
+    def _settle(
+        self, queue: str, response: pb.ConsumeResponse, acked: dict[int, Copy], behavior: str
+    ) -> pb.ConsumeRequest | None:
+        audit, retry_every = self.audit, self._plan.retry_every
+        for settled in response.settled:
+            for number in range(settled.first, settled.first + settled.count):
+                if copy := acked.pop(number, None):
+                    audit.settle(copy)
+        request, last = pb.ConsumeRequest(), None
+        for delivery in response.deliveries:
+            copy = audit.receive(queue, delivery.message)
+            if retry_every and not copy[1] % retry_every and queue != DEAD and copy not in self._retried:
+                self._retried.add(copy)
+                disposition = pb.DISPOSITION_REQUEUE
+            elif behavior == "rejecting" and copy[1] // 16 % 2:
+                disposition = pb.DISPOSITION_REJECT
+            else:
+                disposition = pb.DISPOSITION_ACK
+                acked[delivery.number] = copy
+                audit.acknowledge(copy)
+            if last and last.disposition == disposition:
+                last.count += 1
+            else:
+                last = request.settlements.add(first=delivery.number, count=1, disposition=disposition)
+        return request if last else None
+
+
+class Publishing:
+    """One group of publishers. A message whose stream breaks has an unknown outcome, and is not sent again."""
+
+    def __init__(self, clients: Clients, publishers: Publishers, connection: str = "publisher") -> None:
+        self._clients, self._publishers, self._connection = clients, publishers, connection
+        self._left = publishers.count
+        self._streams = count()
+        self._progress_at = time.monotonic()
+        self._blocked: dict[object, str] = {}
+        self.confirmed = 0
+
+    async def run(self) -> str:
+        """Publish all messages. Return the reason if the publishers stayed blocked instead."""
+        streams = [asyncio.create_task(self._publish(n)) for n in range(self._publishers.streams)]
+        try:
+            while (await asyncio.wait(streams, timeout=0.1))[1]:
+                waited = time.monotonic() - self._progress_at
+                if waited > BLOCKED_SECONDS and (reason := max(self._blocked.values(), default="")):
+                    return reason
+                assert waited < STALL_SECONDS, f"publishers got neither a confirm nor a reason for {waited:.0f} s"
+            await asyncio.gather(*streams)
+            return ""
+        finally:
+            await cancel(streams)
+
+    async def _publish(self, number: int) -> None:
+        while self._left:
+            call = self._clients.stub(f"{self._connection} {number % 8}").Publish()
+            ids: list[int] = []
+            writing = None
+            try:
+                name = f"{id(self)}-{next(self._streams)}" if self._publishers.names == "stream" else ""
+                await call.write(pb.PublishRequest(publisher=name))
+                while response := await call.read():
+                    # Only a stream that the Store has answered takes messages, so an outage does not use them up.
+                    writing = writing or asyncio.create_task(self._write(call, ids))
+                    self._record(call, response, ids)
+            except BROKEN as error:
+                await self._clients.failed(error)
+            finally:
+                call.cancel()
+                self._blocked.pop(call, None)
+                await cancel([writing] if writing else [])
+
+    async def _write(self, call, ids: list[int]) -> None:
+        with suppress(*BROKEN):
+            while size := min(self._left, self._publishers.batch):
+                self._left -= size
+                request = pb.PublishRequest(first=len(ids) + 1)
+                ids += self._clients.audit.fill(request, self._publishers, size)
+                if self._publishers.names == "batch":
+                    request.origin.publisher = f"short-lived-{ids[-1]}".ljust(100, "x")
+                    request.origin.numbers.extend(ids[-size:])
+                await call.write(request)
+            await call.done_writing()
+
+    def _record(self, call: object, response: pb.PublishResponse, ids: list[int]) -> None:
+        if response.HasField("blocked"):
+            self._blocked[call] = response.blocked
+        for confirm in response.confirms:
+            self._progress_at = time.monotonic()
+            if confirm.outcome == pb.OUTCOME_CONFIRMED:
+                self._clients.audit.confirm(self._publishers.address, ids[confirm.first - 1 :][: confirm.count])
+                self.confirmed += confirm.count
+            else:
+                assert confirm.outcome == pb.OUTCOME_REFUSED, f"a new, routable message got the outcome {confirm}"
+                assert confirm.reason, "a message was refused without a reason"
+
+
+async def cancel(tasks: list[asyncio.Task]) -> None:
+    """Cancel tasks, and wait until they have ended."""
+    for task in tasks:
+        task.cancel()
+    if tasks:
+        await asyncio.wait(tasks)

@@ -1,0 +1,153 @@
+"""Derives a workload from a seed. The plan repeats exactly; the timing of the processes does not."""
+
+from dataclasses import dataclass
+from pprint import pformat
+from random import Random
+from typing import Any, Literal
+
+MIB = 1 << 20
+LARGEST_BODY = 16 * MIB - 1024
+"""Leaves room for the address within the default `messages.maxSize`."""
+FAN_OUT, DEAD, IDLE = "all", "dead", "idle"
+"""The address of all work queues, the queue for their dead letters, and a queue that stays empty."""
+MESSAGE_BUDGET, BYTE_BUDGET, NAME_BUDGET = 120_000, 260 * MIB, 40_000
+"""What a workload may publish, counted in every queue and replica. These set its CPU time."""
+
+
+@dataclass(frozen=True)
+class Publishers:
+    """Streams that publish `count` messages in total, or until they stay blocked."""
+
+    address: str
+    size: int
+    count: int
+    streams: int
+    batch: int
+    names: Literal["none", "stream", "batch"]
+    """What gets a publisher name of its own."""
+    transient: bool
+    priorities: int
+
+
+@dataclass(frozen=True)
+class Consumers:
+    """Consumers of one queue. A `blocked` one reads and never settles, and a `deaf` one does not even read."""
+
+    behavior: Literal["fast", "slow", "rejecting", "blocked", "deaf", "idle"]
+    queue: str
+    count: int
+    prefetch: int
+    connections: int
+    late: bool
+    """Whether they start after the publishers have finished."""
+
+
+@dataclass(frozen=True)
+class Fault:
+    """An event that happens once the fraction `at` of the messages is sent, or the publishers have given up."""
+
+    kind: Literal["kill", "kill mirror", "purge", "fill", "fill one", "slow syncs", "stall"]
+    at: float
+
+
+@dataclass(frozen=True)
+class Plan:
+    """One workload."""
+
+    seed: int
+    store: dict[str, Any]
+    volume: int
+    descriptors: int
+    via_mirror: bool
+    """Whether clients connect to a mirror, which forwards their calls."""
+    queues: dict[str, dict[str, Any]]
+    publishers: list[Publishers]
+    consumers: list[Consumers]
+    faults: list[Fault]
+    workers: int
+    """Consumers per queue that drain it in the end."""
+    prefetch: int
+    retry_every: int
+    """Consumers requeue one in this many messages once; 0 for none."""
+
+    def __str__(self) -> str:
+        queues = {name: spec for name, spec in self.queues.items() if spec}
+        shown = vars(self) | {"queues": (len(self.queues), queues)}
+        return pformat(shown, width=160, sort_dicts=False)
+
+    def targets(self, address: str) -> list[str]:
+        """Return the queues that an address is routed to."""
+        return list(self.queues) if address == FAN_OUT else [address]
+
+
+def make_plan(seed: int) -> Plan:
+    random = Random(seed)
+    mirrors = random.choice([0, 0, 0, 0, 0, 0, 1, 2])
+    store = {
+        "memory": {"limit": random.choice([128, 160, 192, 256]) * MIB},
+        "storage": {"freeLimit": 64 * MIB},
+        "fsync": {"mode": random.choice(["always", "always", "always", "interval", "none"])},
+        "index": random.choice(["memory", "memory", "disk"]),
+    }
+    if mirrors:
+        store |= {"mirrors": mirrors, "minInSyncReplicas": random.choice([1, 2])}
+    queues = {f"q{n}": _queue(random) if n < 3 else {} for n in range(random.choice([1, 1, 2, 3, 3, 40]))}
+    descriptors = random.choice([160, 1024, 1024, 20_000])
+    groups = random.choice([1, 1, 2, 3])
+    kinds = ["kill", "kill", "purge", "fill", "slow syncs", *(["kill mirror", "fill one", "stall"] if mirrors else [])]
+    return Plan(
+        seed,
+        store,
+        volume=random.choice([160, 224, 400]) * MIB,
+        descriptors=descriptors,
+        via_mirror=bool(mirrors) and random.random() < 0.3,
+        queues=queues,
+        publishers=[_publishers(random, list(queues), groups * (mirrors + 2) / 2) for _ in range(groups)],
+        consumers=[_consumers(random, list(queues), descriptors) for _ in range(random.randrange(4))],
+        faults=sorted(
+            (Fault(kind, random.choice([0.2, 0.5, 0.8, 1])) for kind in random.sample(kinds, random.randrange(3))),
+            key=lambda fault: fault.at,
+        ),
+        workers=1 if len(queues) > 3 else random.choice([1, 2, 8]),
+        prefetch=random.choice([100, 1000, 65_535]),
+        retry_every=random.choice([0, 50, 5000, 5000]),
+    )
+
+
+def _queue(random: Random) -> dict[str, Any]:
+    """Return a queue's spec. Whatever a limit removes is dead-lettered, so the audit still expects it."""
+    delay = random.choice(["50ms", "1h", "1h"])
+    options = [
+        (0.3, {"maxPriority": random.choice([3, 9, 255])}),
+        (0.5, {"redelivery": {"delay": delay, "maxDelay": delay}}),
+        (0.15, {"deliveryLimit": random.choice([1, 3])}),
+        (0.1, {"ttl": "1s"}),
+        (0.1, {"maxLengthBytes": "20MiB", "overflow": random.choice(["DropHead", "RejectPublish"])}),
+        (0.1, {"durable": False}),
+    ]
+    return {key: value for chance, fields in options if random.random() < chance for key, value in fields.items()}
+
+
+def _publishers(random: Random, queues: list[str], shares: float) -> Publishers:
+    """Return publishers that use one of so many shares of the budgets."""
+    address = FAN_OUT if random.random() < (0.8 if len(queues) > 3 else 0.3) else random.choice(queues[:3])
+    shares *= len(queues) if address == FAN_OUT else 1
+    size = random.choice([0, 100, 100, 3000, 3000, 20_000, 500_000, 500_000, 4 * MIB, LARGEST_BODY])
+    count = max(1, int(min(MESSAGE_BUDGET, BYTE_BUDGET / (size + 1)) / shares))
+    batch = max(1, min(random.choice([50, 500, 5000]), random.choice([1, 1, 8]) * MIB // (size + 1)))
+    names = random.choice(["none", "stream", "batch"])
+    if names == "batch":
+        count = min(count, int(NAME_BUDGET / shares), 4000)
+        batch = 1
+    streams = random.choice([1, 4, 32])
+    return Publishers(address, size, count, streams, batch, names, random.random() < 0.15, random.choice([1, 4, 256]))
+
+
+def _consumers(random: Random, queues: list[str], descriptors: int) -> Consumers:
+    behavior = random.choice(["fast", "slow", "rejecting", "blocked", "deaf", "idle"])
+    if behavior == "idle":
+        count, connections = random.choice([(1200, 12), (200, 200 if descriptors < 200 else 20)])
+        return Consumers(behavior, IDLE, count, 1000, connections, late=False)
+    count = random.choice([1, 8, 40])
+    prefetch = random.choice([10, 1000, 65_535])
+    return Consumers(behavior, random.choice(queues[:3]), count, prefetch, min(count, 8), random.random() < 0.5)

@@ -1,0 +1,200 @@
+"""The replicas of a workload's Store, each a process with a tmpfs, and the faults that can happen to them."""
+
+import asyncio
+import ctypes
+import os
+import re
+import resource
+import shutil
+import threading
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+from forebay.api.v1alpha1.store import StoreSpec
+from forebay.msgstore import disk
+from forebay.runtime import Service
+from support.common import processes
+from support.common.harness import Factory
+from support.common.processes import LIBC
+from support.store.pods import StorePods
+from support.store.server import StoreServer
+from support.store.workload.plan import DEAD, FAN_OUT, IDLE, MIB, Plan
+
+CLONE_NEWNS, MS_REC, MS_PRIVATE, MNT_DETACH = 0x20000, 0x4000, 0x40000, 2
+SAMPLE_SECONDS = 0.01
+LEASE_SECONDS = 15.0
+RSS_ANON = re.compile(rb"RssAnon:\s+(\d+) kB")
+
+
+def isolate() -> None:
+    """Enter a private mount namespace, and prepare this process for workloads. Call it before any thread starts."""
+    _check(LIBC.unshare(CLONE_NEWNS), "creating a mount namespace, which needs root")
+    _check(LIBC.mount(None, b"/", None, MS_REC | MS_PRIVATE, None), "making the mounts private")
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    # The modules of the other services would count as a Store's memory.
+    processes.PRELOADED[:] = [__name__]
+
+
+def _check(result: int, action: str) -> None:
+    if result:
+        raise OSError(ctypes.get_errno(), f"{action}: {os.strerror(ctypes.get_errno())}")
+
+
+class Replica(StoreServer):
+    """A Store process whose descriptors are limited, and whose syncs can be delayed."""
+
+    descriptors = 0
+    peak = 0
+    """The most anonymous resident memory that any of its processes was seen to have."""
+    empty = 0
+    """Bytes on the volume before the first message."""
+
+    def factory(self) -> Factory:
+        return partial(_create, super().factory(), self.descriptors, self.folder / "sync-delay")
+
+    def delay_syncs(self, seconds: float) -> None:
+        (self.folder / "next-delay").write_text(str(seconds))
+        (self.folder / "next-delay").replace(self.folder / "sync-delay")
+
+    @property
+    def volume(self) -> Path:
+        return self.data.parent
+
+    @property
+    def used(self) -> int:
+        """Bytes of the Store's own files."""
+        other = self.volume / "other"
+        return shutil.disk_usage(self.volume).used - (other.stat().st_blocks * 512 if other.exists() else 0)
+
+    def fill_volume(self) -> None:
+        """Give all free space to another file."""
+        with (self.volume / "other").open("ab", buffering=0) as file:
+            for size in (MIB, 4096):
+                with suppress(OSError):
+                    while True:
+                        os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
+
+    def free_volume(self) -> None:
+        (self.volume / "other").unlink(missing_ok=True)
+
+    def sample(self) -> None:
+        with suppress(OSError, AttributeError):  # It is not running.
+            if found := RSS_ANON.search(Path(f"/proc/{self.pid}/status").read_bytes()):
+                self.peak = max(self.peak, int(found[1]) * 1024)
+
+
+def _create(factory: Factory, descriptors: int, delay: Path) -> Service:
+    def delayed(sync: Callable[[int], None], descriptor: int) -> None:
+        started = time.monotonic()
+        while time.monotonic() - started < float(delay.read_text() if delay.exists() else 0):
+            time.sleep(0.02)
+        sync(descriptor)
+
+    most = min(descriptors, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    disk.sync_data, os.fsync = partial(delayed, disk.sync_data), partial(delayed, os.fsync)
+    return factory()
+
+
+class Site:
+    """A Store, alone or with mirrors."""
+
+    def __init__(self, plan: Plan, folder: Path) -> None:
+        self._plan = plan
+        spec = dict(plan.store)
+        if "min_in_sync_replicas" not in StoreSpec.model_fields:
+            spec.pop("minInSyncReplicas", None)
+        self.pods = StorePods(folder, spec["mirrors"], LEASE_SECONDS) if "mirrors" in spec else None
+        folders = [folder / name for name in self.pods.names] if self.pods else [folder]
+        self.replicas = [Replica(each, **spec) for each in folders]
+        if self.pods:
+            self.pods.pods = dict(zip(self.pods.names, self.replicas, strict=True))
+        self._killed: set[Replica] = set()
+        first = self.replicas[0]
+        for replica in self.replicas:
+            replica.uids, replica.children = first.uids, first.children
+            replica.descriptors, replica.data = plan.descriptors, replica.folder / "volume" / "data"
+        for name, queue in plan.queues.items():
+            first.queue(name, bindings=[name, FAN_OUT], deadLetter={"address": DEAD}, **queue)
+        first.queue(DEAD)
+        first.queue(IDLE)
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        async with AsyncExitStack() as stack:
+            for replica in self.replicas:
+                replica.volume.mkdir()
+                path, options = bytes(replica.volume), b"size=%d" % self._plan.volume
+                _check(LIBC.mount(b"none", path, b"tmpfs", 0, options), "mounting a tmpfs")
+                stack.callback(LIBC.umount2, path, MNT_DETACH)
+            stopped = threading.Event()
+            stack.callback(stopped.set)
+            threading.Thread(target=self._sample, args=[stopped], daemon=True).start()
+            stack.push_async_callback(self._stop)
+            await (self.pods or self.replicas[0]).start()
+            if self.pods:
+                await self.pods.whole()
+            for replica in self.replicas:
+                replica.empty = replica.used
+            yield
+
+    async def _stop(self) -> None:
+        for replica in self.replicas:
+            if replica.is_running:
+                await replica.kill()
+        if self.pods:
+            await self.pods.close()
+
+    def _sample(self, stopped: threading.Event) -> None:
+        while not stopped.wait(SAMPLE_SECONDS):
+            for replica in self.replicas:
+                replica.sample()
+
+    @property
+    def primary(self) -> Replica:
+        return self.pods.primary if self.pods and self.pods.holder else self.replicas[0]
+
+    @property
+    def mirror(self) -> Replica:
+        return next(each for each in self.replicas if each is not self.primary)
+
+    @property
+    def address(self) -> str:
+        """Where clients connect now."""
+        return (self.mirror if self._plan.via_mirror else self.primary).address
+
+    async def restart(self, replica: Replica) -> None:
+        """Send SIGKILL, and start it again."""
+        self._killed.add(replica)
+        await replica.kill()
+        if self.pods and replica is self.primary:
+            self.pods.shorten_lease()
+        await (self.pods.ensure_running(replica) if self.pods else replica.start())
+        self._killed.remove(replica)
+
+    def check(self) -> None:
+        """Assert that no replica has exceeded its memory limit, or exited without losing its lease."""
+        limit = self._plan.store["memory"]["limit"]
+        for number, replica in enumerate(self.replicas):
+            assert replica.peak <= limit, f"replica {number} used {replica.peak // MIB} MiB of {limit // MIB} MiB"
+            is_expected = replica.is_running or replica in self._killed or replica.is_deposed
+            assert is_expected, f"replica {number} exited with status {replica.running.status}"
+
+    async def watch(self, on_new_primary: Callable[[], None]) -> None:
+        """Call `check` until it fails, and report each restart or failover."""
+        known = self.primary.running
+        while True:
+            self.check()
+            if self.primary.running is not known:
+                known = self.primary.running
+                on_new_primary()
+            await asyncio.sleep(0.05)
+
+    def cpu_seconds(self) -> float:
+        """Return the CPU time of the running processes."""
+        fields = [Path(f"/proc/{each.pid}/stat").read_text().rpartition(")")[2].split() for each in self.replicas]
+        return sum(int(each[11]) + int(each[12]) for each in fields) / os.sysconf("SC_CLK_TCK")
