@@ -93,6 +93,29 @@ class NotAbove:
 
 
 @dataclass(frozen=True)
+class NotAboveReplicas:
+    """A number must not exceed that of the replicas: the primary and its `mirrors`."""
+
+    field: str
+    mirrors: str
+
+    @property
+    def text(self) -> str:
+        """Description for the reference page."""
+        return f"`{self.field}` must not exceed `{self.mirrors}` + 1."
+
+    def problems(self, value: Any) -> Iterator[Problem]:
+        """Yield an error if there are too few replicas."""
+        if get_field(value, self.field) > get_field(value, self.mirrors) + 1:
+            yield self.problem
+
+    @property
+    def problem(self) -> Problem:
+        """The error for a violation."""
+        return self.field, f"must not exceed {self.mirrors} + 1; lower it or raise {self.mirrors}"
+
+
+@dataclass(frozen=True)
 class NotEqual:
     """If both fields are set, their values must differ."""
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import socket
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -12,7 +13,7 @@ from typing import NoReturn
 
 import grpc
 import structlog
-from prometheus_client.metrics_core import Metric
+from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 
 from forebay.api.v1alpha1 import AccessRule, Store, StoreSpec
 from forebay.backup.export import BackupSource
@@ -30,16 +31,19 @@ from forebay.runtime.handlers import Handler
 from forebay.runtime.revisions import ResourceResult, with_violations
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor, finished
-from forebay.store.backing.queue_directory import DATA
+from forebay.store.backing.queue_directory import DATA, in_thread
 from forebay.store.catalogbackend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
+from forebay.store.degradation_log import log_degradations
 from forebay.store.errors import DeposedError
+from forebay.store.mirroring.disk_monitor import DiskMonitor
+from forebay.store.mirroring.minimum_replicas import GuardedHub, MinimumReplicas
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import INDEXES
 from forebay.store.servicemetrics import service_metrics
-from forebay.store.servicer import SERVICE, StoreServicer, add_to_server
+from forebay.store.servicer import RETRY_SECONDS, SERVICE, StoreServicer, add_to_server
 from forebay.store.sessions import HubOpener, QueueHub
-from forebay.store.standby import statefile
+from forebay.store.standby import outdated, statefile
 from forebay.store.standby.cluster import Cluster
 from forebay.store.standby.pod import Pod
 from forebay.store.standby.primary import Primary
@@ -70,7 +74,12 @@ class StoreService(BaseService[Store, Selection]):
         super().__init__(identity, directory, clock)
         self._open_hub = open_hub
         self._servicer = StoreServicer()
-        self._pod = Pod(cluster, Volume(directory, self.resource, self._clock), self._clock) if cluster else None
+        self._disk = DiskMonitor(directory)
+        self._minimum = MinimumReplicas(self._clock)
+        volume = Volume(directory, self.resource, self._clock, self._disk)
+        self._pod = Pod(cluster, volume, self._clock) if cluster else None
+        self._refusal: Degradation | None = None
+        """Why a Store without mirrors does not serve its data."""
         self._election: asyncio.Task[None] | None = None
         """Runs until this pod is the primary and serves. None if the Store has no mirrors."""
         self._handover: asyncio.Task[None] | None = None
@@ -95,6 +104,8 @@ class StoreService(BaseService[Store, Selection]):
     async def start(self, tasks: Supervisor) -> None:
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
         await super().start(tasks)
+        tasks.spawn("disk monitor", self._disk.run)
+        tasks.spawn("slowness log", partial(log_degradations, self._slowness))
         await self._lifecycle.start(tasks)
         await self._backups.start()
 
@@ -118,6 +129,8 @@ class StoreService(BaseService[Store, Selection]):
         """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
         self._applied = self._backend.store = store
         self._desired = desired
+        # Outside Kubernetes there are no mirrors, and the same manifest has to work.
+        self._minimum.require(store.spec.min_in_sync_replicas if self._pod or desired.from_kubernetes else 1)
         if self._pod:
             await self._pod.configure(store.spec)
             if store.spec.mirrors and not self._lifecycle.active and self._election is None:
@@ -126,7 +139,15 @@ class StoreService(BaseService[Store, Selection]):
         if self._election and self._backend.followers is None:
             return {}
         if not self._election and not self._lifecycle.active:
+            self._refusal = await in_thread(
+                partial(outdated.refusal, self.directory, store.spec.accept_outdated_replica)
+            )
+            self._servicer.standby = partial(_refused, self._refusal) if self._refusal else None
+            if self._refusal:
+                log.error("the data is not served", problem=self._refusal.message)
+                return {}
             await leave_cluster(self.directory)
+            self._minimum.count(1)
         return await self._lifecycle.apply(desired)
 
     def _unavailable(self) -> UnavailableError:
@@ -135,7 +156,8 @@ class StoreService(BaseService[Store, Selection]):
     async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> QueueHub:
         followers = self._backend.followers
         storage = self._pod.volume.replica.storage if self._pod and followers else None
-        hub = await self._open_hub(self.directory, spec, queues, self._tasks, self._clock, followers, storage)
+        opened = await self._open_hub(self.directory, spec, queues, self._tasks, self._clock, followers, storage)
+        hub = GuardedHub(opened, self._minimum)
         hub.on_blocked = self._servicer.block
         self._servicer.block(hub.blocked)
         self._servicer.hub = self._hub = hub
@@ -143,6 +165,8 @@ class StoreService(BaseService[Store, Selection]):
 
     async def _become_primary(self, pod: Pod) -> None:
         primary = await pod.elected()
+        primary.in_sync.on_copies = self._minimum.count
+        self._minimum.count(primary.in_sync.copies)
         self._tasks.spawn("replication", partial(_replicate, primary))
         self._backend.followers = primary.followers
         violations = await finished(self._lifecycle.apply(self._desired))
@@ -152,6 +176,8 @@ class StoreService(BaseService[Store, Selection]):
 
     def ready(self) -> bool:
         """Return whether calls succeed here. With mirrors, rollouts and evictions rely on it to mean "in sync"."""
+        if self._refusal or self._disk.stalled:
+            return False
         return self._pod.ready() if self._pod and self._election else True
 
     async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
@@ -165,6 +191,7 @@ class StoreService(BaseService[Store, Selection]):
 
     def quiesce(self) -> None:
         """Stop accepting work, and end streams once their pending responses have been sent."""
+        self._minimum.ended = True
         self._servicer.end()
         self._backups.end()
         if self._pod and self._election and not self._handover:
@@ -199,19 +226,34 @@ class StoreService(BaseService[Store, Selection]):
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
         metrics = service_metrics(self._hub.snapshot(), self._hub.list()) if self._hub else ()
-        return chain(metrics, self._lifecycle.report.collect(), self._pod.collect() if self._pod else ())
+        sync = GaugeMetricFamily(
+            "forebay_store_disk_sync_seconds",
+            "Duration of the slowest recent test sync, including one that has not returned.",
+            value=self._disk.worst_seconds,
+        )
+        return chain(metrics, [sync], self._lifecycle.report.collect(), self._pod.collect() if self._pod else ())
 
     def degradations(self) -> Sequence[Degradation]:
         """Return the problems that currently degrade the service."""
+        found = self._slowness()
+        mirrors = self._pod.degradations() if self._pod and self._election else ()
         if self._hub:
-            mirrors = self._pod.degradations() if self._pod and self._election else ()
-            return [*degradations(self._hub), *mirrors, *self._lifecycle.report.degradations()]
-        return self._pod.degradations() if self._pod and self._election else [NOT_CONFIGURED]
+            return [*found, *degradations(self._hub), *mirrors, *self._lifecycle.report.degradations()]
+        return [*found, *mirrors] if self._election else [*found, self._refusal or NOT_CONFIGURED]
+
+    def _slowness(self) -> list[Degradation]:
+        if self._pod:
+            return [*self._disk.degradations(self._pod.name), *self._pod.slow_mirrors()]
+        return self._disk.degradations("the Store")
 
     def access(self) -> Sequence[AccessRule]:
         """Return the Store's access rules, extended so that its pods may call each other."""
         rules = super().access()
         return (*rules, *self._pod.access()) if rules and self._pod else rules
+
+
+def _refused(refusal: Degradation) -> UnavailableError:
+    return UnavailableError(refusal.message, reason="REPLICA_OUTDATED", retry_after=RETRY_SECONDS)
 
 
 async def _replicate(primary: Primary) -> None:
@@ -232,7 +274,20 @@ def exit_immediately(problem: str) -> NoReturn:
     """
     log.critical("no longer the primary; exiting", problem=problem)
     sys.stderr.flush()
+    disconnect_sockets()
     os._exit(1)
+
+
+def disconnect_sockets() -> None:
+    """End all connections. Exiting does not, for as long as a thread waits for a stalled disk in the kernel."""
+    with suppress(OSError):
+        for descriptor in map(int, os.listdir("/proc/self/fd")):
+            with suppress(OSError):
+                connection = socket.socket(fileno=descriptor)
+                try:
+                    connection.shutdown(socket.SHUT_RDWR)
+                finally:
+                    connection.detach()
 
 
 _RESTORE = "check the disk, and restore a backup or republish the messages"

@@ -1229,6 +1229,22 @@ spec:
                 minimum: 0
                 maximum: 4
                 default: 0
+              minInSyncReplicas:
+                description: Replicas, including the primary, that must store a message before it is confirmed. While fewer
+                  are in sync, publishers are blocked and consumers continue. With 2 and two mirrors, no confirmed message
+                  depends on a single volume, and any one pod can be down. Like `mirrors`, it has no effect outside Kubernetes.
+                type: integer
+                minimum: 1
+                maximum: 5
+                default: 1
+              acceptOutdatedReplica:
+                description: Lets a Store without mirrors serve a volume that was a replica, and so may lack messages. Set
+                  it to the value in the `ReplicaOutdated` message, which applies to that data only.
+                type: string
+                maxLength: 32
+                x-kubernetes-validations:
+                - rule: self.matches("replica-[0-9a-z]+")
+                  message: expected the value in the ReplicaOutdated message, e.g. replica-3f2a9c1e
               access:
                 description: Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate
                   can call every method except `Apply` and `Plan`, which only the operator can call.
@@ -1274,6 +1290,9 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: set
             x-kubernetes-validations:
+            - rule: self.minInSyncReplicas <= self.mirrors + 1
+              message: must not exceed mirrors + 1; lower it or raise mirrors
+              fieldPath: .minInSyncReplicas
             - rule: '!(has(oldSelf.mirrors) && oldSelf.mirrors > 0) || (has(self.mirrors) && self.mirrors > 0)'
               message: cannot be reduced to 0 because the remaining pod may be missing messages; use 1 or more, or create
                 a new resource

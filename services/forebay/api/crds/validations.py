@@ -17,6 +17,7 @@ from forebay.api.rules import (
     HasPositivePattern,
     Immutable,
     NotAbove,
+    NotAboveReplicas,
     NotEqual,
     Problem,
     RequiredWhen,
@@ -104,6 +105,11 @@ def _(rule: NotAbove, model: type[Model]) -> Iterator[Validation]:
         cel.is_parsable(high, value),
     ]
     yield _validation(f"!({' && '.join(filter(None, needed))}) || {cel.not_above(low, high, value)}", rule.problem)
+
+
+@rule_validations.register
+def _(rule: NotAboveReplicas, model: type[Model]) -> Iterator[Validation]:
+    yield _validation(f"self.{rule.field} <= self.{rule.mirrors} + 1", rule.problem)
 
 
 @rule_validations.register

@@ -5,12 +5,12 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, NotAbove, NotEqual, Rule, StaysPositive, Transition
+from forebay.api.rules import Distinct, NotAbove, NotAboveReplicas, NotEqual, Rule, StaysPositive, Transition
 from forebay.api.v1alpha1.metadata import Resource, ServiceMetadata
 from forebay.api.v1alpha1.service import Access, ClientName, GrpcListener, HealthListener, Port, ServerTls
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
 from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
-from forebay.api.values import Duration, Integer, Number, Size
+from forebay.api.values import Duration, Integer, Number, Size, Text
 
 
 class StoreGrpcListener(GrpcListener):
@@ -107,10 +107,15 @@ class IndexStorage(StrEnum):
 IndexPlace = IndexStorage  # Former name, kept for compatibility.
 
 
+ReplicaName = Annotated[
+    str, Text(r"replica-[0-9a-z]+", "the value in the ReplicaOutdated message, e.g. replica-3f2a9c1e", 32)
+]
+
+
 class StoreSpec(ServiceSpec):
     """Desired state of a Store."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"),)
+    rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), NotAboveReplicas("minInSyncReplicas", "mirrors"))
     transitions: ClassVar[tuple[Transition, ...]] = (
         StaysPositive("mirrors", "the remaining pod may be missing messages"),
     )
@@ -137,6 +142,15 @@ class StoreSpec(ServiceSpec):
     mirrors: Annotated[int, Integer(0, 4, "pods")] = 0
     """Additional pods that replicate the Store, one of which takes over when the primary stops. A message is confirmed
     once every in-sync replica has stored it. Requires Kubernetes."""
+    min_in_sync_replicas: Annotated[int, Integer(1, 5, "replicas")] = 1
+    """Replicas, including the primary, that must store a message before it is confirmed.
+
+    While fewer are in sync, publishers are blocked and consumers continue. With 2 and two mirrors, no confirmed message
+    depends on a single volume, and any one pod can be down. Like `mirrors`, it has no effect outside Kubernetes.
+    """
+    accept_outdated_replica: ReplicaName | None = None
+    """Lets a Store without mirrors serve a volume that was a replica, and so may lack messages. Set it to the value in
+    the `ReplicaOutdated` message, which applies to that data only."""
     access: Access = ()
     """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
     method except `Apply` and `Plan`, which only the operator can call."""

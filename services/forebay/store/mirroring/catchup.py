@@ -21,7 +21,7 @@ from forebay.store.mirroring.steps import Step
 
 BATCH_MESSAGES = 512
 BATCH_BYTES = 1 << 20
-WINDOW_BYTES = 8 << 20
+WINDOW_BYTES = 4 << 20
 """Unanswered bytes above which copying waits. It is below the window of commits, which have priority."""
 END = 1 << 64
 
@@ -64,6 +64,7 @@ class CatchUp:
 
     def __init__(self, followers: Followers, inventory: pb.FollowResponse) -> None:
         self.full_copy = inventory.full_copy
+        self.accepts_pieces = inventory.accepts_pieces
         self.copied_bytes = 0
         self._followers = followers
         self._restarts = followers.restarts
@@ -157,7 +158,7 @@ class CatchUp:
         size = sum(run.octets for run in held)
         self.copied_bytes += size
         self._followers.catch_up_bytes += size
-        self._followers.in_sync.send(link, Step(contents=changes.contents(held), changes=copied))
+        self._followers.in_sync.send(link, Step(contents=list(changes.contents(held)), changes=copied))
 
     def _index(self, uid: str, number: int) -> QueueIndex | None:
         return find_index(self._followers.queues, uid, number)

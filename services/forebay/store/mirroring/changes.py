@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
 from itertools import compress, groupby
 
-from forebay.msgstore import QueueIndex
+from forebay.msgstore import Put, QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.run import Arrival, Run, Span
@@ -49,12 +49,12 @@ def copied(uid: str, run: Run) -> Iterator[pb.QueueChange]:
     yield change
 
 
-def contents(runs: Iterable[Run]) -> Iterator[pb.MirrorContent]:
+def contents(runs: Iterable[Run]) -> Iterator[Put]:
     """Yield those contents of copied messages that belong in the message store."""
     for run in runs:
         if run.persistent and run.stored and run.contents is not None:
             for id, data in compress(zip(run.ids, run.contents, strict=True), run.stored):
-                yield pb.MirrorContent(id=id, data=data)
+                yield Put(id, (data,))
 
 
 def acknowledged(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:

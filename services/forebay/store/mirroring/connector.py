@@ -18,8 +18,9 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.status import from_rpc_error
 from forebay.store.errors import DeposedError
 from forebay.store.mirroring.catchup import CatchUp
+from forebay.store.mirroring.disk_monitor import DiskMonitor
 from forebay.store.mirroring.followers import Followers
-from forebay.store.mirroring.link import Link, LinkError, ReplicateCall
+from forebay.store.mirroring.link import Link, LinkError, ReplicateCall, answer_timeout
 from forebay.store.mirroring.steps import Step
 
 log = structlog.stdlib.get_logger(__name__)
@@ -27,6 +28,8 @@ log = structlog.stdlib.get_logger(__name__)
 RETRY = BackoffSettings(first=0.1, longest=2.0)
 HANDSHAKE_SECONDS = 30.0
 """Timeout of each answer in the handshake."""
+STEP_SYNCS = 4
+"""Syncs that a mirror may need for one step."""
 STALE_EPOCH = "STALE_EPOCH"
 """The reason with which a mirror refuses a primary that has been replaced."""
 
@@ -39,6 +42,8 @@ The stub's `Replicate` takes serialised requests.
 
 class Source(Protocol):
     """The primary's own replica."""
+
+    disk: DiskMonitor
 
     async def size(self) -> int:
         """Return the disk space that a copy needs, in bytes."""
@@ -105,7 +110,7 @@ class Connector:
             except (LinkError, OSError) as error:
                 self._report(name, str(error) or "the handshake timed out")
             link = self._in_sync.links.get(name)
-            # A healthy stream also ends, at the server's maximum connection age.
+            # A healthy stream also ends when its connection is reset.
             was_healthy = bool(link and 0 < link.complete_at <= link.answered and not link.stalled)
             self._in_sync.disconnected(name, may_rejoin=was_healthy)
             if was_healthy:
@@ -133,6 +138,9 @@ class Connector:
             epoch=term.epoch, primary=term.holder, relaxed=relaxed, cluster=term.cluster, queues=self._followers.queues
         )
         inventory = await ask(pb.FollowRequest(begin=begin))
+        if inventory.sync_seconds * STEP_SYNCS > answer_timeout(self._source.disk):
+            # It would join, hold up every commit until it times out, and join again.
+            raise LinkError("its disk is too slow")
         if inventory.full_copy:
             await ask(pb.FollowRequest(required_bytes=await self._source.size()))
         catch_up = CatchUp(self._followers, inventory)
@@ -143,7 +151,8 @@ class Connector:
 
     async def _stream(self, name: str, call: ReplicateCall, catch_up: CatchUp) -> None:
         self._check_damage()
-        link = self._in_sync.links[name] = Link(name, call, self._clock, self._in_sync.notify)
+        link = self._in_sync.links[name] = Link(name, call, self._clock, self._source.disk, self._in_sync.notify)
+        link.accepts_pieces = catch_up.accepts_pieces
         running = asyncio.ensure_future(link.run())
         try:
             catch_up.begin(link)

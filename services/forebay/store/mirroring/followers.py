@@ -52,11 +52,12 @@ class Followers:
         """Send the changes of a commit, with the bodies that it writes."""
         self._writing = list(puts)
         if self.pending or puts:
-            self.in_sync.broadcast(steps.Step(contents=steps.to_contents(puts), changes=self.pending))
+            self.in_sync.broadcast(steps.Step(contents=self._writing, changes=self.pending))
             self.pending.clear()
 
     async def commit(self) -> None:
         """Return when every in-sync mirror has stored what was sent."""
+        self._writing = ()
         await self.in_sync.commit()
 
     async def replicate_catalog(self, content: bytes) -> None:
@@ -77,5 +78,6 @@ class Followers:
         found = await self._bodies.fetch(ids)
         if None not in found:
             return found
-        unwritten = {content.id: content.data for content in steps.to_contents(writing)}
+        wanted = set(ids)
+        unwritten = {put.id: b"".join(put.parts) for put in writing if put.id in wanted}
         return [unwritten.get(id) if body is None else body for id, body in zip(ids, found, strict=True)]

@@ -19,9 +19,10 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import LeaseError
 from forebay.runtime.lease import LeaseSettings
 from forebay.store.errors import DeposedError
+from forebay.store.mirroring.delays import Delays
 from forebay.store.mirroring.lease import LeaseState, Position, StoreLease
 from forebay.store.mirroring.link import Link
-from forebay.store.mirroring.steps import Step
+from forebay.store.mirroring.steps import Request, Step
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -31,7 +32,7 @@ REJOIN_SECONDS = 2.0
 """Time that commits wait for a member to reconnect and catch up before it is removed."""
 LEASE_SAFE_FRACTION = LeaseSettings.safe_part
 """Fraction of the Lease's duration that a primary without in-sync mirrors relies on."""
-WINDOW_BYTES = 32 << 20
+WINDOW_BYTES = 16 << 20
 """Commits slow down to the pace of a mirror that is catching up once it is this far behind."""
 
 Save = Callable[[Position, pb.ReplicaSetRecord], Awaitable[None]]
@@ -45,6 +46,9 @@ class InSyncSet:
         self.term = lease.record
         """This primary's name, epoch and cluster."""
         self.links: dict[str, Link] = {}
+        self.delays = Delays(clock)
+        self.on_copies: Callable[[int], None] = lambda _: None
+        """Called with `copies` whenever it may have changed, before any commit can depend on that."""
         self._lease = lease
         self._save = save
         self._clock = clock
@@ -55,6 +59,7 @@ class InSyncSet:
         self._floor = self.term.floor
         self._step = self._last_change = self._last_membership = self._saved = self._stable = 0
         self._checkpoint = pb.FollowRequest()
+        self._uncommitted_bytes = 0
         self._unverified_until = 0
         """After the Lease was lost: the checkpoint that proves that no member follows a newer primary."""
         self._valid_until = clock.monotonic() + lease.seconds * LEASE_SAFE_FRACTION
@@ -77,6 +82,12 @@ class InSyncSet:
         return self.term.holder, *(name for name in recorded if name in self.links and self.links[name].in_sync)
 
     @property
+    def copies(self) -> int:
+        """The number of replicas that hold every commit, and that the Lease lists."""
+        recorded = self._lease.record.members
+        return 1 + sum(name in recorded for name in self._listed[1:])
+
+    @property
     def has_successor(self) -> bool:
         """Whether the Lease lists a mirror."""
         return len(self._lease.record.members) > 1
@@ -94,19 +105,31 @@ class InSyncSet:
     def broadcast(self, step: Step) -> None:
         """Send a step to all mirrors. The next commit includes it."""
         self._last_change = self._send(self.links.values(), step)
+        self._uncommitted_bytes += max((link.last_step_bytes for link in self.links.values()), default=0)
 
     def _send(self, links: Collection[Link], step: Step) -> int:
         self._step += 1
         step.last.step = self._step
-        requests = step.encode() if links else []
+        encoded: dict[bool, list[Request]] = {}
         for link in links:
-            link.send(self._step, requests)
+            if link.accepts_pieces not in encoded:
+                encoded[link.accepts_pieces] = step.encode(pieces=link.accepts_pieces)
+            link.send(self._step, encoded[link.accepts_pieces])
         return self._step
 
     async def commit(self) -> None:
         """Return when every member has stored all changes so far. After a handover, wait for `close`."""
-        step = self._last_change
-        await self.until(lambda: self._closed or self._is_committed(step))
+        step, began = self._last_change, self._clock.monotonic()
+        size, self._uncommitted_bytes = self._uncommitted_bytes, 0
+        waited: dict[str, float] = {}
+        while not (self._closed or self._is_committed(step)):
+            behind = [name for name, link in self.links.items() if self._holds_up(link, step)]
+            await self._changed.wait()
+            waited.update(dict.fromkeys(behind, self._clock.monotonic() - began))
+        self.delays.record(waited, size)
+
+    def _holds_up(self, link: Link, step: int) -> bool:
+        return link.unanswered_bytes > WINDOW_BYTES or (link.answered < step and link.name in self._awaited)
 
     def _is_committed(self, step: int) -> bool:
         return (
@@ -134,6 +157,7 @@ class InSyncSet:
                 self._lease_due.set()
             self._stable, self._floor = step, Position(self.term.epoch, step)
             self._listed = tuple(self._checkpoint.checkpoint.members)
+        self.on_copies(self.copies)
         self._changed.set()
         self._changed = asyncio.Event()
 
@@ -162,7 +186,7 @@ class InSyncSet:
         step = self._send([link for link in self.links.values() if link is not joining], Step(self._checkpoint))
         if joining:
             joining.complete_at = step
-            joining.send(step, [pb.FollowRequest(checkpoint=record, step=step, complete=True).SerializeToString()])
+            joining.send(step, Step(pb.FollowRequest(checkpoint=record, step=step, complete=True)).encode())
         self._save_due.set()
 
     async def run(self) -> None:
@@ -186,6 +210,8 @@ class InSyncSet:
             request = self._checkpoint
             await self._save(Position(self.term.epoch, request.step), request.checkpoint)
             self._saved = request.step
+            if any(deadline <= self._clock.monotonic() for deadline in self._awaited.values()):
+                self._lease_due.set()
             self.notify()
 
     # The Lease
@@ -205,7 +231,9 @@ class InSyncSet:
     async def _renew(self) -> None:
         """Write the Lease without the failed members. Only once that has succeeded do commits stop waiting for them."""
         began = self._clock.monotonic()
-        failed = [name for name, deadline in self._awaited.items() if deadline <= began]
+        # While its own disk holds commits up, the primary gains nothing by a removal, and may lose its successors.
+        saved = self._saved == self._checkpoint.step
+        failed = [name for name, deadline in self._awaited.items() if saved and deadline <= began]
         try:
             recorded = await self._write(failed)
         except LeaseError as error:

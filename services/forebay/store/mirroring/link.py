@@ -10,9 +10,18 @@ from grpc.aio import AioRpcError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.status import from_rpc_error
+from forebay.store.mirroring.disk_monitor import DiskMonitor
+from forebay.store.mirroring.steps import Request
 
 STALL_SECONDS = 5.0
 """A mirror has failed if it leaves a step unanswered for this long."""
+STALL_SYNCS = 8
+"""It has the time for this many syncs of the primary's own disk, if that is longer: all disks may be equally slow."""
+
+
+def answer_timeout(disk: DiskMonitor) -> float:
+    """Return the seconds in which a mirror has to answer, given the primary's disk."""
+    return max(STALL_SECONDS, STALL_SYNCS * disk.worst_seconds)
 
 
 class LinkError(Exception):
@@ -38,9 +47,12 @@ class ReplicateCall(Protocol):
 class Link:
     """Sends steps in order, and tracks the answers while `run` is running."""
 
-    def __init__(self, name: str, call: ReplicateCall, clock: Clock, on_change: Callable[[], None]) -> None:
-        """`on_change` is called after each answer, and after the failure."""
+    def __init__(
+        self, name: str, call: ReplicateCall, clock: Clock, disk: DiskMonitor, on_change: Callable[[], None]
+    ) -> None:
+        """`disk` is the primary's. `on_change` is called after each answer, and after the failure."""
         self.name = name
+        self.accepts_pieces = False
         self.failure = ""
         self.stalled = False
         """It failed because the mirror stopped answering."""
@@ -49,10 +61,12 @@ class Link:
         self.complete_at = 0
         """The step with which the mirror has everything; 0 while it is catching up."""
         self.unanswered_bytes = 0
+        self.last_step_bytes = 0
         self._call = call
         self._clock = clock
+        self._disk = disk
         self._on_change = on_change
-        self._queue: deque[bytes] = deque()
+        self._queue: deque[Request] = deque()
         self._unanswered: deque[tuple[int, int]] = deque()
         """Steps with their sizes."""
         self._waiting_since = 0.0
@@ -64,9 +78,9 @@ class Link:
         """Whether the mirror has acknowledged that it is complete, and is still connected."""
         return 0 < self.complete_at <= self.answered and not self.failure
 
-    def send(self, step: int, requests: Sequence[bytes]) -> None:
-        """Queue the serialised requests of a step."""
-        size = sum(map(len, requests))
+    def send(self, step: int, requests: Sequence[Request]) -> None:
+        """Queue the requests of a step."""
+        size = self.last_step_bytes = sum(sum(map(len, request)) for request in requests)
         if not self._unanswered:
             self._waiting_since = self._clock.monotonic()
         self.sent = step
@@ -100,7 +114,7 @@ class Link:
             await self._queued.wait()
             self._queued.clear()
             while self._queue:
-                await self._call.write(self._queue.popleft())
+                await self._call.write(b"".join(self._queue.popleft()))
 
     async def _read(self) -> None:
         while isinstance(response := await self._call.read(), pb.FollowResponse):
@@ -112,10 +126,11 @@ class Link:
 
     async def _watch(self) -> None:
         # Ticks are counted, so that a pause of this process is not blamed on the mirror.
-        ticks, since = 0, self._waiting_since
-        while ticks < STALL_SECONDS:
+        waited, since = 0.0, self._waiting_since
+        while waited < STALL_SECONDS:
             await self._clock.sleep(1.0)
-            ticks = ticks + 1 if self._unanswered and since == self._waiting_since else 0
+            tick = 0.0 if self._disk.stalled else STALL_SECONDS / answer_timeout(self._disk)
+            waited = waited + tick if self._unanswered and since == self._waiting_since else 0.0
             since = self._waiting_since
         self.stalled = True
         raise LinkError(f"no answer for {STALL_SECONDS:g} s")

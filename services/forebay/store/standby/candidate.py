@@ -6,10 +6,8 @@ from contextlib import suppress
 from uuid import uuid4
 
 import structlog
-from grpc.aio import AioRpcError
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.cancellation import cancellable
 from forebay.runtime.errors import FailedPreconditionError, LeaseError, UnavailableError
 from forebay.store.mirroring.lease import LeaseState
 from forebay.store.standby import election
@@ -122,13 +120,7 @@ class Candidate:
             timeout = AFTER_FAILURE_SECONDS
         else:
             timeout = MEMBER_SECONDS if fence_epoch or name in record.members[1:] else NON_MEMBER_SECONDS
-        with suppress(AioRpcError), cancellable():
-            async with self._cluster.stub(name) as stub:
-                response: pb.GetReplicaResponse = await stub.GetReplica(
-                    pb.GetReplicaRequest(fence_epoch=fence_epoch), timeout=timeout
-                )
-                return response.replica
-        return None
+        return await self._cluster.replica(name, timeout, fence_epoch)
 
     async def _take_over(
         self, decision: Decision, replicas: Sequence[pb.ReplicaStatus], *, forced: bool = False

@@ -1,13 +1,15 @@
 """Describes how the pods of a Store reach each other."""
 
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 
 import grpc
+from grpc.aio import AioRpcError
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
+from forebay.runtime.cancellation import cancellable
 from forebay.runtime.channel import ClientChannel
 from forebay.store.mirroring.lease import StoreLease
 
@@ -38,6 +40,16 @@ class Cluster:
             yield _stub(channel.get())
         finally:
             await channel.close()
+
+    async def replica(self, name: str, seconds: float, fence_epoch: int = 0) -> pb.ReplicaStatus | None:
+        """Return the status of a pod's replica, or None if it does not answer within `seconds`."""
+        with suppress(AioRpcError), cancellable():
+            async with self.stub(name) as stub:
+                response: pb.GetReplicaResponse = await stub.GetReplica(
+                    pb.GetReplicaRequest(fence_epoch=fence_epoch), timeout=seconds
+                )
+                return response.replica
+        return None
 
 
 def _stub(channel: grpc.aio.Channel) -> MirrorServiceStub:

@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.store.mirroring.disk_monitor import FAILING_SECONDS, FASTER
 from forebay.store.mirroring.lease import LeaseState, Position
 
 
@@ -71,7 +72,20 @@ def _choose(
         return Decision(problem=f"no in-sync replica is usable: {reasons}")
     by_name = sorted(intact, key=lambda each: each.name)
     ranked = sorted(by_name, key=lambda each: (_position(each), each.verified, each.available), reverse=True)
+    # Each of them has every confirmed message, so a working disk counts for more than the position.
+    too_slow = max(FAILING_SECONDS, FASTER * min(each.sync_seconds for each in intact))
+    ranked.sort(key=lambda each: each.sync_seconds >= too_slow)
     return Decision(tuple(each.name for each in ranked), floor)
+
+
+def has_faster_successor(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus], sync_seconds: float) -> bool:
+    """Return whether one of these mirrors could be elected, and has a much faster disk than the primary's."""
+    if not (mirrors and lease.members):
+        return False
+    eligible = decide(lease, mirrors, lease.members).eligible
+    return any(
+        each.name in eligible and each.available and each.sync_seconds * FASTER <= sync_seconds for each in mirrors
+    )
 
 
 def risks(own: pb.ReplicaStatus, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> list[str]:

@@ -15,6 +15,7 @@ from forebay.runtime.errors import FailedPreconditionError, LeaseError, Resource
 from forebay.runtime.tasks import finished
 from forebay.store.mirroring.connector import STALE_EPOCH
 from forebay.store.mirroring.lease import LeaseState, StoreLease
+from forebay.store.mirroring.steps import ReceivedStep
 from forebay.store.standby.replica import Replica
 from forebay.store.standby.volume import Volume, boot_id
 
@@ -72,6 +73,7 @@ class Mirror:
             messages=volume.replica.messages,
             verified=volume.verified,
             available=self.available,
+            sync_seconds=volume.disk.worst_seconds,
         )
 
     @property
@@ -146,10 +148,10 @@ class Mirror:
                 return
             await finished(volume.discard_incoming())
             await self._promise(begin, cluster=begin.cluster, incomplete=volume.state.incomplete or self._is_blank())
-            await respond(pb.FollowResponse(queues=volume.replica.inventory()))
+            await respond(self._inventory(volume.replica))
             async for step in self._steps(volume.replica, requests, respond):
                 await finished(self._apply(begin, step))
-                await respond(pb.FollowResponse(step=step[-1].step))
+                await respond(pb.FollowResponse(step=step.last.step))
                 await volume.replica.checkpoint()
 
     async def follow_legacy(self, begin: pb.FollowBegin, requests: Requests, respond: Respond) -> None:
@@ -160,13 +162,21 @@ class Mirror:
             volume = self.volume
             copy = await finished(volume.incoming(""))
             async for step in self._steps(copy, requests, respond):
-                await finished(copy.apply(step, sync=not begin.relaxed or step[-1].complete))
-                if step[-1].complete:
+                await finished(copy.apply(step, sync=not begin.relaxed or step.last.complete))
+                if step.last.complete:
                     state = pb.ReplicaState(epoch=begin.epoch, unsynced_boot=boot_id() if begin.relaxed else "")
                     await finished(volume.commit_incoming(state, retain=bool(volume.state.cluster)))
                     self._complete, self._in_sync_at = True, self._clock.monotonic()
-                await respond(pb.FollowResponse(step=step[-1].step))
+                await respond(pb.FollowResponse(step=step.last.step))
                 await copy.checkpoint()
+
+    def _inventory(self, replica: Replica) -> pb.FollowResponse:
+        return pb.FollowResponse(
+            queues=replica.inventory(),
+            full_copy=replica is not self.volume.replica,
+            accepts_pieces=True,
+            sync_seconds=self.volume.disk.worst_seconds,
+        )
 
     def _check_epoch(self, begin: pb.FollowBegin) -> None:
         state = self.volume.state
@@ -241,11 +251,9 @@ class Mirror:
         self.disk_problem = f"{self._name} cannot be replicated to, because {cause}: raise spec.storage.size"
         return ResourceExhaustedError(self.disk_problem, reason="REPLICA_DISK_FULL")
 
-    async def _steps(
-        self, replica: Replica, requests: Requests, respond: Respond
-    ) -> AsyncIterator[list[pb.FollowRequest]]:
-        """Answer the handshake, and yield the requests of each step."""
-        step: list[pb.FollowRequest] = []
+    async def _steps(self, replica: Replica, requests: Requests, respond: Respond) -> AsyncIterator[ReceivedStep]:
+        """Answer the handshake, and yield each step."""
+        step = ReceivedStep()
         async for request in requests:
             self._heard_at = self._clock.monotonic()
             if self._complete:
@@ -257,13 +265,13 @@ class Mirror:
                     raise self._disk_full(f"a full copy beside its present data needs {missing} more bytes")
                 await respond(pb.FollowResponse())
             else:
-                step.append(request)
+                step.add(request)
                 if request.step:
                     yield step
-                    step = []
+                    step.release()
 
-    async def _apply(self, begin: pb.FollowBegin, step: list[pb.FollowRequest]) -> None:
-        volume, last = self.volume, step[-1]
+    async def _apply(self, begin: pb.FollowBegin, step: ReceivedStep) -> None:
+        volume, last = self.volume, step.last
         is_checkpoint = last.HasField("checkpoint") and (self._complete or last.complete)
         if last.repair and not volume.state.incomplete:
             await volume.save(incomplete=True)
@@ -282,12 +290,12 @@ class Mirror:
         if volume.state.cluster == begin.cluster:
             await volume.save(epoch=begin.epoch)
         copy = await finished(volume.incoming(begin.cluster))
-        await respond(pb.FollowResponse(queues=copy.inventory(), full_copy=True))
+        await respond(self._inventory(copy))
         async for step in self._steps(copy, requests, respond):
             await finished(copy.apply(step, sync=False))
-            await respond(pb.FollowResponse(step=step[-1].step))
+            await respond(pb.FollowResponse(step=step.last.step))
             await copy.checkpoint()
-            if step[-1].complete:
+            if step.last.complete:
                 await finished(self._swap(begin, retain=retain))
                 return
 

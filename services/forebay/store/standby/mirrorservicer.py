@@ -6,7 +6,7 @@ import grpc
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceServicer, add_MirrorServiceServicer_to_server
-from forebay.runtime.errors import InvalidArgumentError, PermissionDeniedError
+from forebay.runtime.errors import InvalidArgumentError, PermissionDeniedError, UnavailableError
 from forebay.runtime.handlers import Context
 from forebay.runtime.tasks import finished
 from forebay.store.standby.candidate import Candidate
@@ -43,6 +43,9 @@ class MirrorServicer(MirrorServiceServicer):
     async def GetReplica(self, request: pb.GetReplicaRequest, context: Context) -> pb.GetReplicaResponse:  # noqa: N802
         """See the proto."""
         self._admit(context)
+        if self._candidate.won and self._mirror.volume.disk.stalled:
+            # If it stalled before it began to renew the Lease, its claim would prevent every election.
+            raise UnavailableError("the disk of this pod is stalled")
         if request.fence_epoch and self._mirror.volume.is_open and not self._candidate.won:
             await self._mirror.fence(request.fence_epoch)
         replica = self._mirror.status()

@@ -26,6 +26,7 @@ class Pod:
     """Connects the roles of a pod, and reports on them."""
 
     def __init__(self, cluster: Cluster, volume: Volume, clock: Clock) -> None:
+        self.name = cluster.name
         self.volume = volume
         self.forwarder = forwarding.Forwarder(cluster.name, cluster.connect)
         self.mirror = Mirror(cluster.name, volume, cluster.lease, clock, self.forwarder.set_primary)
@@ -99,6 +100,12 @@ class Pod:
             found.append(Degradation("DivergedDataRetained", f"{problem}: recover what you need, then delete it"))
         return found
 
+    def slow_mirrors(self) -> list[Degradation]:
+        """Report the mirrors that delay commits, if this pod is the primary."""
+        names = self.primary.in_sync.delays.slow() if self.primary else ()
+        problem = f"confirms are delayed by {', '.join(names)}: check the disk, the network and the CPU there"
+        return [Degradation("MirrorSlow", problem)] if names else []
+
     def _as_primary(self, primary: Primary) -> Iterable[Degradation]:
         if not primary.in_sync.can_commit:
             problem = "confirms are paused: no mirror is in sync, and the Lease cannot be renewed"
@@ -134,3 +141,11 @@ class Pod:
                 "Bytes of messages sent to mirrors that were catching up.",
                 value=self.primary.followers.catch_up_bytes,
             )
+            waits = CounterMetricFamily(
+                "forebay_store_mirror_wait_seconds",
+                "Time that commits waited for a mirror after the primary had stored them.",
+                labels=["mirror"],
+            )
+            for name, seconds in self.primary.in_sync.delays.seconds.items():
+                waits.add_metric([name], seconds)
+            yield waits

@@ -9,7 +9,9 @@ from forebay.store.mirroring.connector import Connector
 from forebay.store.mirroring.followers import Followers
 from forebay.store.mirroring.insync import HEARTBEAT_SECONDS, InSyncSet
 from forebay.store.mirroring.lease import Position
+from forebay.store.standby.candidate import MEMBER_SECONDS
 from forebay.store.standby.cluster import Cluster
+from forebay.store.standby.election import has_faster_successor
 from forebay.store.standby.volume import Volume
 
 
@@ -20,6 +22,7 @@ class Primary:
         self.in_sync = InSyncSet(cluster.lease, self._save, clock)
         self.followers = Followers(self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog)
         self.connector = Connector(self.followers, volume, cluster.stub, clock)
+        self._cluster = cluster
         self._volume = volume
         self._clock = clock
         self._tasks: list[asyncio.Task[None]] = []
@@ -27,7 +30,8 @@ class Primary:
     async def run(self) -> None:
         """Return after `hand_over`. Raises `DeposedError`, in a group."""
         async with asyncio.TaskGroup() as group:
-            self._tasks = [group.create_task(work()) for work in (self.in_sync.run, self.connector.run, self._watch)]
+            works = self.in_sync.run, self.connector.run, self._watch_damage, self._watch_disk
+            self._tasks = [group.create_task(work()) for work in works]
 
     async def hand_over(self) -> None:
         """Stop committing and release the Lease. The end of their streams makes the mirrors elect a successor."""
@@ -39,9 +43,22 @@ class Primary:
     async def _save(self, position: Position, record: pb.ReplicaSetRecord) -> None:
         await self._volume.save(position=position.message(), in_sync=record, suspect=False)
 
-    async def _watch(self) -> None:
+    async def _watch_damage(self) -> None:
         while not self.connector.must_step_down:
             await self._clock.sleep(HEARTBEAT_SECONDS)
         await self.in_sync.hand_over()
         await self._volume.save(damaged=True)
         raise DeposedError("the primary's data is damaged, so a mirror takes over and repairs it")
+
+    async def _watch_disk(self) -> None:
+        while not (self._volume.disk.failing and await self._has_faster_successor()):
+            await self._clock.sleep(HEARTBEAT_SECONDS)
+        await self.in_sync.hand_over()
+        raise DeposedError("the primary's disk is stalled or very slow, so a mirror takes over")
+
+    async def _has_faster_successor(self) -> bool:
+        lease, disk = self._cluster.lease, self._volume.disk
+        mirrors = await asyncio.gather(
+            *(self._cluster.replica(name, MEMBER_SECONDS) for name in lease.record.members[1:])
+        )
+        return disk.failing and has_faster_successor(lease.record, list(filter(None, mirrors)), disk.worst_seconds)

@@ -22,6 +22,7 @@ from forebay.store.backing.queue_directory import in_thread
 from forebay.store.mirroring.catchup import find_index, message_id
 from forebay.store.mirroring.changes import EMBEDDED_ID, marks_digest
 from forebay.store.mirroring.ranges import chunks, held_by
+from forebay.store.mirroring.steps import ReceivedStep
 from forebay.store.queueing.storage import Storage
 
 ID_BYTES = len(EMBEDDED_ID)
@@ -105,25 +106,24 @@ class Replica:
         )
 
     # Changes
-    async def apply(self, step: Sequence[pb.FollowRequest], *, sync: bool) -> None:
-        """Apply the requests of one step. `sync` makes it durable, with all steps before it."""
-        changes = [change for request in step for change in request.changes]
+    async def apply(self, step: ReceivedStep, *, sync: bool) -> None:
+        """Apply a step. `sync` makes it durable, with all steps before it."""
         self.failed = True
         # Bodies are durable before an index refers to them.
-        if puts := self._puts(changes, {content.id: content.data for request in step for content in request.contents}):
+        if puts := self._puts(step.changes, step.bodies):
             try:
                 await self.storage.persistent.put(puts)
             except DiskFullError:
                 self.failed = False  # nothing has changed
                 raise
-        for change in changes:
+        for change in step.changes:
             await self._change(change)
         await self._write(sync=sync)
-        if catalog := step[-1].catalog:
+        if catalog := step.last.catalog:
             await in_thread(lambda: catalog_file.write(self.directory, catalog))
         self.failed = False
 
-    def _puts(self, changes: Sequence[pb.QueueChange], bodies: dict[bytes, bytes]) -> list[Put]:
+    def _puts(self, changes: Sequence[pb.QueueChange], bodies: dict[bytes, list[bytes]]) -> list[Put]:
         """Return the bodies of new messages, with a reference for each queue."""
         references: Counter[bytes] = Counter()
         for change in changes if bodies else ():
@@ -131,7 +131,7 @@ class Replica:
                 entries, index = change.published, find_index(self.queues, change.uid, change.level)
                 held = _held(index, range(entries.first, entries.first + len(entries.sizes)))
                 references.update(id for id, known in zip(_split(entries.ids), held, strict=True) if not known)
-        return [Put(id, (bodies[id],), count) for id, count in references.items() if id in bodies]
+        return [Put(id, bodies[id], count) for id, count in references.items() if id in bodies]
 
     async def _change(self, change: pb.QueueChange) -> None:
         kind, index = change.WhichOneof("change"), find_index(self.queues, change.uid, change.level)

@@ -19,6 +19,7 @@ from forebay.runtime.changes import Identity
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
 from forebay.store.backing.queue_directory import DATA, QUEUES, in_thread
+from forebay.store.mirroring.disk_monitor import DiskMonitor
 from forebay.store.standby import statefile
 from forebay.store.standby.replica import Replica
 
@@ -41,8 +42,9 @@ class Volume:
     Methods raise `MessageStoreError` or `OSError`. Only `save` may be called while another one is running.
     """
 
-    def __init__(self, directory: Path, service: Identity, clock: Clock) -> None:
+    def __init__(self, directory: Path, service: Identity, clock: Clock, disk: DiskMonitor) -> None:
         self.directory = directory
+        self.disk = disk
         self.index_location = IndexStorage.MEMORY
         self.state = pb.ReplicaState()
         self.is_open = False

@@ -1,10 +1,10 @@
 """Fakes of gRPC between pods, and of the API server's Lease."""
 
 import asyncio
+import json
 from collections import deque
 from contextlib import suppress
 from contextvars import Context
-from copy import deepcopy
 
 import grpc
 from grpc.aio import EOF, AioRpcError, Metadata
@@ -29,6 +29,8 @@ class Network:
         self.nodes = {}
         self.cut = set()
         """Pairs of names, from and to."""
+        self.latency = {}
+        """Additional seconds for everything that is sent to a pod, by its name."""
         self.calls = {}
         self.sent_bytes = 0
 
@@ -56,7 +58,7 @@ class Pipe:
     def send(self, action):
         self._travelling.append(action)
         if len(self._travelling) == 1:
-            self._schedule(self._network.delay())
+            self._schedule(self._network.delay() + self._network.latency.get(self._way[1], 0))
 
     def put(self, item):
         self.send(lambda: self.received.put_nowait(item))
@@ -199,17 +201,21 @@ class ApiServer:
         if method != "POST" and self.lease is None:
             return ApiResponse(404, {})
         if method == "GET":
-            return ApiResponse(200, deepcopy(self.lease))
+            return ApiResponse(200, _copy(self.lease))
         if self.lease and body["metadata"].get("resourceVersion") != str(self._version):
             return ApiResponse(409, {})
         self._version += 1
         self.lease = {**body, "metadata": {**body["metadata"], "resourceVersion": str(self._version)}}
         if note := body["metadata"]["annotations"][NOTE]:
             self.members = note.split(",")
-        return ApiResponse(201 if method == "POST" else 200, deepcopy(self.lease))
+        return ApiResponse(201 if method == "POST" else 200, _copy(self.lease))
 
     def client(self, process):
         return _ApiClient(self, self._network, process)
+
+
+def _copy(body):
+    return json.loads(json.dumps(body))
 
 
 class _ApiClient:

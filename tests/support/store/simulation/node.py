@@ -17,9 +17,11 @@ from forebay.msgstore.diskobservers import OBSERVERS
 from forebay.runtime.tasks import Supervisor
 from forebay.store import configuration, service
 from forebay.store.backing import registry
+from forebay.store.mirroring import disk_monitor
 from forebay.store.mirroring.lease import StoreLease
+from forebay.store.queueing import storage
 from forebay.store.queueing.hub import open_hub
-from forebay.store.standby import statefile, volume
+from forebay.store.standby import replica, statefile, volume
 from forebay.store.standby.cluster import Cluster
 from support.store.simulation.loop import PROCESS
 from support.store.simulation.network import Channel
@@ -105,8 +107,12 @@ class Process:
         await asyncio.sleep(self.world.loop.random.expovariate(20))
         for call in self.calls:
             call.cancel()
-        async with asyncio.timeout(30):
-            await self.service.drain()
+        try:
+            async with asyncio.timeout(30):
+                await self.service.drain()
+        except TimeoutError:
+            if not self.node.was_slow:
+                raise
         self.node.kill()
 
     def cancel_tasks(self):
@@ -129,6 +135,11 @@ class Node:
         self.interrupted = set()
         """Bodies that were unconfirmed when one of its processes ended."""
         self.boot = 0
+        self.stalled = False
+        """While it is set, no disk operation in a thread completes."""
+        self.disk_seconds = 0.0
+        """Time that each of those takes."""
+        self.was_slow = False
         self.synced = {}
         """Durable size of each file that has been written since the last power loss, by its relative path."""
         self._runs = 0
@@ -142,6 +153,10 @@ class Node:
     @property
     def state(self):
         return statefile.read(self.directory)
+
+    def set_disk(self, *, stalled=False, seconds=0.0):
+        self.stalled, self.disk_seconds = stalled, seconds
+        self.was_slow |= stalled or seconds > 0
 
     def start(self):
         if self.process is None:
@@ -242,6 +257,28 @@ class _InlineCommitter(committer.Committer):
                 self._settle(batch, self._attempt(batch))
 
 
+class _Probe:
+    """Takes as long as any disk operation of its process."""
+
+    def __init__(self, directory):
+        self.close = int
+
+    def sync(self):
+        loop = asyncio.get_running_loop()
+        began = loop.now
+        return loop.run_in_executor(None, lambda: loop.now - began)
+
+
+def _tracked_apply(apply):
+    async def tracked(self, step, *, sync):
+        await apply(self, step, sync=sync)
+        if (process := PROCESS.get()).alive:
+            embedded = (body for change in step.changes for body in change.published.bodies)
+            process.world.stored(process, [*embedded, *map(b"".join, step.bodies.values())])
+
+    return tracked
+
+
 def _deposed(problem):
     process = PROCESS.get()
     if process.alive:
@@ -260,6 +297,9 @@ def simulated():
             (disk, "RealFile", _tracked_file(disk.RealFile)),
             (disk, "_sync", id),
             (statefile, "sync_data", id),
+            (disk_monitor, "Probe", _Probe),
+            (replica.Replica, "apply", _tracked_apply(replica.Replica.apply)),
+            (storage, "reuse_large_buffers", int),
             (service, "exit_immediately", _deposed),
             (volume, "BOOT_ID", SimpleNamespace(read_text=lambda: str(PROCESS.get().node.boot))),
             (registry, "entry_points", cached_entry_points),

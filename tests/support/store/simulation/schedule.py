@@ -6,6 +6,7 @@ import shutil
 import sys
 import traceback
 from collections import Counter
+from contextlib import suppress
 
 from forebay.store.standby import statefile
 from support.store.simulation.network import API
@@ -28,11 +29,14 @@ class Schedule:
         world.queues[OPTIONAL] = {}
         if self.random.random() < 0.2:
             world.spec["fsync"] = {"mode": "none"}
+        if self.random.random() < 0.4:
+            world.spec["minInSyncReplicas"] = self.random.choice([2, 2, world.spec["mirrors"] + 1])
         await world.start()
         load = asyncio.ensure_future(self._load())
         faults = [self.kill, self.kill, self.crash_on_disk, self.power_loss, self.stop, self.pause, self.partition]
         faults += [self.partition, self.api_outage, self.reset, self.lose_lease, self.lose_volume, self.damage]
         faults += [self.reconfigure, self.crash_queue, self.isolate, self.isolate, self.lose_lease]
+        faults += [self.stall_disk, self.stall_disk, self.slow_disk]
         for _ in range(FAULTS):
             await self._wait()
             fault, node = self.random.choice(faults), self._target()
@@ -49,8 +53,12 @@ class Schedule:
         """Wait for a random time, or until just after some pod logs an event: races cluster around those."""
         world = self.world
         if self.random.random() < 0.5:
-            events, deadline = len(world.log) + self.random.randint(1, 4), world.loop.now + 8
-            await world.until(lambda: len(world.log) >= events or world.loop.now > deadline, every=0.01)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(8):
+                    for _ in range(self.random.randint(1, 4)):
+                        world.log.grown.clear()
+                        await world.log.grown.wait()
+            await asyncio.sleep(self.random.uniform(0, 0.01))
         await asyncio.sleep(self.random.choice([0.002, 0.002, 0.05, 0.5, 2, 7]) * self.random.random())
 
     async def _load(self):
@@ -111,6 +119,18 @@ class Schedule:
             return False
         process.paused = []
         return self.world.later(self._duration(), self.world.loop.resume, process)
+
+    def stall_disk(self, node):
+        self._impair(node, self.random.uniform(2, 20), stalled=True)
+
+    def slow_disk(self, node):
+        self._impair(node, self._duration() + 5, seconds=self.random.choice([0.05, 0.5, 0.5, 2.5]))
+
+    def _impair(self, node, duration, **how):
+        """Impair one disk, or all of them, as a shared storage backend does."""
+        for each in self.world.nodes.values() if self.random.random() < 0.25 else [node]:
+            each.set_disk(**how)
+            self.world.later(duration + self.random.random(), each.set_disk)
 
     def partition(self, node):
         others = [name for name in (API, *self.world.nodes) if name != node.name and self.random.random() < 0.7]
@@ -196,6 +216,8 @@ class Schedule:
         world = self.world
         world.note("all faults end")
         world.network.cut.clear()
+        for node in world.nodes.values():
+            node.set_disk()
         world.queues[OPTIONAL] = {}
         world.configure()
         began = world.loop.now

@@ -5,7 +5,7 @@ import inspect
 import logging
 import os
 import tempfile
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import contextmanager, suppress
 from contextvars import Context
 from functools import wraps
@@ -14,6 +14,7 @@ from random import Random
 
 import structlog
 
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import ServiceError
 from forebay.store.mirroring.ranges import held_by
@@ -26,6 +27,18 @@ QUEUES = {"plain": {"bindings": ["plain", "both"]}, "ranked": {"bindings": ["ran
 """Messages to the address `both` share their bodies in the message store."""
 TRANSIENT = b"transient"
 SHARED_MEMORY = Path("/dev/shm")
+
+
+class Log(list):
+    """The lines that the pods and the faults have logged."""
+
+    def __init__(self):
+        super().__init__()
+        self.grown = asyncio.Event()
+
+    def append(self, line):
+        super().append(line)
+        self.grown.set()
 
 
 class World:
@@ -42,6 +55,8 @@ class World:
         """Pairs of queue and body: stored for certain, possibly removed by a consumer, removed for certain."""
         self.repeatable = set()
         """Bodies that may be stored twice: a crash can keep a message without its number, with or without mirrors."""
+        self.copies = defaultdict(set)
+        """The pods that have been given each body, or have stored it as a mirror."""
         self._revision = self._made = 0
         self._unconfirmed, self._next_number = [], 1
 
@@ -72,6 +87,10 @@ class World:
 
     def note(self, text):
         self.log.append(f"{self.loop.now:8.3f} {text}")
+
+    def stored(self, process, contents):
+        for content in filter(None, contents):
+            self.copies[pb.Message.FromString(content).body].add(process.name)
 
     def crashed(self, process):
         self.note(f"{process.name} is killed at a disk operation")
@@ -161,6 +180,8 @@ class World:
         source = Source(process.hub, name, first)
         try:
             source.send(messages)
+            for each in messages:
+                self.copies[each.body].add(process.name)
             while len(source.look()) < len(messages):
                 source.news.clear()
                 await source.news.wait()
@@ -170,10 +191,16 @@ class World:
             each for each, outcome in zip(messages, source.look(), strict=True) if outcome in (CONFIRMED, DUPLICATE)
         ]
         if process.alive:
-            self.confirmed.update(
-                (queue, each.body) for each in kept if not each.transient for queue in _queues_of(each.address)
-            )
+            pairs = [(queue, each.body) for each in kept if not each.transient for queue in _queues_of(each.address)]
+            self.confirmed.update(pairs)
+            self._check_copies(process, pairs)
         return process.alive and len(kept) == len(messages)
+
+    def _check_copies(self, process, confirmed):
+        """Record an error if a message that is still needed was confirmed with too few copies."""
+        minimum = process.service._applied.spec.min_in_sync_replicas
+        if few := [pair for pair in confirmed if len(self.copies[pair[1]]) < minimum and pair not in self.requested]:
+            self.errors.append(AssertionError(f"confirmed with fewer than {minimum} copies: {_short(few)}"))
 
     async def consume(self, process, queue, count):
         """Take up to so many messages, and acknowledge a random part of them."""
@@ -306,7 +333,7 @@ def _create_task(loop, coroutine, context=None):
 
 def simulate(scenario, seed=0, mirrors=2):
     """Run `await scenario(world)` and return its result. A failure gets the seed and the log as notes."""
-    loop, log = VirtualLoop(Random(seed)), []
+    loop, log = VirtualLoop(Random(seed)), Log()
     loop.set_task_factory(_create_task)
     loop.set_exception_handler(lambda _, context: log.append(str(context)))
     parent = SHARED_MEMORY if os.access(SHARED_MEMORY, os.W_OK) else None

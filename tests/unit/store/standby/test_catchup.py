@@ -201,6 +201,7 @@ async def test_data_written_without_mirrors_is_set_aside_when_its_old_cluster_re
     single = world.mirrors()[0]
     await stopped(world, single)
     world.spec["mirrors"] = 0
+    world.spec["acceptOutdatedReplica"] = f"replica-{single.state.cluster[:8]}"
     world.configure(single)
     single.start()
     await world.until(lambda: single.process.hub)

@@ -45,16 +45,20 @@ class FollowBegin(_message.Message):
     def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
-    __slots__ = ("step", "queues", "full_copy", "ids")
+    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds")
     STEP_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     FULL_COPY_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTS_PIECES_FIELD_NUMBER: _ClassVar[int]
+    SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
     step: int
     queues: _containers.RepeatedCompositeFieldContainer[QueueInventory]
     full_copy: bool
     ids: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    accepts_pieces: bool
+    sync_seconds: float
+    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ...) -> None: ...
 
 class QueueInventory(_message.Message):
     __slots__ = ("uid", "levels")
@@ -121,7 +125,7 @@ class ReplicaState(_message.Message):
     def __init__(self, cluster: _Optional[str] = ..., epoch: _Optional[int] = ..., position: _Optional[_Union[ReplicaPosition, _Mapping]] = ..., in_sync: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., incomplete: _Optional[bool] = ..., damaged: _Optional[bool] = ..., suspect: _Optional[bool] = ..., unsynced_boot: _Optional[str] = ..., swap_to: _Optional[str] = ...) -> None: ...
 
 class ReplicaStatus(_message.Message):
-    __slots__ = ("name", "state", "has_data", "messages", "verified", "available", "primary")
+    __slots__ = ("name", "state", "has_data", "messages", "verified", "available", "primary", "sync_seconds")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     HAS_DATA_FIELD_NUMBER: _ClassVar[int]
@@ -129,6 +133,7 @@ class ReplicaStatus(_message.Message):
     VERIFIED_FIELD_NUMBER: _ClassVar[int]
     AVAILABLE_FIELD_NUMBER: _ClassVar[int]
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
+    SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
     name: str
     state: ReplicaState
     has_data: bool
@@ -136,7 +141,8 @@ class ReplicaStatus(_message.Message):
     verified: bool
     available: bool
     primary: bool
-    def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, _Mapping]] = ..., has_data: _Optional[bool] = ..., messages: _Optional[int] = ..., verified: _Optional[bool] = ..., available: _Optional[bool] = ..., primary: _Optional[bool] = ...) -> None: ...
+    sync_seconds: float
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, _Mapping]] = ..., has_data: _Optional[bool] = ..., messages: _Optional[int] = ..., verified: _Optional[bool] = ..., available: _Optional[bool] = ..., primary: _Optional[bool] = ..., sync_seconds: _Optional[float] = ...) -> None: ...
 
 class GetReplicaRequest(_message.Message):
     __slots__ = ("fence_epoch",)
@@ -169,12 +175,14 @@ class PromoteResponse(_message.Message):
     def __init__(self, promoted: _Optional[bool] = ..., problem: _Optional[str] = ..., risks: _Optional[_Iterable[str]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ...) -> None: ...
 
 class MirrorContent(_message.Message):
-    __slots__ = ("id", "data")
+    __slots__ = ("id", "data", "continued")
     ID_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
+    CONTINUED_FIELD_NUMBER: _ClassVar[int]
     id: bytes
     data: bytes
-    def __init__(self, id: _Optional[bytes] = ..., data: _Optional[bytes] = ...) -> None: ...
+    continued: bool
+    def __init__(self, id: _Optional[bytes] = ..., data: _Optional[bytes] = ..., continued: _Optional[bool] = ...) -> None: ...
 
 class QueueChange(_message.Message):
     __slots__ = ("uid", "level", "published", "acknowledged", "delivered", "marked", "removed", "opened", "marks")

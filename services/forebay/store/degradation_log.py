@@ -1,0 +1,32 @@
+"""Logs degradations when they begin and end, at a limited rate."""
+
+import asyncio
+from collections.abc import Callable, Iterable
+
+import structlog
+
+from forebay.runtime.service import Degradation
+
+log = structlog.stdlib.get_logger(__name__)
+
+CHECK_SECONDS = 2.0
+REPEAT_SECONDS = 60.0
+"""Minimum interval between warnings for one reason."""
+
+
+async def log_degradations(current: Callable[[], Iterable[Degradation]]) -> None:
+    """Warn of each degradation while it lasts, and log its end. Runs until cancelled."""
+    loop = asyncio.get_running_loop()
+    quiet_until: dict[str, float] = {}
+    reported: set[str] = set()
+    while True:
+        await asyncio.sleep(CHECK_SECONDS)
+        found = {each.reason: each.message for each in current()}
+        for reason in sorted(reported.difference(found)):
+            log.info("no longer degraded", reason=reason)
+            reported.remove(reason)
+        for reason, message in found.items():
+            if loop.time() >= quiet_until.get(reason, 0.0):
+                log.warning("degraded", reason=reason, problem=message)
+                quiet_until[reason] = loop.time() + REPEAT_SECONDS
+                reported.add(reason)

@@ -1,0 +1,122 @@
+"""`spec.minInSyncReplicas` and former replicas, on the simulation. All times are virtual."""
+
+import asyncio
+import re
+
+import pytest
+
+from forebay.runtime.errors import UnavailableError
+from support.store.hub import Source, message
+from support.store.simulation.world import scenario
+
+
+async def require(world, minimum):
+    world.spec["minInSyncReplicas"] = minimum
+    world.configure()
+    await asyncio.sleep(1)
+
+
+async def lose_mirrors(world):
+    """Require two replicas, lose both mirrors, and return them with a publish that was in flight."""
+    await require(world, 2)
+    assert await world.publish("plain", 10)
+    mirrors = world.mirrors()
+    for node in mirrors:
+        node.kill(silent=True)
+    publishing = world.publish("plain")
+    await asyncio.sleep(30)
+    return mirrors, publishing
+
+
+@scenario
+async def test_below_the_minimum_nothing_is_confirmed_and_consumers_continue(world):
+    mirrors, publishing = await lose_mirrors(world)
+    primary = world.primary
+    assert not publishing.done()
+    assert primary.hub.blocked.startswith("REPLICAS: only 1 of the 2 required replicas")
+    assert [alarm.kind for alarm in primary.hub.snapshot().alarms] == ["REPLICAS"]
+    assert (primary.name, "ReplicasAlarm") in world.problems()
+    assert primary.service.ready()
+    await world.consume(primary, "plain", 8)
+    assert world.settled
+    mirrors[0].start()
+    assert await publishing
+    assert not primary.hub.blocked
+    await world.check_messages()
+
+
+@scenario
+async def test_lowering_the_minimum_releases_the_confirms(world):
+    _, publishing = await lose_mirrors(world)
+    await require(world, 1)
+    assert publishing.done()
+    assert publishing.result()
+
+
+@scenario
+async def test_held_confirms_do_not_delay_a_shutdown(world):
+    await lose_mirrors(world)
+    source = Source(world.primary.hub)
+    source.send([message("plain", b"x")])
+    world.primary.context.run(world.primary.service.quiesce)
+    with pytest.raises(UnavailableError, match="republish"):
+        source.look()
+
+
+@scenario
+async def test_losing_the_lone_primary_loses_no_confirmed_message(world):
+    mirrors, _ = await lose_mirrors(world)
+    world.primary.node.wipe()
+    for node in world.nodes.values():
+        node.start()
+    await asyncio.sleep(15)
+    chosen = mirrors[0].process
+    await world.on(chosen, chosen.pod._candidate.promote(accept_data_loss=True))
+    await world.until(lambda: world.primary)
+    assert await world.publish("plain")
+    await world.check_messages()
+
+
+@scenario
+async def test_a_rollout_never_blocks_publishers_with_two_of_three_replicas_required(world):
+    await require(world, 2)
+    logged = len(world.log)
+    for node in (*world.mirrors(), world.primary.node):
+        node.stop()
+        await world.until(lambda node=node: node.process is None and world.primary)
+        assert await world.publish("plain")
+        node.start()
+        await world.until(world.is_whole)
+    assert not [line for line in world.log[logged:] if "REPLICAS" in line]
+
+
+@scenario
+async def test_a_former_replica_is_served_without_mirrors_only_once_that_is_accepted(world):
+    async def restart_alone():
+        for each in world.nodes.values():
+            each.kill()
+        world.spec["mirrors"] = 0
+        world.configure()
+        node.start()
+        await asyncio.sleep(5)
+
+    assert await world.publish("plain", 6)
+    node = world.mirrors()[0]
+    await restart_alone()
+    state = node.state
+    assert not node.process.service.ready()
+    assert not node.process.hub
+    problem = world.problems()[node.name, "ReplicaOutdated"]
+    assert node.process.service._servicer.standby().message == problem
+    world.spec["acceptOutdatedReplica"] = "replica-other"
+    await restart_alone()
+    assert not node.process.hub
+    assert node.state == state
+
+    (world.spec["acceptOutdatedReplica"],) = re.findall(r"replica-\w+", problem)
+    world.configure()
+    await world.until(lambda: node.process.hub and node.process.service.ready())
+    assert not world.problems()
+    del world.spec["acceptOutdatedReplica"]
+    await restart_alone()
+    assert (await world.on(node.process, node.process.hub.browse("plain", 0, 10))).deliveries
