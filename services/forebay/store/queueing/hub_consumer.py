@@ -24,7 +24,7 @@ class HubConsumer:
             start.consumer,
             peer,
             credit=start.credit,
-            prefetch=start.prefetch,
+            prefetch=(1 << 32) - 1 if start.exclusive and start.unlimited_prefetch else start.prefetch,
             exclusive=start.exclusive,
             no_ack=start.no_ack,
             priority=start.priority,

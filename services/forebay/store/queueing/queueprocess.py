@@ -427,8 +427,9 @@ class QueueProcess:
 
     def describe(self) -> pb.GetQueueResponse:
         """Return the status, consumers and internal state."""
-        response = pb.GetQueueResponse(status=self.status())
+        response = pb.GetQueueResponse(status=self.status(), ttl_ms=self.spec.ttl_ms)
         if live := self.live:
+            response.now_ms = live.core.now_ms
             response.insides.extend(map(queue_status.insides_to_proto, live.core.backing.insides()))
             response.consumers.extend(map(queue_status.consumer_to_proto, live.dispatcher.consumers.all()))
         return response
