@@ -73,7 +73,7 @@ def trio(
     client = helper_pod(release, CLIENT)
     client["spec"]["volumes"] = [{"name": "tls", "secret": {"secretName": f"{NAME}-store-client-kubectl"}}]
     client["spec"]["containers"][0]["volumeMounts"] = [{"name": "tls", "mountPath": "/etc/forebay/tls"}]
-    trio.apply(*manifests(mirrors=2, access=[EVERYBODY]), client)
+    trio.apply(*manifests(mirrors=2, minInSyncReplicas=2, access=[EVERYBODY]), client)
     request.getfixturevalue("released")  # saves time: both Stores start together
     until(lambda: trio.pod_ready(CLIENT))
     yield trio

@@ -13,7 +13,7 @@ groups:
             A service is ready once it has read its own disk, regardless of Redis and its peers. Check `kubectl logs` of
             the pod, and the resource's conditions with `kubectl describe`.
       - alert: ForebayServiceDegraded
-        expr: forebay_degraded{reason!~"SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered"} == 1
+        expr: forebay_degraded{reason!~"SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|ReplicasAlarm|DiskStalled|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered"} == 1
         for: 15m
         labels:
           severity: warning
@@ -217,8 +217,18 @@ groups:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} is blocking publishers: {{ $labels.kind }} alarm."
           runbook: >-
             Nothing is lost, and consumers continue. For memory, consume faster or raise spec.memory.limit. For disk,
-            consume or purge messages, or raise spec.storage.size. `forebay store status` shows the usage. The alarm
-            clears automatically.
+            consume or purge messages, or raise spec.storage.size. For replicas, bring the mirrors back or lower
+            spec.minInSyncReplicas. `forebay store status` shows the details. The alarm clears automatically.
+      - alert: ForebayStoreDiskStalled
+        expr: forebay_degraded{reason="DiskStalled"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} has stopped completing syncs."
+          runbook: >-
+            Check the volume, its storage backend and the node's kernel log. A Store continues on its other pods if one
+            of them has a working disk; otherwise it confirms nothing until the disk answers.
       - alert: ForebayStoreDiskFills
         expr: predict_linear(forebay_store_disk_free_bytes[6h], 24 * 3600) < forebay_store_disk_limit_bytes
         for: 1h

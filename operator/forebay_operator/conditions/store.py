@@ -34,6 +34,9 @@ if TYPE_CHECKING:
 SUMMARY_FIELDS = ("queues", "messages")
 """Fields that keep their last value while there is no primary, since the messages still exist."""
 
+NOT_SERVING = ("ReplicaOutdated", "DiskStalled")
+"""Degradations with which a running pod does not serve its clients."""
+
 ELECTION_TIME = timedelta(minutes=2)
 """Time for which running pods are left alone to elect a primary."""
 
@@ -53,7 +56,7 @@ def store_status(
     if workload.replicas <= 1:
         queues = [queue for view in reachable_pods(views) for queue in view.queues]
         totals = {"queues": queues_text(queues), "messages": messages(queues)}
-        return service_status(lambda *_: totals, store, workload, views, revision, now, issue)
+        return service_status(lambda *_: totals, store, workload, views, revision, now, issue or _not_serving(views))
     primary = find_primary(views)
     overrides = {"Ready": _ready(store, workload, views, primary, issue)}
     if not (issue or validation_errors(store)) and (progress := _progress(store, workload, views, now)):
@@ -81,7 +84,12 @@ def _ready(
         return readiness(store, workload, views, issue, _no_primary(store, workload, views))
     # The Service has no endpoint until a pod has passed its readiness probe.
     unavailable = None if any(map(is_ready, workload.pods)) else workload.not_ready
-    return readiness(store, workload, [primary], issue, unavailable)
+    return readiness(store, workload, [primary], issue, _not_serving([primary]) or unavailable)
+
+
+def _not_serving(views: Sequence["PodView"]) -> ResourceIssue | None:
+    found = (each for view in reachable_pods(views) for each in view.degradations if each.reason in NOT_SERVING)
+    return next((ResourceIssue(each.reason, each.message) for each in found), None)
 
 
 def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> ResourceIssue | None:

@@ -53,6 +53,8 @@ def storequeue_ready(
     state = child_ready(queue, parent, views, is_held=bool(found), issue=issue)
     if state.status != TRUE:
         return state
+    if any(each.reason == "ReplicaOutdated" for view in reachable_pods(views) for each in view.degradations):
+        return ConditionState(FALSE, "ServiceNotReady", f"{parent} does not serve its data; see its conditions")
     for each in found:
         if each.state == pb.QUEUE_STATE_CRASHED:
             return ConditionState(FALSE, "Crashed", f"{each.reason}; the queue is being restarted; see the Store's log")

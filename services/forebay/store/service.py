@@ -129,8 +129,10 @@ class StoreService(BaseService[Store, Selection]):
         """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
         self._applied = self._backend.store = store
         self._desired = desired
-        # Outside Kubernetes there are no mirrors, and the same manifest has to work.
-        self._minimum.require(store.spec.min_in_sync_replicas if self._pod or desired.from_kubernetes else 1)
+        if self._pod or desired.from_kubernetes:
+            self._minimum.require(store.spec.min_in_sync_replicas)
+        elif store.spec.min_in_sync_replicas > 1:
+            log.warning("spec.minInSyncReplicas is ignored, because mirrors need Kubernetes")
         if self._pod:
             await self._pod.configure(store.spec)
             if store.spec.mirrors and not self._lifecycle.active and self._election is None:

@@ -39,6 +39,15 @@ def test_a_store_by_default_confirms_what_is_on_disk():
     assert (spec.tls, spec.access, spec.clients) == (None, (), ())
 
 
+def test_min_in_sync_replicas_must_not_exceed_the_replicas():
+    mirrored = changed(STORE, "spec.mirrors", 2)
+    assert spec_of(mirrored).min_in_sync_replicas == 1
+    assert problems(mirrored, "spec.minInSyncReplicas", 3) == []
+    assert problems(mirrored, "spec.minInSyncReplicas", 4) == [
+        "spec.minInSyncReplicas: must not exceed mirrors + 1; lower it or raise mirrors"
+    ]
+
+
 def test_a_store_and_an_outfeed_can_run_on_one_machine():
     ports = read_object({**STORE, "kind": "Outfeed", "spec": {"spillRef": {"name": "main"}}}).resource.spec.listeners
     ours = spec_of(STORE).listeners

@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from forebay.announcer.forwarding.outcome import FailureCause
+from forebay.store.mirroring import minimum_replicas
 from forebay.store.servicemetrics import KINDS
 from forebay_operator.conditions.common import to_reason
 from support.common.environment import CHECKOUT
@@ -17,7 +18,7 @@ GIVEN = re.compile(
     r'(?:ConditionState\(\s*\w+,|ResourceIssue\(|Degradation\(|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'
 )
 KUBERNETES_OWN = {"Unschedulable"}
-ALARMS = {f"{kind.capitalize()}Alarm" for kind in KINDS}
+ALARMS = {f"{kind.capitalize()}Alarm" for kind in (*KINDS, minimum_replicas.KIND)}
 
 NEVER_BLOCKING = {FailureCause.NAME_SERVER_AWAY, FailureCause.FAILURE_REASON, FailureCause.INTERNAL}
 CAUSES = {to_reason(cause) for cause in FailureCause if cause not in NEVER_BLOCKING}

@@ -1172,7 +1172,9 @@ spec:
                 type: object
                 properties:
                   limit:
-                    description: Memory available to the service. In Kubernetes it is also the container's memory limit.
+                    description: Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
+                      64 MiB of it are set aside for the program. An eighth of the rest is the largest message that the Store
+                      accepts.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1186,7 +1188,7 @@ spec:
                     default: 1GiB
                   highWatermark:
                     description: Fraction of `limit` that messages may use. Above it, an alarm is raised and publishers are
-                      blocked. At half of it, queues start paging messages out to disk.
+                      blocked. Queues page messages out to disk at half of this fraction of (`limit` - 64 MiB).
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.1 && self <= 0.9
@@ -1200,7 +1202,8 @@ spec:
                 type: object
                 properties:
                   maxSize:
-                    description: Maximum size of a message, including its headers. Larger messages are refused.
+                    description: 'Maximum size of a message, including its headers. Larger messages are refused. So are messages
+                      above (`memory.limit` - 64 MiB) / 8: the default size needs a limit of at least 192 MiB.'
                     anyOf:
                     - type: integer
                     - type: string

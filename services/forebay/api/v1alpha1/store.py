@@ -82,11 +82,15 @@ class StoreMemory(Model):
     """Memory limits of a Store."""
 
     limit: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory available to the service. In Kubernetes it is also the container's memory limit."""
+    """Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
+
+    64 MiB of it are set aside for the program. An eighth of the rest is the largest message that the Store accepts.
+    """
     high_watermark: Annotated[float, Number(0.1, 0.9, "")] = 0.4
     """Fraction of `limit` that messages may use.
 
-    Above it, an alarm is raised and publishers are blocked. At half of it, queues start paging messages out to disk.
+    Above it, an alarm is raised and publishers are blocked. Queues page messages out to disk at half of this fraction
+    of (`limit` - 64 MiB).
     """
 
 
@@ -94,7 +98,10 @@ class MessageLimits(Model):
     """Size limits of messages."""
 
     max_size: Annotated[int, Size("1KB", "64MiB")] = 16 * MEBIBYTE
-    """Maximum size of a message, including its headers. Larger messages are refused."""
+    """Maximum size of a message, including its headers. Larger messages are refused.
+
+    So are messages above (`memory.limit` - 64 MiB) / 8: the default size needs a limit of at least 192 MiB.
+    """
 
 
 class IndexStorage(StrEnum):

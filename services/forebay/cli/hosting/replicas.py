@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import ConduitNode, Router, Store
-from forebay.client.channels import open_channel
-from forebay.runtime import ClientChannel, SystemClock, in_cluster
+from forebay.client.channels import FastReconnectSettings
+from forebay.runtime import CertificateDirectory, ClientChannel, SystemClock, in_cluster
 from forebay.runtime.errors import SettingsError
 from forebay.runtime.grpcserver import LARGE_MESSAGE_LIMIT
 
@@ -46,6 +46,14 @@ def store_cluster(store: Store, service: str, tls: Path | None) -> Cluster:
     return Cluster(socket.gethostname(), lease, pods.connect, pods.address, pods.others, pods.server_name)
 
 
+class PodChannelSettings(FastReconnectSettings):
+    """Settings of a channel between the pods of a Store."""
+
+    def options(self) -> list[tuple[str, int | str]]:
+        """Keep the receive window small: it would buffer 4 MB for each forwarded stream whose client is slow."""
+        return [*super().options(), ("grpc.http2.bdp_probe", 0)]
+
+
 class StorePods:
     """Names, addresses and channels of a Store's pods."""
 
@@ -73,7 +81,10 @@ class StorePods:
 
     def connect(self, name: str) -> ClientChannel:
         """Open a channel to a pod."""
-        return open_channel(self.address(name), self._tls, LARGE_MESSAGE_LIMIT)
+        endpoint = self.address(name).rpartition("@")[2]
+        limit = LARGE_MESSAGE_LIMIT
+        settings = PodChannelSettings(server_name=self.server_name, receive_limit=limit, send_limit=limit)
+        return ClientChannel(f"dns:///{endpoint}", CertificateDirectory(self._tls) if self._tls else None, settings)
 
 
 def router_pod_environment(

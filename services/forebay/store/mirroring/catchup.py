@@ -21,8 +21,8 @@ from forebay.store.mirroring.steps import Step
 
 BATCH_MESSAGES = 512
 BATCH_BYTES = 1 << 20
-WINDOW_BYTES = 4 << 20
-"""Unanswered bytes above which copying waits. It is below the window of commits, which have priority."""
+WINDOW_FRACTION = 0.25
+"""The part of the in-sync set's window that copying may use. Commits have priority."""
 END = 1 << 64
 
 Ask = Callable[[pb.FollowRequest], Awaitable[pb.FollowResponse]]
@@ -122,11 +122,12 @@ class CatchUp:
 
     async def copy(self, link: Link) -> None:
         """Send the messages that the mirror lacks, and wait until it has stored them. Raises `LinkError`."""
+        window = self._followers.in_sync.window_bytes * WINDOW_FRACTION
         for (uid, number), missing in self._missing.items():
             for chunk in chunks(missing, BATCH_MESSAGES):
                 for runs in _batches(await self._read(uid, number, chunk)):
                     await self._send(link, uid, number, runs)
-                    await self._until(link, lambda: link.unanswered_bytes <= WINDOW_BYTES)
+                    await self._until(link, lambda: link.unanswered_bytes <= window)
         sent = link.sent
         await self._until(link, lambda: link.answered >= sent)
 

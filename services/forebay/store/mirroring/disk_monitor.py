@@ -22,7 +22,6 @@ STALL_SECONDS = 5.0
 """A disk is stalled if a sync has not returned for this long."""
 FASTER = 4
 """Factor by which another disk must be faster to be preferred. It prevents flapping between equally slow disks."""
-STALLED = "DiskStalled"
 
 
 class Probe:
@@ -94,7 +93,9 @@ class DiskMonitor:
         """Report a slow or stalled disk. `subject` names its pod."""
         if self.stalled:
             problem = f"the disk of {subject} has not completed a sync for more than {STALL_SECONDS:g} s"
-            return [Degradation(STALLED, f"{problem}, so nothing can be stored there: check its volume and its node")]
+            return [
+                Degradation("DiskStalled", f"{problem}, so nothing can be stored there: check its volume and its node")
+            ]
         if min(self._samples) >= SLOW_SECONDS:
             problem = f"the disk of {subject} takes more than {SLOW_SECONDS:g} s for a sync, which delays confirms"
             return [Degradation("DiskSlow", f"{problem}: check its volume, or use a faster storage class")]

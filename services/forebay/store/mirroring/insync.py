@@ -32,8 +32,7 @@ REJOIN_SECONDS = 2.0
 """Time that commits wait for a member to reconnect and catch up before it is removed."""
 LEASE_SAFE_FRACTION = LeaseSettings.safe_part
 """Fraction of the Lease's duration that a primary without in-sync mirrors relies on."""
-WINDOW_BYTES = 16 << 20
-"""Commits slow down to the pace of a mirror that is catching up once it is this far behind."""
+MAX_WINDOW_BYTES = 32 << 20
 
 Save = Callable[[Position, pb.ReplicaSetRecord], Awaitable[None]]
 
@@ -46,6 +45,8 @@ class InSyncSet:
         self.term = lease.record
         """This primary's name, epoch and cluster."""
         self.links: dict[str, Link] = {}
+        self.window_bytes = MAX_WINDOW_BYTES
+        """Commits slow down to the pace of a mirror that is catching up once it is this far behind."""
         self.delays = Delays(clock)
         self.on_copies: Callable[[int], None] = lambda _: None
         """Called with `copies` whenever it may have changed, before any commit can depend on that."""
@@ -129,7 +130,7 @@ class InSyncSet:
         self.delays.record(waited, size)
 
     def _holds_up(self, link: Link, step: int) -> bool:
-        return link.unanswered_bytes > WINDOW_BYTES or (link.answered < step and link.name in self._awaited)
+        return link.unanswered_bytes > self.window_bytes or (link.answered < step and link.name in self._awaited)
 
     def _is_committed(self, step: int) -> bool:
         return (
@@ -137,7 +138,7 @@ class InSyncSet:
             and self._stable >= self._last_membership
             and self._is_acknowledged(step)
             and self.can_commit
-            and all(link.failure or link.unanswered_bytes <= WINDOW_BYTES for link in self.links.values())
+            and all(link.failure or link.unanswered_bytes <= self.window_bytes for link in self.links.values())
         )
 
     def _is_acknowledged(self, step: int) -> bool:

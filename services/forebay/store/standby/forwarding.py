@@ -1,10 +1,10 @@
 """Forwards client calls from a mirror to the primary, so that any pod's address works for any gRPC client."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 
 import grpc
 from grpc.aio import AioRpcError
@@ -102,33 +102,60 @@ class Forwarder:
         if local or self._local or not self._decided.is_set():
             return handler
         shape = shape_of(handler)
-        forwarding: Handler = getattr(grpc, f"{shape}_rpc_method_handler")(partial(self._forward, call.method, shape))
+        forward = self._forward_stream if handler.response_streaming else self._forward_unary
+        create = getattr(grpc, f"{shape}_rpc_method_handler")
+        forwarding: Handler = create(partial(forward, call.method, shape), request_deserializer=_box)
         return forwarding
 
-    async def _forward(self, method: str, shape: str, request: Any, context: Context) -> Any:
+    async def _forward_unary(self, method: str, shape: str, request: Any, context: Context) -> bytes:
+        upstream, call = self._invoke(method, shape, request, context)
+        upstream.unary.add(call)
+        try:
+            with raise_if_interrupted(_primary_changed):
+                return _unbox(await call)
+        except AioRpcError as error:
+            await _abort(context, error)
+        finally:
+            upstream.unary.discard(call)
+            call.cancel()
+
+    async def _forward_stream(self, method: str, shape: str, request: Any, context: Context) -> AsyncIterator[bytes]:
+        upstream, call = self._invoke(method, shape, request, context)
+        upstream.streams.add(call)
+        try:
+            with raise_if_interrupted(_primary_changed):
+                async for response in call:
+                    yield _unbox(response)
+        except AioRpcError as error:
+            await _abort(context, error)
+        finally:
+            upstream.streams.discard(call)
+            call.cancel()
+
+    def _invoke(self, method: str, shape: str, request: Any, context: Context) -> tuple[_Upstream, Any]:
         if self._local:
             raise _primary_changed()
         upstream = self._upstream = self._upstream or _Upstream(self._connect(self._target))
         metadata = [(key, value) for key, value in context.invocation_metadata() or () if key in PASSED_METADATA]
-        invoke = getattr(upstream.channel.get(), shape)(method)
-        call = invoke(request, timeout=context.time_remaining(), metadata=(*metadata, (LOCAL, "1")))
-        calls = upstream.unary if shape.endswith("unary") else upstream.streams
-        calls.add(call)
-        try:
-            with raise_if_interrupted(_primary_changed):
-                if calls is upstream.unary:
-                    return await call
-                async for response in call:
-                    await context.write(response)
-        except AioRpcError as error:
-            details = [(key, value) for key, value in error.trailing_metadata() or () if key == DETAILS_KEY]
-            if not details and error.code() in (grpc.StatusCode.INTERNAL, grpc.StatusCode.CANCELLED):
-                raise _primary_changed() from error  # gRPC's own report of a broken connection
-            await context.abort(error.code(), error.details() or "", tuple(details))
-        finally:
-            calls.discard(call)
-            call.cancel()
-        return None
+        invoke = getattr(upstream.channel.get(), shape)(method, request_serializer=_unbox, response_deserializer=_box)
+        return upstream, invoke(request, timeout=context.time_remaining(), metadata=(*metadata, (LOCAL, "1")))
+
+
+def _box(message: bytes) -> list[bytes]:
+    """Wrap a message. gRPC's iterators keep their last item, so every idle stream would otherwise hold one."""
+    return [message]
+
+
+def _unbox(box: list[bytes]) -> bytes:
+    return box.pop()
+
+
+async def _abort(context: Context, error: AioRpcError) -> NoReturn:
+    """End a call with the primary's status."""
+    details = [(key, value) for key, value in error.trailing_metadata() or () if key == DETAILS_KEY]
+    if not details and error.code() in (grpc.StatusCode.INTERNAL, grpc.StatusCode.CANCELLED):
+        raise _primary_changed() from error  # gRPC's own report of a broken connection
+    await context.abort(error.code(), error.details() or "", tuple(details))
 
 
 def _primary_changed() -> UnavailableError:

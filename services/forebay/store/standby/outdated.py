@@ -6,8 +6,6 @@ from forebay.lifecycle import catalog_file
 from forebay.runtime.service import Degradation
 from forebay.store.standby import statefile
 
-REASON = "ReplicaOutdated"
-
 
 def refusal(directory: Path, accepted: str | None) -> Degradation | None:
     """Return why the data may not be served, if `accepted` does not name it. Blocks, and changes nothing.
@@ -25,7 +23,7 @@ def refusal(directory: Path, accepted: str | None) -> Degradation | None:
     if accepted == name or not (joined or unidentified):
         return None
     return Degradation(
-        REASON,
+        "ReplicaOutdated",
         "this volume is one replica of a Store with mirrors, and may lack messages that the others hold: run the Store "
         f"on Kubernetes with its former spec.mirrors, or set spec.acceptOutdatedReplica to {name} to serve it as it is",
     )

@@ -10,6 +10,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import finished
+from forebay.store.mirroring.insync import MAX_WINDOW_BYTES
 from forebay.store.standby import forwarding
 from forebay.store.standby.candidate import Candidate
 from forebay.store.standby.cluster import Cluster
@@ -19,6 +20,10 @@ from forebay.store.standby.primary import Primary
 from forebay.store.standby.volume import Volume, boot_id
 
 RETRY_SECONDS = 1.0
+WINDOW_FRACTION = 1 / 16
+"""The part of the memory limit that a primary keeps for a mirror that is behind."""
+UNSAVED_FRACTION = 1 / 32
+"""The part of the memory limit that a mirror uses for index entries that await a checkpoint."""
 PROMOTE = "bring the missing pods back, or see what a promotion would lose: kubectl forebay promote STORE POD"
 
 
@@ -35,17 +40,21 @@ class Pod:
         self._clock = clock
         self._candidate = Candidate(cluster, self.mirror)
         self._relaxed = False
+        self._window_bytes = MAX_WINDOW_BYTES
         self.servicer = MirrorServicer(cluster.certified, self.mirror, self._candidate)
 
     async def configure(self, spec: StoreSpec) -> None:
         """Apply the settings that concern replication, before the queues get them."""
         self.volume.index_location = spec.index
+        self.mirror.max_unsaved_bytes = int(spec.memory.limit * UNSAVED_FRACTION)
+        self._window_bytes = min(MAX_WINDOW_BYTES, int(spec.memory.limit * WINDOW_FRACTION))
         self._candidate.peers = self._cluster.peers(spec.mirrors)
         self._relaxed = spec.fsync.mode is not FsyncMode.ALWAYS
         await self._configure_primary()
 
     async def _configure_primary(self) -> None:
         if self.primary:
+            self.primary.in_sync.window_bytes = self._window_bytes
             self.primary.connector.configure(self._candidate.peers, relaxed=self._relaxed)
             if self._relaxed and not self.volume.state.unsynced_boot:
                 await self.volume.save(unsynced_boot=boot_id())

@@ -26,7 +26,8 @@ from forebay.store.mirroring.steps import ReceivedStep
 from forebay.store.queueing.storage import Storage
 
 ID_BYTES = len(EMBEDDED_ID)
-READ_MESSAGES = 4096
+READ_MESSAGES = 1024
+CHECKPOINTS_PER_STEP = 4
 
 
 class Replica:
@@ -44,6 +45,9 @@ class Replica:
         """A step has failed, so the replica has to be reopened."""
         self._changed: dict[QueueIndex, None] = {}
         self._unsynced: dict[QueueIndex, None] = {}
+        self._unsaved: Counter[QueueIndex] = Counter()
+        """Bytes that each index holds in memory until its next checkpoint."""
+        self._unsaved_bytes = 0
         self._released: list[bytes] = []
 
     @classmethod
@@ -211,6 +215,7 @@ class Replica:
                 self._released += (id for id, _ in index.references())
                 self._changed.pop(index, None)
                 self._unsynced.pop(index, None)
+                self._unsaved_bytes -= self._unsaved.pop(index, 0)
                 index.erase()
             queuefolder.erase(self.storage.disk, path)
 
@@ -230,12 +235,25 @@ class Replica:
         released, self._released = self._released, []
         self.storage.persistent.remove(released)
 
-    async def checkpoint(self) -> None:
-        """Checkpoint the indexes that need it. Call it after a step has been answered."""
+    async def checkpoint(self, max_unsaved_bytes: int) -> None:
+        """Checkpoint the indexes that need it, or that hold too much memory together. Call it after an answer."""
         changed, self._changed = self._changed, {}
         for index in changed:
             if index.checkpoint_due:
                 await finished(in_thread(index.checkpoint))
+            self._count_unsaved(index)
+        if self._unsaved_bytes > max_unsaved_bytes:
+            # Only a few after each step, because the primary may be waiting for the next answer.
+            for index, _ in self._unsaved.most_common(max(CHECKPOINTS_PER_STEP, len(changed))):
+                await finished(in_thread(index.checkpoint))
+                self._count_unsaved(index)
+                if self._unsaved_bytes <= max_unsaved_bytes:
+                    break
+
+    def _count_unsaved(self, index: QueueIndex) -> None:
+        size = index.unsaved_bytes
+        self._unsaved_bytes += size - self._unsaved[index]
+        self._unsaved[index] = size
 
 
 def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:

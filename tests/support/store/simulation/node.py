@@ -35,7 +35,8 @@ SIZES = {
     "forebay.msgstore.expiries.BLOCK": 8,
     "forebay.msgstore.queueindex.JOURNAL_LIMIT": 24,
     "forebay.store.mirroring.catchup.BATCH_MESSAGES": 3,
-    "forebay.store.mirroring.catchup.WINDOW_BYTES": 1000,
+    "forebay.store.mirroring.catchup.WINDOW_FRACTION": 1 / 32_000,
+    "forebay.store.standby.pod.UNSAVED_FRACTION": 1 / 500_000,
     "forebay.store.mirroring.steps.REQUEST_BYTES": 2000,
 }
 """So small that a few dozen messages take several segments, checkpoints and steps."""

@@ -223,3 +223,15 @@ def test_a_loss_degrades_only_its_queue():
     lossy = replace(ANSWER, degradations=(Degradation("MessagesLost", "2 messages", "StoreQueue", "orders"),))
     assert said(storequeue_status(ORDERS, [lossy], NOW), "Degraded") == ("True", "MessagesLost", "2 messages")
     assert [each["type"] for each in storequeue_status(RETURNS, [lossy], NOW)["conditions"]] == ["Ready"]
+
+
+@pytest.mark.parametrize("reason", ["ReplicaOutdated", "DiskStalled"])
+def test_a_store_that_does_not_serve_is_not_ready_with_the_remedy(reason):
+    answer = replace(ANSWER, ready=False, degradations=(Degradation(reason, "the remedy"),))
+    ready = store_status(SHOP, workload(), [answer], 7, NOW)["conditions"][0]
+    assert (ready["status"], ready["reason"], ready["message"]) == ("False", reason, "the remedy")
+
+
+def test_the_queues_of_an_outdated_replica_are_not_ready():
+    answer = replace(told(), degradations=(Degradation("ReplicaOutdated", "the remedy"),))
+    assert brief(storequeue_status(ORDERS, [answer], NOW)) == ("False", "ServiceNotReady")

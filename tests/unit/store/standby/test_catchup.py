@@ -254,3 +254,17 @@ async def test_a_queue_implementation_that_mirrors_cannot_keep_does_not_open(wor
     await world.until(lambda: (world.primary.name, "QueueCrashed") in world.problems())
     assert "which mirrors cannot keep" in world.problems()[world.primary.name, "QueueCrashed"]
     assert await world.publish("plain")
+
+
+@scenario
+async def test_a_mirror_bounds_the_index_entries_in_its_memory_across_queues(world):
+    names = [f"queue-{number}" for number in range(12)]
+    world.queues |= {name: {} for name in names}
+    world.configure()
+    await asyncio.sleep(1)
+    for name in names:
+        assert await world.publish(name, 2, size=400)
+    await asyncio.sleep(1)
+    pod = world.mirrors()[0].process.pod
+    unsaved = sum(index.unsaved_bytes for levels in pod.volume.replica.queues.values() for index in levels)
+    assert 0 < unsaved <= pod.mirror.max_unsaved_bytes < 12 * 2 * 400

@@ -1,0 +1,22 @@
+"""The exit of a primary that has been replaced."""
+
+import socket
+import subprocess
+import sys
+
+PROGRAM = """
+import sys
+from forebay.store.service import disconnect_sockets
+
+disconnect_sockets()
+sys.stdin.read()
+"""
+
+
+def test_connections_end_even_if_the_process_cannot():
+    ours, theirs = socket.socketpair()
+    command = [sys.executable, "-c", PROGRAM]
+    with ours, theirs, subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[theirs.fileno()]) as process:
+        ours.settimeout(60)
+        assert ours.recv(1) == b""
+        assert process.poll() is None
