@@ -7,7 +7,7 @@ from forebay.runtime.clock import Clock
 
 TOLERATED_SECONDS = 0.2
 """Time that a commit may wait for a mirror after the primary has stored it, besides the time for its bytes."""
-TOLERATED_BYTES_PER_SECOND = 4 << 20
+TOLERATED_BYTES_PER_SECOND = 16 << 20
 WINDOW_SECONDS = 30.0
 LATE_COMMITS = 3
 """A mirror is slow if it was late for this many commits within the window."""
