@@ -69,6 +69,8 @@ class Kind:
     """For a resource that a service runs: the spec field that names the service."""
     derive: Callable[[Resource, Mapping[Ref, Item]], Item] | None = None
     """For a kind without an API: build its item from the resource and the observed items."""
+    diagnose: Callable[[Item], None] = lambda _: None
+    """Report the problems that only an item's history shows."""
     facts: Callable[[Item], Mapping[str, Cell]] = lambda _: {}
     """Details of an observed item."""
     tables: Callable[[Item, Snapshot], Iterable[Section]] = lambda *_: ()

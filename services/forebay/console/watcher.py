@@ -21,7 +21,7 @@ POLL_SECONDS = 2.0
 POLL_TIMEOUT = 8.0
 OUTAGES = frozenset(
     {"SpillUnavailable", "NoPrimary", "DiskFull", "FeedLogFull", "DiskAlarm", "MemoryAlarm", "NotListening"}
-    | {"LinkDown", "PeerMisconfigured", "QueueCrashed", "SubscriptionBlocked"}
+    | {"LinkDown", "PeerMisconfigured", "QueueCrashed", "SubscriptionBlocked", "ReplicasAlarm"}
     | {"ForwarderDisabled", "ForwarderUnavailable"}
 )
 """Degradations that stop messages. The others are warnings."""
@@ -140,6 +140,7 @@ class Watcher:
         for item in items:
             item.history = histories.get(item.ref) or History(self._kinds[item.ref.kind].metrics)
             item.readings = item.history.record(now, item.values)
+            self._kinds[item.ref.kind].diagnose(item)
         self.items = items
         self.attempted.set()
 

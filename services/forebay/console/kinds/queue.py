@@ -1,12 +1,14 @@
 """The StoreQueue: its depth, rates, consumers and messages."""
 
+from collections.abc import Mapping
 from dataclasses import replace
+from itertools import takewhile
 
 from forebay.client.store.client import Store
-from forebay.console.formats import enum_label, format_time
+from forebay.console.formats import enum_label, format_number, format_time
 from forebay.console.kind import Action, Call, Kind
 from forebay.console.kinds.messages import COUNT, POSITION, PUBLISH_FIELDS, browse, download, publish, purge, replay
-from forebay.console.metrics import Metric
+from forebay.console.metrics import Metric, Track
 from forebay.console.model import Item
 from forebay.console.source import Ref
 from forebay.console.widgets import Badge, Cell, Code, Number, Table, counter_facts
@@ -14,6 +16,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.statuspage import Health
 
 HEALTH = {pb.QUEUE_STATE_RUNNING: Health.OK, pb.QUEUE_STATE_CRASHED: Health.FAILED}
+STALL_SECONDS = 60.0
+"""Time without an acknowledgement or rejection after which a growing backlog is a problem."""
 
 
 def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
@@ -26,10 +30,49 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
         "published": counters.published,
         "delivered": counters.delivered,
         "acked": counters.acked,
+        "rejected": counters.rejected,
         "dead_lettered": counters.dead_lettered,
     }
     health = HEALTH.get(status.state, Health.WARNING)
     return Item(store.sibling(QUEUE.name, status.name), health, enum_label(pb.QueueState, status.state), values, status)
+
+
+def diagnose(item: Item) -> None:
+    """Report a queue whose backlog grows while its consumers finish nothing."""
+    stalls = [_stall(item, track) for track in item.history.tracks.values()] if item.history else []
+    seconds, growth = max(stalls, default=(0, 0))
+    if seconds < STALL_SECONDS or growth <= 0:
+        return
+    status: pb.QueueStatus = item.data
+    message = (
+        f"its consumers have acknowledged nothing for at least {format_number(seconds, 'seconds')}, "
+        f"while the backlog grew by {growth:,.0f}"
+    )
+    if status.delivery_problem:
+        remedy = status.delivery_problem
+    elif status.unacked or status.delayed:
+        remedy = (
+            "See which consumer holds unacknowledged messages, and check whether it is stuck or keeps requeuing them. "
+            "Restart it, or set spec.ackTimeout and spec.deliveryLimit. If jobs take this long, add consumers."
+        )
+    else:
+        remedy = "No consumer takes messages. Check that the active ones read their streams and grant credit."
+    item.report(Health.WARNING, "ConsumersStalled", message, remedy)
+
+
+def _stall(item: Item, track: Track) -> tuple[float, float]:
+    """Return for how long messages and consumers have been there without progress, and the backlog's growth since."""
+    now = item.values
+
+    def is_stalled(values: Mapping[str, float]) -> bool:
+        is_waiting = values["consumers"] > 0 and values["ready"] + values["unacked"] > 0
+        return is_waiting and (values["acked"], values["rejected"]) == (now["acked"], now["rejected"])
+
+    samples = list(takewhile(lambda sample: is_stalled(sample[1]), track.recent())) if is_stalled(now) else []
+    if not samples:
+        return 0, 0
+    (latest, _), (earliest, then) = samples[0], samples[-1]
+    return latest - earliest, now["ready"] + now["unacked"] - then["ready"] - then["unacked"]
 
 
 def facts(item: Item) -> dict[str, Cell]:
@@ -89,12 +132,14 @@ QUEUE = Kind(
         Metric("published", "Published", "Message rates", "rate"),
         Metric("delivered", "Delivered", "Message rates", "rate"),
         Metric("acked", "Acked", "Message rates", "rate"),
+        Metric("rejected", "Rejected", "Message rates", "rate", listed=False),
         Metric("dead_lettered", "Dead-lettered", "Message rates", "rate", listed=False),
         Metric("consumers", "Consumers"),
     ),
     summary=("ready",),
     owners=("Store",),
     owner_field="storeRef",
+    diagnose=diagnose,
     facts=facts,
     queries=(consumers,),
     actions=(

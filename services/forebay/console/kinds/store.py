@@ -10,6 +10,7 @@ from forebay.console.metrics import Metric
 from forebay.console.model import Item, Snapshot, totals
 from forebay.console.session import Session
 from forebay.console.widgets import Badge, Cell, Number, Section, Table
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.statuspage import Health
 
 
@@ -21,9 +22,16 @@ async def observe(session: Session) -> list[Item]:
     queues = [queue_item(session.service, each) for each in listed or ()]
     values = {} if listed is None else totals(queues, QUEUE.metrics) | {"queues": len(queues)}
     if status:
-        values |= {"memory": status.memory_bytes, "disk": status.live_bytes + status.garbage_bytes}
+        values |= usage(status)
     own = Item(session.service, Health.OK, "running", values, status)
     return [own, *queues, *await observe_detached(session)]
+
+
+def usage(status: pb.GetStoreResponse) -> dict[str, float]:
+    """Return the memory and disk metrics. A Store of an earlier release does not report its resident memory."""
+    disk = status.live_bytes + status.garbage_bytes + status.index_bytes
+    resident = {"resident": status.resident_bytes, "limit": status.resident_limit} if status.resident_limit else {}
+    return {"memory": status.memory_bytes, "disk": disk, **resident}
 
 
 def facts(item: Item) -> dict[str, Cell]:
@@ -32,6 +40,7 @@ def facts(item: Item) -> dict[str, Cell]:
         "Free disk space": Number(item.data.disk_free, "bytes"),
         "Bodies in the message store": item.data.messages,
         "Size of those bodies": Number(item.data.live_bytes, "bytes"),
+        "Queue indexes, with small bodies": Number(item.data.index_bytes, "bytes"),
         "Space to be reclaimed": Number(item.data.garbage_bytes, "bytes"),
     }
 
@@ -57,8 +66,10 @@ STORE = Kind(
     metrics=(
         Metric("queues", "Queues"),
         *(each for each in QUEUE.metrics if each.listed),
-        Metric("memory", "Memory", "Storage", "bytes", listed=False),
-        Metric("disk", "Bodies on disk", "Storage", "bytes", listed=False),
+        Metric("resident", "Resident memory", "Memory", "bytes", listed=False),
+        Metric("limit", "Memory limit", "Memory", "bytes", listed=False),
+        Metric("memory", "Messages in memory", "Memory", "bytes", listed=False),
+        Metric("disk", "On disk", "Disk", "bytes", listed=False),
     ),
     summary=("published",),
     observe=observe,
