@@ -56,19 +56,33 @@ class Selection(BaseSelection[Shovel]):
 def select(document: ConfigDocument, identity: NamespacedName, environment: ShovelEnvironment) -> Selection:
     """Select a shovel's resource. The results omit all others: the services at its ends validate themselves."""
     selection, readings = Selection(document), read_objects(document.manifests)
+    own = [_allow_pause(each) for each in readings if each.identity == ("Shovel", *identity)]
+
+    def resolve(shovel: Shovel, role: str, endpoint: Endpoint) -> ResolvedEndpoint:
+        try:
+            return _resolve(role, endpoint, identity[0], readings, document, environment)
+        except FieldError:
+            if shovel.spec.pause:
+                return ResolvedEndpoint(endpoint, "")
+            raise
 
     def accept(shovel: Shovel) -> None:
         _check_targets(shovel)
         _check_loop(shovel, readings)
-        selection.endpoints = {
-            role: _resolve(role, endpoint, identity[0], readings, document, environment)
-            for role, endpoint in shovel.spec.endpoints().items()
-        }
+        selection.endpoints = {role: resolve(shovel, role, each) for role, each in shovel.spec.endpoints().items()}
 
-    selection.read([each for each in readings if each.identity == ("Shovel", *identity)], Shovel, identity, accept)
+    selection.read(own, Shovel, identity, accept)
     if not selection.endpoints:
         selection.resource = None
     return selection
+
+
+def _allow_pause(reading: ParsedManifest) -> ParsedManifest:
+    """Ignore the missing endpoints of a paused shovel, which calls none of them."""
+    if isinstance(reading.resource, Shovel) and reading.resource.spec.pause:
+        references = {f"spec.{path}.name" for path in Shovel.parents}
+        reading.violations = [each for each in reading.violations if each.field not in references]
+    return reading
 
 
 def _resolve(

@@ -91,6 +91,26 @@ async def test_it_waits_for_a_missing_endpoint(world):
     assert world.ready(SHOVEL, "mover") == ("True", "Applied")
 
 
+@pytest.mark.parametrize("obstacle", ["TargetMissing", "AccessDenied"])
+async def test_an_unusable_endpoint_blocks_neither_certificate_renewal_nor_a_pause(moving, obstacle):
+    def certificate():
+        return secret_bytes(moving.kube.get(SECRET, "mover-shovel-identity"))["tls.crt"]
+
+    if obstacle == "TargetMissing":
+        moving.delete(STORE, "shop")
+    else:
+        moving.apply(store(access=[{"principal": "app.news.client.forebay"}]))
+    await moving.settle()
+    before = certificate()
+    moving.clock.advance(timedelta(days=70).total_seconds())
+    await moving.verify()
+    assert (moving.ready(SHOVEL, "mover"), certificate() != before) == (("False", obstacle), True)
+    moving.apply(shovel(pause=True))
+    await moving.settle()
+    document = moving.service("mover", "shovel").document
+    assert select(document, ("news", "mover"), ShovelEnvironment(cluster_address)).resource.spec.pause
+
+
 async def test_a_replica_that_does_not_exist_is_reported(moving):
     moving.apply(shovel(source={"conduit": SOURCE["conduit"] | {"replica": 1}}))
     await moving.settle()
