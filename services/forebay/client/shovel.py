@@ -9,6 +9,8 @@ TIMEOUT = 30.0
 """Call timeout in seconds."""
 REASON_HEADER, SHOVEL_HEADER, ADDRESS_HEADER = "x-shovel-reason", "x-shovel-name", "x-shovel-address"
 """The headers that a shovel adds to a dead letter."""
+HOPS_HEADER = "x-shovel-hops"
+"""The number of Shovels that a message has passed."""
 BACKLOG_UNKNOWN = frozenset({pb.SHOVEL_STATE_STARTING, pb.SHOVEL_STATE_PAUSED})
 """States in which a shovel has not polled its source, so that its backlog and lag of 0 mean nothing."""
 

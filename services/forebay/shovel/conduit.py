@@ -8,7 +8,7 @@ from forebay.client.conduitservice import ConduitClient, Consumer, Publisher, Sa
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.runtime.protowire import field_header
-from forebay.shovel.endpoints import BATCH_MESSAGES, Envelope, Location, Outcome, Stream
+from forebay.shovel.endpoints import BATCH_MESSAGES, FIRST_HOP, Envelope, Location, Outcome, Source, Stream
 
 PREFETCH = 4 * BATCH_MESSAGES
 """Further batches arrive while one is being delivered and another acknowledged."""
@@ -17,8 +17,10 @@ URI_HEADER, PEER_HEADER = "x-conduit-uri", "x-conduit-peer"
 NO_SUBSCRIBER = "the URI has no subscriber: start one, or create a durable subscription"
 
 
-class SubscriptionReader:
+class SubscriptionReader(Source):
     """Consumes a durable subscription, whose positions ascend and are never used twice within an incarnation."""
+
+    cumulative = True
 
     def __init__(self, client: ConduitClient, consumer: Consumer, name: str) -> None:
         self._client = client
@@ -31,7 +33,7 @@ class SubscriptionReader:
         for delivery in await self._consumer.read():
             stream, address = Stream(delivery.incarnation, ordered=True), delivery.uri.strip("/").replace("/", ".")
             common = Message(headers={URI_HEADER: delivery.uri, PEER_HEADER: delivery.peer_id.hex()})
-            headers = common.SerializeToString()
+            headers = common.SerializeToString() + FIRST_HOP
             for position, sample in enumerate(delivery.samples, delivery.position):
                 content = b"".join((field_header(BODY, len(sample)), sample, headers))
                 batch.append(Envelope(content, address, stream, position, delivery))

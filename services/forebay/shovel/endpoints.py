@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from forebay.client.router import FieldValue
+from forebay.client.shovel import HOPS_HEADER
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.runtime.errors import ForebayError
 
@@ -14,6 +15,8 @@ BATCH_MESSAGES = 1024
 """At most two batches are confirmed and not acknowledged. A Store must remember that many unrelated numbers."""
 BATCH_BYTES = 1 << 20
 """Size at which a batch is complete. Its last message may exceed it."""
+FIRST_HOP = Message(headers={HOPS_HEADER: "1"}).SerializeToString()
+"""Appended to a serialised message that has not passed a Shovel before."""
 
 
 class EndpointError(ForebayError):
@@ -40,11 +43,20 @@ class Stream(NamedTuple):
     """Whether a message with a lower number than an earlier one is always a redelivery."""
 
 
+class Expiry(NamedTuple):
+    """The end of a message's life, on the shovel's monotonic clock."""
+
+    at: float
+    """When the shorter of its own TTL and that of its queue ends."""
+    deadline: float | None
+    """When its own TTL ends, which travels with it: minus infinity for a TTL of 0, and None if it has none."""
+
+
 class Envelope(NamedTuple):
     """A message on its way through the shovel."""
 
     content: bytes
-    """A serialised `Message` without an address, which a Store destination forwards without parsing it."""
+    """A serialised `Message` without an address and TTL, which a Store destination forwards without parsing it."""
     address: str
     """The message's own address."""
     stream: Stream
@@ -55,11 +67,24 @@ class Envelope(NamedTuple):
     """The name under which it was published to the source, if that is a Store."""
     fields: dict[str, FieldValue] | None = None
     """The typed fields of a router message, which `message.headers` has as text."""
+    hops: int = 0
+    """Number of Shovels that it has passed before. Its header includes this one."""
+    expiry: Expiry | None = None
 
     @property
     def message(self) -> Message:
         """The body and properties, parsed on each access."""
         return Message.FromString(self.content)
+
+
+def size_of(batch: Sequence[Envelope]) -> int:
+    """Return the bytes of some messages."""
+    return sum([len(envelope.content) for envelope in batch])
+
+
+def parse_hops(header: str) -> int:
+    """Return the count in a hops header; 0 for anything that a Shovel has not written."""
+    return int(header) if len(header) < 10 and header.isascii() and header.isdigit() else 0
 
 
 @dataclass
@@ -79,13 +104,26 @@ class Outcome:
 class Source(Protocol):
     """A connection to a source. After a `ForebayError` it is closed, and unacknowledged messages are redelivered."""
 
+    cumulative: bool = False
+    """Whether an acknowledgement includes all earlier messages."""
+    redelivers: bool = False
+    """Whether closing the connection only makes it deliver the unacknowledged messages again, unnoticed by others."""
+
     async def read(self) -> list[Envelope]:
         """Wait for messages, and return them in order."""
         ...
 
     async def ack(self, batch: Sequence[Envelope]) -> None:
-        """Acknowledge the oldest unacknowledged messages."""
+        """Acknowledge messages."""
         ...
+
+    def expire(self, batch: Sequence[Envelope]) -> None:
+        """Give up messages whose `expiry` has passed. A source without TTLs has none."""
+        return
+
+    def hold(self, count: int) -> None:
+        """Keep delivering although `count` more messages stay unacknowledged; negative when they no longer do."""
+        return
 
     async def backlog(self) -> int:
         """Count the unacknowledged messages, including those that were read. May raise `ReconnectingError`."""

@@ -1,12 +1,15 @@
 """A shovel's counters, lag and current problems."""
 
 from collections import deque
+from math import inf
 
 import structlog
 
 from forebay.runtime.clock import Clock
 
 MAX_PROBLEM_LENGTH = 1000
+WARNING_SECONDS = 10.0
+"""Minimum interval between warnings about dead letters, and between those about expired messages."""
 MAX_MARKS = 10_000
 """Polls that the lag is computed from. Later ones are skipped, which can only understate it."""
 
@@ -62,9 +65,14 @@ class Progress:
         self.dead_lettered = 0
         self.dead_letter_reason = ""
         self.dead_lettered_at: float | None = None
+        self.dead_letters_waiting = 0
+        self.expired = 0
+        self.expired_at: float | None = None
+        self.hop_limited = 0
         self.acknowledged = 0
         self.backlog = 0
         self._clock = clock
+        self._warned_at: dict[str, float] = {}
         self._marks: deque[tuple[float, int]] = deque()
         """The time of a poll, and the value of `acknowledged` at which its backlog is gone."""
 
@@ -96,10 +104,24 @@ class Progress:
             self._marks.popleft()
 
     def count_dead_letters(self, count: int, reason: str) -> None:
-        """Count and log dead letters. `reason` is that of the last."""
+        """Count and log confirmed dead letters. `reason` is that of the last."""
         self.dead_lettered += count
+        self.dead_letters_waiting -= count
         self.dead_letter_reason, self.dead_lettered_at = reason[:MAX_PROBLEM_LENGTH], self._clock.monotonic()
-        log.warning("undeliverable messages were dead-lettered", messages=count, reason=self.dead_letter_reason)
+        self._warn("undeliverable messages were dead-lettered", total=self.dead_lettered, reason=reason)
+
+    def count_expired(self, count: int) -> None:
+        """Count and log messages that expired while they waited in the shovel."""
+        self.expired += count
+        self.expired_at = self._clock.monotonic()
+        self.acknowledge(count)
+        self._warn("messages expired before the destination took them", total=self.expired)
+
+    def _warn(self, event: str, **facts: object) -> None:
+        now = self._clock.monotonic()
+        if now - self._warned_at.get(event, -inf) >= WARNING_SECONDS:
+            self._warned_at[event] = now
+            log.warning(event, **facts)
 
     @property
     def lag(self) -> float:

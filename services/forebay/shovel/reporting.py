@@ -17,7 +17,7 @@ GRACE_SECONDS = 10.0
 STALL_SECONDS = 60.0
 """Time after which a destination that neither confirms nor fails is reported."""
 DEAD_LETTER_SECONDS = 900.0
-"""Time for which the shovel stays degraded after a dead letter."""
+"""Time for which the shovel stays degraded after a dead letter or an expired message."""
 
 
 def status(shovel: Shovel, endpoints: Mapping[str, ResolvedEndpoint], progress: Progress) -> pb.GetShovelResponse:
@@ -44,6 +44,9 @@ def status(shovel: Shovel, endpoints: Mapping[str, ResolvedEndpoint], progress: 
         duplicates=progress.duplicates,
         dead_lettered=progress.dead_lettered,
         dead_letter_reason=progress.dead_letter_reason,
+        dead_letters_waiting=progress.dead_letters_waiting,
+        expired=progress.expired,
+        hop_limited=progress.hop_limited,
         backlog=progress.backlog,
         lag=lag,
         lagging=lag > shovel.spec.max_lag,
@@ -63,14 +66,17 @@ def degradations(shovel: Shovel, progress: Progress, now: float, busy_since: flo
     for role, endpoint in shovel.spec.endpoints().items():
         health = progress.health[role]
         where = f"{role} {endpoint.kind} {endpoint.name or '(remote)'}, {endpoint.target}"
+        waiting = "messages" if role == "destination" else f"{progress.dead_letters_waiting} undeliverable messages"
         if health.problem and health.undeliverable:
             remedy = "set spec.deadLetter" if role == "destination" else "choose another Store in spec.deadLetter"
-            problem = f"{where}, does not take a message, and all later ones wait: {health.problem}; or {remedy}"
+            problem = (
+                f"{where}, does not take a message, and {waiting} wait in the source: {health.problem}; or {remedy}"
+            )
             yield Degradation("MessageUndeliverable", problem)
         elif health.seconds > GRACE_SECONDS and role == "source":
             yield Degradation("SourceFailing", f"{where}: {health.problem}")
         elif health.seconds > GRACE_SECONDS:
-            yield Degradation("DestinationFailing", f"{where}: {health.problem}; messages wait in the source")
+            yield Degradation("DestinationFailing", f"{where}: {health.problem}; {waiting} wait in the source")
     is_explained = progress.destination.problem or progress.dead_letter.problem
     if busy_since is not None and now - busy_since > STALL_SECONDS and not is_explained:
         problem = f"nothing was confirmed for over {STALL_SECONDS:g} s: look for a stuck recipient or subscriber"
@@ -78,6 +84,9 @@ def degradations(shovel: Shovel, progress: Progress, now: float, busy_since: flo
     if progress.dead_lettered_at is not None and now - progress.dead_lettered_at < DEAD_LETTER_SECONDS:
         problem = f"messages were dead-lettered, most recently because {progress.dead_letter_reason}"
         yield Degradation("MessagesDeadLettered", problem)
+    if progress.expired_at is not None and now - progress.expired_at < DEAD_LETTER_SECONDS:
+        problem = "messages expired before the destination took them: fix or speed up the destination, or raise the TTL"
+        yield Degradation("MessagesExpired", problem)
 
 
 def metrics(shovel: Shovel, progress: Progress) -> Iterator[Metric]:
@@ -86,11 +95,14 @@ def metrics(shovel: Shovel, progress: Progress) -> Iterator[Metric]:
         ("delivered", "Messages that the destination has confirmed.", progress.delivered),
         ("duplicates", "Delivered messages that the destination already had.", progress.duplicates),
         ("dead_lettered", "Undeliverable messages that were dead-lettered.", progress.dead_lettered),
+        ("expired", "Messages that expired while they waited in the shovel.", progress.expired),
+        ("hop_limited", "Deliveries from the source that had reached spec.maxHops.", progress.hop_limited),
     ):
         yield CounterMetricFamily(f"{PREFIX}_{name}", text, value=count)
     for name, text, value in (
         ("backlog", "Unacknowledged messages in the source.", progress.backlog),
-        ("lag_seconds", "Time for which the oldest of them has waited.", progress.lag),
+        ("dead_letters_waiting", "Those that wait for the dead-letter destination.", progress.dead_letters_waiting),
+        ("lag_seconds", "Time for which the oldest unacknowledged message has waited.", progress.lag),
         ("max_lag_seconds", "The value of spec.maxLag.", shovel.spec.max_lag.total_seconds()),
     ):
         yield GaugeMetricFamily(f"{PREFIX}_{name}", text, value=value)

@@ -11,6 +11,7 @@ from secrets import token_hex
 from forebay.api.v1alpha1.shovel import RouterDestination, RouterSource
 from forebay.client import router
 from forebay.client.router import FieldValue, Process, ProcessSettings, Thread
+from forebay.client.shovel import HOPS_HEADER
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.shovel.endpoints import (
     BATCH_BYTES,
@@ -20,7 +21,9 @@ from forebay.shovel.endpoints import (
     Location,
     Outcome,
     ReconnectingError,
+    Source,
     Stream,
+    parse_hops,
 )
 
 SENDER_HEADER = "x-router-sender"
@@ -36,7 +39,7 @@ def as_text(value: FieldValue) -> str:
     return value if isinstance(value, str) else json.dumps(value)
 
 
-class ThreadReader:
+class ThreadReader(Source):
     """Takes the messages of a thread, whose senders keep them until they are acknowledged.
 
     A router never delivers a message twice, so they are simply counted, in a stream of their own for each connection.
@@ -56,9 +59,12 @@ class ThreadReader:
     async def handle(self, _: Thread, received: router.Message) -> None:
         """Keep a message for `read`. While a batch is waiting, the thread's queue fills and pauses the senders."""
         fields = dict(received.fields)
+        hops = parse_hops(as_text(fields.get(HOPS_HEADER, "")))
+        fields[HOPS_HEADER] = str(hops + 1)
         headers = {name: as_text(value) for name, value in fields.items()} | {SENDER_HEADER: received.sender}
         content = Message(body=received.body, headers=headers).SerializeToString()
-        self._ready.append(Envelope(content, received.name, self._stream, next(self._numbers), received, fields=fields))
+        number = next(self._numbers)
+        self._ready.append(Envelope(content, received.name, self._stream, number, received, fields=fields, hops=hops))
         self._bytes += len(content)
         self._arrived.set()
         if len(self._ready) >= BATCH_MESSAGES or self._bytes >= BATCH_BYTES:
@@ -103,13 +109,10 @@ class ThreadWriter:
         self._process = process
         self._thread = thread
         self._spec = spec
-        self._reachable = False
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """See `Destination`."""
-        # A recipient that appeared in the middle of a batch would get its end first, so one message goes ahead.
-        sent = batch if self._reachable else batch[:1]
-        receipts = asyncio.gather(*map(self._send, sent), return_exceptions=True)
+        receipts = asyncio.gather(*map(self._send, batch), return_exceptions=True)
         try:
             # The process reconnects and retransmits by itself, without duplicates.
             attached = True
@@ -120,7 +123,7 @@ class ThreadWriter:
         finally:
             receipts.cancel()
         outcome = Outcome()
-        for envelope, error in zip(sent, receipts.result(), strict=True):
+        for envelope, error in zip(batch, receipts.result(), strict=True):
             if error is None:
                 continue
             if _is_undeliverable(error):
@@ -128,8 +131,6 @@ class ThreadWriter:
             else:
                 outcome.retry.append(envelope)
                 outcome.problem = str(error)
-        self._reachable = not outcome.retry
-        outcome.retry += batch[len(sent) :]
         return outcome
 
     def _send(self, envelope: Envelope) -> asyncio.Future[None]:

@@ -22,7 +22,7 @@ from forebay.runtime.errors import UnavailableError
 from forebay.runtime.host import cancel_and_wait
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.service import Degradation
-from forebay.shovel import conduit, outfeed, reporting, router, store
+from forebay.shovel import conduit, outfeed, reporting, router, store_destination, store_source
 from forebay.shovel.configuration import ResolvedEndpoint, Selection, ShovelEnvironment, select
 from forebay.shovel.endpoints import Location
 from forebay.shovel.progress import Progress
@@ -34,17 +34,20 @@ FINISH_SECONDS = 5.0
 CERTIFICATES = "certificates"
 """Subdirectory for the certificates of remote Stores, which clients read from files."""
 
-OPENERS: dict[type[api.Endpoint], Callable[..., Any]] = {
-    api.StoreSource: store.open_queue,
-    api.ConduitSource: conduit.open_subscription,
-    api.RouterSource: router.open_thread,
-    api.StoreDestination: store.open_address,
-    api.ConduitDestination: conduit.open_uri,
-    api.RouterDestination: router.open_recipient,
-    api.OutfeedDestination: outfeed.open_outfeed,
-    api.DeadLetterDestination: partial(store.open_address, in_order=False),
-}
-"""For each type of endpoint, the context manager that connects to it, given its spec, location and client name."""
+
+def opener(spec: api.Endpoint, clock: Clock) -> Callable[..., Any]:
+    """Return the context manager that connects to an endpoint, given its spec, location and client name."""
+    openers: dict[type[api.Endpoint], Callable[..., Any]] = {
+        api.StoreSource: partial(store_source.open_queue, clock=clock),
+        api.ConduitSource: conduit.open_subscription,
+        api.RouterSource: router.open_thread,
+        api.StoreDestination: partial(store_destination.open_address, clock=clock),
+        api.ConduitDestination: conduit.open_uri,
+        api.RouterDestination: router.open_recipient,
+        api.OutfeedDestination: outfeed.open_outfeed,
+        api.DeadLetterDestination: partial(store_destination.open_address, clock=clock, in_order=False),
+    }
+    return openers[type(spec)]
 
 
 class ShovelServicer(ShovelServiceServicer):
@@ -85,23 +88,30 @@ class ShovelService(BaseService[Shovel, Selection]):
 
     async def _configure(self, resource: Shovel, selection: Selection) -> Sequence[ResourceResult]:
         endpoints = selection.endpoints or self._endpoints
-        if resource.spec.pause or endpoints != self._endpoints:
+        max_hops = resource.spec.max_hops
+        if resource.spec.pause or endpoints != self._endpoints or (self._pump and self._pump.max_hops != max_hops):
             await self._stop_pump()
         if self._pump is None and not resource.spec.pause:
-            await self._start_pump(endpoints)
+            await self._start_pump(endpoints, max_hops)
         self._applied, self._endpoints = resource, endpoints
         return selection.results
 
-    async def _start_pump(self, endpoints: Mapping[str, ResolvedEndpoint]) -> None:
+    async def _start_pump(self, endpoints: Mapping[str, ResolvedEndpoint], max_hops: int) -> None:
         name, openers = self._identity[1], {}
         for role, endpoint in endpoints.items():
             tls = await asyncio.to_thread(self._certificate_directory, role, endpoint)
             client = f"shovel.{name}.dead-letters" if role == "deadLetter" else f"shovel.{name}"
             openers[role] = partial(
-                OPENERS[type(endpoint.spec)], endpoint.spec, Location(endpoint.address, tls), client
+                opener(endpoint.spec, self._clock), endpoint.spec, Location(endpoint.address, tls), client
             )
         self._pump = Pump(
-            name, openers["source"], openers["destination"], openers.get("deadLetter"), self.progress, self._clock
+            name,
+            openers["source"],
+            openers["destination"],
+            openers.get("deadLetter"),
+            max_hops,
+            self.progress,
+            self._clock,
         )
         with bound_contextvars(shovel=name):
             self._running = self._tasks.spawn("pump", self._pump.run)

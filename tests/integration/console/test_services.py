@@ -135,5 +135,5 @@ async def test_the_dead_letters_of_a_shovel_are_replayed_through_it(site, source
     await visitor.sees(page("StoreQueue", "dead"), "Replay dead letters")
     assert "Replayed: 1." in (await visitor.submit(f"{page('StoreQueue', 'dead')}/replay"))[1]
     [moved] = await messages(office, "out", 1)
-    assert (moved.address, moved.body, dict(moved.headers)) == ("in.north", b"sale", {"k": "v"})
+    assert (moved.address, moved.body, dict(moved.headers)) == ("in.north", b"sale", {"k": "v", "x-shovel-hops": "1"})
     await until_depth(branch, "dead", 0)

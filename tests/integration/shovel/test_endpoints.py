@@ -26,6 +26,7 @@ from .conftest import (
 )
 
 FROM_THREAD = {"router": {"name": "router", "thread": "archive"}}
+HOP = {"x-shovel-hops": "1"}
 
 
 @pytest.mark.slow
@@ -98,7 +99,7 @@ async def test_a_sender_gets_its_receipt_only_after_the_store_has_confirmed(site
     moved = await messages(target, "out", len(BODIES))
     assert [each.body for each in moved] == BODIES
     headers = {"text": "ü", "number": "7", "flag": "true", "raw": "/w==", "x-router-sender": "alice@local"}
-    assert dict(moved[0].headers) == headers
+    assert dict(moved[0].headers) == headers | HOP
 
 
 @pytest.mark.parametrize("recipient", [{"thread": "bob"}, {"group": "workers"}], ids=["thread", "group"])
@@ -118,7 +119,7 @@ async def test_a_recipient_gets_messages_in_order_and_may_reject_one(site, sourc
 
     (await (await site.process("server")).thread("bob", handle)).join("workers")
     await until_depth(source, "in", 0)
-    assert received == [("in.job", body, {"k": "v"}) for body in numbered(0, 50)]
+    assert received == [("in.job", body, {"k": "v"} | HOP) for body in numbered(0, 50)]
     [letter] = await messages(source, "dead", 1)
     assert "not a number" in letter.headers["x-shovel-reason"]
 
@@ -155,7 +156,49 @@ async def test_typed_fields_survive_and_a_restart_of_the_router_loses_nothing(si
     await router.start()
     await shovel.until(lambda view: not view.source.problem)
     await alice.send_confirmed("archive", "order", b"after")
-    assert received == [(b"before", {"raw": b"\xff", "real": 0.5}), (b"after", {})]
+    assert received == [(b"before", {"raw": b"\xff", "real": 0.5} | HOP), (b"after", HOP)]
+
+
+@pytest.mark.slow
+async def test_a_cycle_through_a_router_ends_at_the_hop_limit(site, source):
+    await site.router()
+    await site.shovel(FROM_THREAD, {"store": {"name": "source", "address": "in"}}, maxHops=9)
+    await publish(source, [b"round"])
+    await site.shovel(
+        destination={"router": {"name": "router", "thread": "archive"}}, deadLetter=DEAD_LETTER, maxHops=4
+    )
+    [letter] = await messages(source, "dead", 1)
+    assert "has passed 4 Shovels" in letter.headers["x-shovel-reason"]
+
+
+async def test_a_thread_is_served_while_a_dead_letter_waits(site):
+    await site.router()
+    source, target = await site.store("source", {}), await site.store("target", {"out": {}})
+    shovel = await site.shovel(FROM_THREAD, {"store": {"name": "target"}}, deadLetter=DEAD_LETTER)
+    await shovel.until(lambda view: view.state == pb.SHOVEL_STATE_RUNNING)
+    alice = await (await site.process("client")).thread("alice")
+    waiting = alice.send_confirmed("archive", "nowhere", b"bad")
+    await shovel.until(lambda view: view.dead_letter.failures)
+    await alice.send_confirmed("archive", "out", b"good")
+    assert (await bodies(target, "out", 1), waiting.done()) == ([b"good"], False)
+    source.queue("dead")
+    await source.applied()
+    await waiting
+    assert await bodies(source, "dead", 1) == [b"bad"]
+
+
+@pytest.mark.slow
+async def test_a_subscription_is_not_acknowledged_past_a_dead_letter_that_waits(site):
+    node, source = await site.node(), await site.store("source", {})
+    target = await site.store("target", {"out": {"bindings": ["plant.good"]}})
+    shovel = await site.shovel(FROM_SUBSCRIPTION, {"store": {"name": "target"}}, deadLetter=DEAD_LETTER)
+    await publish_samples(node, [b"bad"], "/plant/bad")
+    await publish_samples(node, [b"good"], "/plant/good")
+    await shovel.until(lambda view: view.dead_letter.failures > 2 and view.backlog == 2)
+    source.queue("dead")
+    await source.applied()
+    await shovel.until(lambda view: not view.backlog)
+    assert (await bodies(source, "dead", 1), await bodies(target, "out", 1)) == ([b"bad"], [b"good"])
 
 
 @pytest.mark.slow

@@ -13,7 +13,7 @@ from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Origin
 from forebay.runtime import InvalidArgumentError
 from forebay.shovel import reporting
-from forebay.shovel.store import PREFETCH, QueueReader
+from forebay.shovel.store_source import PREFETCH, QueueReader
 from support.common.authority import Authority
 from support.common.eventually import eventually
 
@@ -32,9 +32,8 @@ async def test_bodies_and_properties_arrive_unchanged(site, source, capsys):
     shovel = await site.shovel(destination={"store": {"name": "target"}})
     moved = await messages(target, "out", len(BODIES))
     assert [each.body for each in moved] == BODIES
-    assert {(each.address, each.headers["k"], each.priority, each.ttl_ms) for each in moved} == {
-        ("in.eu", "ü\n", 2, 3_600_000)
-    }
+    assert {(each.address, each.headers["k"], each.priority) for each in moved} == {("in.eu", "ü\n", 2)}
+    assert all(3_000_000 < each.ttl_ms <= 3_600_000 for each in moved)
     await until_depth(source, "in", 0)
     await shovel.until(lambda view: view.state == pb.SHOVEL_STATE_RUNNING)
     assert await shovel.metric("forebay_shovel_delivered_total") == len(BODIES)
@@ -61,10 +60,9 @@ async def test_a_full_destination_holds_messages_in_the_source_and_keeps_their_o
 
 @pytest.mark.slow
 async def test_large_messages_are_not_read_far_ahead(site, source, monkeypatch):
-    read, consumers, original = [], [], QueueReader.read
+    read, original = [], QueueReader.read
 
     async def counting(self):
-        consumers.append(self._consumer)
         read.extend(batch := await original(self))
         return batch
 
@@ -73,7 +71,7 @@ async def test_large_messages_are_not_read_far_ahead(site, source, monkeypatch):
     await publish(source, [bytes([number]) * (1 << 20) for number in range(30)])
     shovel = await site.shovel()
     await shovel.until(lambda view: view.destination.failures >= 3)
-    assert len(read) + len(consumers[0]._ready) < 20
+    assert len(read) <= 3
     target.queue("out")
     await target.applied()
     await until_depth(target, "out", 30)

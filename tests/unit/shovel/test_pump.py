@@ -4,14 +4,14 @@ import asyncio
 from contextlib import nullcontext
 
 from forebay.runtime import SystemClock
-from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Outcome, Stream
+from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Outcome, Source, Stream
 from forebay.shovel.progress import Progress
 from forebay.shovel.pump import Pump
 from forebay.store.queueing.dedup import REMEMBERED_RUNS
 from support.common.eventually import eventually
 
 
-class FakeEnds:
+class FakeEnds(Source):
     """A source of three messages that each fill a batch, and a destination that confirms at once."""
 
     def __init__(self):
@@ -39,7 +39,7 @@ class FakeEnds:
 
 async def test_one_batch_is_delivered_while_another_is_acknowledged_and_a_stop_waits_for_both():
     ends, clock = FakeEnds(), SystemClock()
-    pump = Pump("mover", lambda: nullcontext(ends), lambda: nullcontext(ends), None, Progress(clock), clock)
+    pump = Pump("mover", lambda: nullcontext(ends), lambda: nullcontext(ends), None, 16, Progress(clock), clock)
     running = asyncio.create_task(pump.run())
     await eventually(lambda: len(ends.sent) >= 2)
     pump.stop()

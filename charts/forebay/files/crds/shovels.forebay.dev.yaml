@@ -1363,8 +1363,15 @@ spec:
                   message: cannot be set together with name; remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .remote
+              maxHops:
+                description: Number of Shovels that a message may pass, including this one. Beyond it the message is undeliverable,
+                  which ends a cycle. The count travels in the header `x-shovel-hops`.
+                type: integer
+                minimum: 1
+                maximum: 1000
+                default: 16
               pause:
-                description: Whether to disconnect from the endpoints and move nothing.
+                description: Whether to disconnect from the endpoints and move nothing. They need not exist then.
                 type: boolean
                 default: false
               maxLag:

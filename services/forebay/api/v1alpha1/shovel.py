@@ -312,8 +312,11 @@ class ShovelSpec(ServiceSpec):
 
     If omitted, the shovel stops at such a message and retries it.
     """
+    max_hops: Annotated[int, Integer(1, 1000, "Shovels")] = 16
+    """Number of Shovels that a message may pass, including this one. Beyond it the message is undeliverable, which ends
+    a cycle. The count travels in the header `x-shovel-hops`."""
     pause: Flag = False
-    """Whether to disconnect from the endpoints and move nothing."""
+    """Whether to disconnect from the endpoints and move nothing. They need not exist then."""
     max_lag: Annotated[timedelta, Duration("1s", "30d")] = timedelta(minutes=5)
     """Time that a message may wait in the source before the shovel reports that it is lagging."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = 256 * MEBIBYTE

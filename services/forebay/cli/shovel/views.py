@@ -20,6 +20,13 @@ async def show_status(address: str, tls: Path | None, output: Output) -> None:
     backlog = "backlog unknown" if status.state in BACKLOG_UNKNOWN else f"backlog {status.backlog:,}, lag {lag}"
     echo(f"Shovel {status.name} is {plain['state']}: {backlog}")
     echo(f"delivered {status.delivered:,} ({status.duplicates:,} duplicates), dead-lettered {status.dead_lettered:,}")
+    for count, text in (
+        (status.dead_letters_waiting, "dead letters waiting"),
+        (status.expired, "expired"),
+        (status.hop_limited, "at the hop limit"),
+    ):
+        if count:
+            echo(f"{text}: {count:,}")
     if status.dead_letter_reason:
         echo(f"latest dead letter: {status.dead_letter_reason}")
     ends = {"source": status.source, "destination": status.destination, "dead letters": status.dead_letter}

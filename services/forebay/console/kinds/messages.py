@@ -4,7 +4,7 @@ import asyncio
 import time
 from contextlib import suppress
 
-from forebay.client.shovel import ADDRESS_HEADER, REASON_HEADER, SHOVEL_HEADER
+from forebay.client.shovel import ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_HEADER
 from forebay.client.store.client import Store
 from forebay.console.formats import enum_label, format_body, format_time
 from forebay.console.forms import BODY, ENCODING, Field
@@ -139,7 +139,7 @@ async def _republish(store: Store, message: pb.Message) -> None:
         address, ttl = death.address, death.original_ttl_ms / 1000 if death.HasField("original_ttl_ms") else None
     else:
         address = headers[ADDRESS_HEADER]
-        for name in (ADDRESS_HEADER, REASON_HEADER, SHOVEL_HEADER):
+        for name in (ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_HEADER):
             headers.pop(name, None)
     await store.publish(
         address,

@@ -47,6 +47,9 @@ def facts(item: Item) -> dict[str, Cell]:
         "Total duplicates": status.duplicates,
         "Total dead-lettered": status.dead_lettered,
         "Last dead-letter reason": status.dead_letter_reason,
+        "Dead letters waiting": status.dead_letters_waiting or "",
+        "Total expired": status.expired,
+        "Total at the hop limit": status.hop_limited,
     }
 
 

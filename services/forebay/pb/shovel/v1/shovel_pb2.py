@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x66orebay/shovel/v1/shovel.proto\x12\x11\x66orebay.shovel.v1\x1a\x1egoogle/protobuf/duration.proto\"\x12\n\x10GetShovelRequest\"j\n\x08\x45ndpoint\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x03 \x01(\t\x12\x0e\n\x06target\x18\x04 \x01(\t\x12\x0f\n\x07problem\x18\x05 \x01(\t\x12\x10\n\x08\x66\x61ilures\x18\x06 \x01(\x04\"\x85\x03\n\x11GetShovelResponse\x12\x0c\n\x04name\x18\x01 \x01(\t\x12-\n\x05state\x18\x02 \x01(\x0e\x32\x1e.forebay.shovel.v1.ShovelState\x12+\n\x06source\x18\x03 \x01(\x0b\x32\x1b.forebay.shovel.v1.Endpoint\x12\x30\n\x0b\x64\x65stination\x18\x04 \x01(\x0b\x32\x1b.forebay.shovel.v1.Endpoint\x12\x30\n\x0b\x64\x65\x61\x64_letter\x18\x05 \x01(\x0b\x32\x1b.forebay.shovel.v1.Endpoint\x12\x11\n\tdelivered\x18\x06 \x01(\x04\x12\x12\n\nduplicates\x18\x07 \x01(\x04\x12\x15\n\rdead_lettered\x18\x08 \x01(\x04\x12\x1a\n\x12\x64\x65\x61\x64_letter_reason\x18\t \x01(\t\x12\x0f\n\x07\x62\x61\x63klog\x18\n \x01(\x04\x12&\n\x03lag\x18\x0b \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x0f\n\x07lagging\x18\x0c \x01(\x08*\x94\x01\n\x0bShovelState\x12\x1c\n\x18SHOVEL_STATE_UNSPECIFIED\x10\x00\x12\x19\n\x15SHOVEL_STATE_STARTING\x10\x01\x12\x18\n\x14SHOVEL_STATE_RUNNING\x10\x02\x12\x19\n\x15SHOVEL_STATE_RETRYING\x10\x03\x12\x17\n\x13SHOVEL_STATE_PAUSED\x10\x04\x32g\n\rShovelService\x12V\n\tGetShovel\x12#.forebay.shovel.v1.GetShovelRequest\x1a$.forebay.shovel.v1.GetShovelResponseBI\n\x11\x66orebay.shovel.v1B\x06ShovelZ,forebay.dev/proto/forebay/shovel/v1;shovelv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x66orebay/shovel/v1/shovel.proto\x12\x11\x66orebay.shovel.v1\x1a\x1egoogle/protobuf/duration.proto\"\x12\n\x10GetShovelRequest\"j\n\x08\x45ndpoint\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x03 \x01(\t\x12\x0e\n\x06target\x18\x04 \x01(\t\x12\x0f\n\x07problem\x18\x05 \x01(\t\x12\x10\n\x08\x66\x61ilures\x18\x06 \x01(\x04\"\xc9\x03\n\x11GetShovelResponse\x12\x0c\n\x04name\x18\x01 \x01(\t\x12-\n\x05state\x18\x02 \x01(\x0e\x32\x1e.forebay.shovel.v1.ShovelState\x12+\n\x06source\x18\x03 \x01(\x0b\x32\x1b.forebay.shovel.v1.Endpoint\x12\x30\n\x0b\x64\x65stination\x18\x04 \x01(\x0b\x32\x1b.forebay.shovel.v1.Endpoint\x12\x30\n\x0b\x64\x65\x61\x64_letter\x18\x05 \x01(\x0b\x32\x1b.forebay.shovel.v1.Endpoint\x12\x11\n\tdelivered\x18\x06 \x01(\x04\x12\x12\n\nduplicates\x18\x07 \x01(\x04\x12\x15\n\rdead_lettered\x18\x08 \x01(\x04\x12\x1a\n\x12\x64\x65\x61\x64_letter_reason\x18\t \x01(\t\x12\x0f\n\x07\x62\x61\x63klog\x18\n \x01(\x04\x12&\n\x03lag\x18\x0b \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x0f\n\x07lagging\x18\x0c \x01(\x08\x12\x1c\n\x14\x64\x65\x61\x64_letters_waiting\x18\r \x01(\x04\x12\x0f\n\x07\x65xpired\x18\x0e \x01(\x04\x12\x13\n\x0bhop_limited\x18\x0f \x01(\x04*\x94\x01\n\x0bShovelState\x12\x1c\n\x18SHOVEL_STATE_UNSPECIFIED\x10\x00\x12\x19\n\x15SHOVEL_STATE_STARTING\x10\x01\x12\x18\n\x14SHOVEL_STATE_RUNNING\x10\x02\x12\x19\n\x15SHOVEL_STATE_RETRYING\x10\x03\x12\x17\n\x13SHOVEL_STATE_PAUSED\x10\x04\x32g\n\rShovelService\x12V\n\tGetShovel\x12#.forebay.shovel.v1.GetShovelRequest\x1a$.forebay.shovel.v1.GetShovelResponseBI\n\x11\x66orebay.shovel.v1B\x06ShovelZ,forebay.dev/proto/forebay/shovel/v1;shovelv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -33,14 +33,14 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'forebay.pb.shovel.v1.shovel
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'\n\021forebay.shovel.v1B\006ShovelZ,forebay.dev/proto/forebay/shovel/v1;shovelv1'
-  _globals['_SHOVELSTATE']._serialized_start=606
-  _globals['_SHOVELSTATE']._serialized_end=754
+  _globals['_SHOVELSTATE']._serialized_start=674
+  _globals['_SHOVELSTATE']._serialized_end=822
   _globals['_GETSHOVELREQUEST']._serialized_start=85
   _globals['_GETSHOVELREQUEST']._serialized_end=103
   _globals['_ENDPOINT']._serialized_start=105
   _globals['_ENDPOINT']._serialized_end=211
   _globals['_GETSHOVELRESPONSE']._serialized_start=214
-  _globals['_GETSHOVELRESPONSE']._serialized_end=603
-  _globals['_SHOVELSERVICE']._serialized_start=756
-  _globals['_SHOVELSERVICE']._serialized_end=859
+  _globals['_GETSHOVELRESPONSE']._serialized_end=671
+  _globals['_SHOVELSERVICE']._serialized_start=824
+  _globals['_SHOVELSERVICE']._serialized_end=927
 # @@protoc_insertion_point(module_scope)

@@ -43,7 +43,7 @@ class Endpoint(_message.Message):
     def __init__(self, kind: _Optional[str] = ..., name: _Optional[str] = ..., address: _Optional[str] = ..., target: _Optional[str] = ..., problem: _Optional[str] = ..., failures: _Optional[int] = ...) -> None: ...
 
 class GetShovelResponse(_message.Message):
-    __slots__ = ("name", "state", "source", "destination", "dead_letter", "delivered", "duplicates", "dead_lettered", "dead_letter_reason", "backlog", "lag", "lagging")
+    __slots__ = ("name", "state", "source", "destination", "dead_letter", "delivered", "duplicates", "dead_lettered", "dead_letter_reason", "backlog", "lag", "lagging", "dead_letters_waiting", "expired", "hop_limited")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
@@ -56,6 +56,9 @@ class GetShovelResponse(_message.Message):
     BACKLOG_FIELD_NUMBER: _ClassVar[int]
     LAG_FIELD_NUMBER: _ClassVar[int]
     LAGGING_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_WAITING_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
+    HOP_LIMITED_FIELD_NUMBER: _ClassVar[int]
     name: str
     state: ShovelState
     source: Endpoint
@@ -68,4 +71,7 @@ class GetShovelResponse(_message.Message):
     backlog: int
     lag: _duration_pb2.Duration
     lagging: bool
-    def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ShovelState, str]] = ..., source: _Optional[_Union[Endpoint, _Mapping]] = ..., destination: _Optional[_Union[Endpoint, _Mapping]] = ..., dead_letter: _Optional[_Union[Endpoint, _Mapping]] = ..., delivered: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., dead_letter_reason: _Optional[str] = ..., backlog: _Optional[int] = ..., lag: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lagging: _Optional[bool] = ...) -> None: ...
+    dead_letters_waiting: int
+    expired: int
+    hop_limited: int
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ShovelState, str]] = ..., source: _Optional[_Union[Endpoint, _Mapping]] = ..., destination: _Optional[_Union[Endpoint, _Mapping]] = ..., dead_letter: _Optional[_Union[Endpoint, _Mapping]] = ..., delivered: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., dead_letter_reason: _Optional[str] = ..., backlog: _Optional[int] = ..., lag: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lagging: _Optional[bool] = ..., dead_letters_waiting: _Optional[int] = ..., expired: _Optional[int] = ..., hop_limited: _Optional[int] = ...) -> None: ...

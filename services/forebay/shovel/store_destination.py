@@ -1,78 +1,28 @@
-"""A Store queue as a source, and a Store address as a destination."""
+"""A Store address as a destination."""
 
+import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager
 from functools import lru_cache
+from math import ceil, inf
 
-from forebay.api.v1alpha1.shovel import StoreDestination, StoreSource
-from forebay.client import Consumer, ConsumeSettings, Store
+from forebay.api.v1alpha1.shovel import StoreDestination
+from forebay.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Location, Outcome, Stream
+from forebay.runtime import Clock
+from forebay.shovel.endpoints import BATCH_BYTES, Envelope, Location, Outcome
 
-PREFETCH = 2 * BATCH_MESSAGES
-"""The next batch arrives while one is being delivered. Acknowledgements are not awaited, so only this limits how many
-confirmed messages a queue can redeliver."""
-POSITION_BITS = 22
-"""Bits of a message's position in its number. The time of receipt has the others, and the stream's name the rest."""
-_POSITION_MASK = (1 << POSITION_BITS) - 1
-
-
-class QueueReader:
-    """Consumes a queue.
-
-    Positions alone do not identify messages: they are used again after a restore from a backup, or a restart that loses
-    transient messages. So a number includes the time of receipt. Clocks can be set back, so streams are not ordered.
-    """
-
-    def __init__(self, store: Store, consumer: Consumer, queue: pb.QueueStatus) -> None:
-        self._store = store
-        self._consumer = consumer
-        self._queue = queue
-
-    async def read(self) -> list[Envelope]:
-        """See `Source`."""
-        batch = []
-        block, stream = -1, Stream("", ordered=False)
-        for delivery in await self._consumer.read():
-            message, position = delivery.message, delivery.position
-            if position >> POSITION_BITS != block:
-                block = position >> POSITION_BITS
-                stream = Stream(f"{self._queue.uid}/{block:x}", ordered=False)
-            number = message.taken_ms << POSITION_BITS | position & _POSITION_MASK
-            address, publisher = message.address, message.publisher
-            # The source's own fields would count against the destination's size limit.
-            message.taken_ms = message.number = 0
-            message.address = message.publisher = ""
-            batch.append(Envelope(message.SerializeToString(), address, stream, number, delivery, publisher))
-        return batch
-
-    async def ack(self, batch: Sequence[Envelope]) -> None:
-        """See `Source`."""
-        for envelope in batch:
-            envelope.receipt.ack()
-
-    async def backlog(self) -> int:
-        """See `Source`."""
-        status = (await self._store.queue(self._queue.name)).status
-        return status.ready + status.unacked + status.delayed
-
-
-@asynccontextmanager
-async def open_queue(spec: StoreSource, location: Location, shovel: str) -> AsyncIterator[QueueReader]:
-    """Become the exclusive consumer of a queue."""
-    settings = ConsumeSettings(patience=0, buffer_bytes=BATCH_BYTES)
-    async with Store.connect(*location) as store:
-        queue = (await store.queue(spec.queue)).status
-        consumer = store.consume(spec.queue, prefetch=PREFETCH, consumer=shovel, exclusive=True, settings=settings)
-        async with consumer:
-            yield QueueReader(store, consumer, queue)
+BLOCKED_SECONDS = 1.0
+"""Time for which messages that can expire stay with a Store that blocks them, where their TTLs do not count down."""
+MAX_TTL_MS = (1 << 64) - 1
 
 
 class StoreWriter:
     """Publishes one request at a time, so that no message overtakes one that a full queue has refused."""
 
-    def __init__(self, store: Store, address: str | None, publisher: str, *, in_order: bool) -> None:
+    def __init__(self, store: Store, address: str | None, publisher: str, clock: Clock, *, in_order: bool) -> None:
         self._store = store
+        self._clock = clock
         self._address = address
         self._publisher = publisher
         # With several addresses, an unrouted message is retried after later ones have been stored.
@@ -101,8 +51,33 @@ class StoreWriter:
         ordered = stream.ordered and self._in_order
         origin = pb.Origin(publisher=publisher, numbers=[each.number for each in run], ordered=ordered)
         contents = [_address_field(address or each.address) + each.content for each in run]
-        for confirm in await self._store.publish_batch(contents, origin, on_blocked):
+        if any(each.expiry for each in run):
+            now = self._clock.monotonic()
+            contents = [content + _ttl_field(each, now) for content, each in zip(contents, run, strict=True)]
+            confirms = await self._publish_unless_blocked(contents, origin, on_blocked)
+        else:
+            confirms = await self._store.publish_batch(contents, origin, on_blocked)
+        for confirm in confirms:
             self._record(outcome, confirm, run[confirm.first : confirm.first + confirm.count])
+
+    async def _publish_unless_blocked(
+        self, contents: Sequence[bytes], origin: pb.Origin, on_blocked: Callable[[str], None]
+    ) -> list[pb.Confirm]:
+        """Publish, but withdraw the request and report it as refused if it stays blocked."""
+        blocked = ""
+
+        def limit_wait(reason: str) -> None:
+            nonlocal blocked
+            if bool(reason) != bool(blocked) and not timeout.expired():
+                timeout.reschedule(asyncio.get_running_loop().time() + BLOCKED_SECONDS if reason else None)
+            blocked = reason
+            on_blocked(reason)
+
+        try:
+            async with asyncio.timeout(None) as timeout:
+                return await self._store.publish_batch(contents, origin, limit_wait)
+        except TimeoutError:
+            return [pb.Confirm(count=len(contents), outcome=pb.OUTCOME_REFUSED, reason=blocked)]
 
     def _record(self, outcome: Outcome, confirm: pb.Confirm, envelopes: Sequence[Envelope]) -> None:
         if confirm.outcome == pb.OUTCOME_DUPLICATE:
@@ -119,6 +94,15 @@ class StoreWriter:
 @lru_cache(maxsize=1024)
 def _address_field(address: str) -> bytes:
     return pb.Message(address=address).SerializeToString()
+
+
+def _ttl_field(envelope: Envelope, now: float) -> bytes:
+    """Return what remains of a message's own TTL. Only a TTL of 0 stays 0, which has a meaning of its own."""
+    deadline = envelope.expiry.deadline if envelope.expiry else None
+    if deadline is None:
+        return b""
+    remaining = 0 if deadline == -inf else min(max(ceil((deadline - now) * 1000), 1), MAX_TTL_MS)
+    return pb.Message(ttl_ms=remaining).SerializeToString()
 
 
 def _returned(address: str) -> str:
@@ -143,8 +127,8 @@ def ascending_runs(batch: Sequence[Envelope]) -> Iterator[Sequence[Envelope]]:
 
 @asynccontextmanager
 async def open_address(
-    spec: StoreDestination, location: Location, shovel: str, *, in_order: bool = True
+    spec: StoreDestination, location: Location, shovel: str, *, clock: Clock, in_order: bool = True
 ) -> AsyncIterator[StoreWriter]:
     """Connect to a Store. `in_order` is whether messages are sent in the order of their source."""
     async with Store.connect(*location) as store:
-        yield StoreWriter(store, spec.address, shovel, in_order=in_order)
+        yield StoreWriter(store, spec.address, shovel, clock, in_order=in_order)

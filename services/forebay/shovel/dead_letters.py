@@ -1,0 +1,125 @@
+"""Publishes undeliverable messages beside the others, so that a blocked dead-letter destination stops nothing else."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from forebay.client.shovel import ADDRESS_HEADER, REASON_HEADER, SHOVEL_HEADER
+from forebay.pb.store.v1.store_pb2 import Message
+from forebay.runtime import Clock
+from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Source, size_of
+from forebay.shovel.progress import MAX_PROBLEM_LENGTH, Progress
+from forebay.shovel.sender import Sender
+
+SLOW_SECONDS = 2.0
+"""Time without a confirm after which the dead-letter destination counts as blocked."""
+CHECK_SECONDS = 0.2
+REREAD_MESSAGES_PER_SECOND, REREAD_BYTES_PER_SECOND = 2000, 4 << 20
+"""Average rates at which skipped messages are read again, which delays all others."""
+
+
+class DeadLetters:
+    """The undeliverable messages of one connection to the source, which stay unacknowledged there.
+
+    About one batch of them is kept in memory. Further ones are skipped if the source can deliver them again, and
+    otherwise make the shovel wait.
+    """
+
+    def __init__(
+        self,
+        shovel: str,
+        source: Source,
+        sender: Sender,
+        acknowledge: Callable[[Sequence[Envelope]], None],
+        progress: Progress,
+        clock: Clock,
+    ) -> None:
+        self._shovel = shovel
+        self._source = source
+        self._sender = sender
+        self._acknowledge = acknowledge
+        self._progress = progress
+        self._clock = clock
+        self._queued: list[Envelope] = []
+        self._count = self._bytes = 0
+        """Of the dead letters that are queued or being delivered."""
+        self._skipped = self._skipped_bytes = 0
+        self._added = asyncio.Event()
+        self._confirmed = asyncio.Event()
+        self.busy_since: float | None = None
+        """When the oldest dead letter was added, or one was last confirmed; None if there is none."""
+
+    async def add(self, undeliverable: Sequence[tuple[Envelope, str]]) -> None:
+        """Take over messages. Wait until they are confirmed if the source needs its acknowledgements in order."""
+        source = self._source
+        self._progress.dead_letters_waiting += len(undeliverable)
+        source.hold(len(undeliverable))
+        if not await self._wait(self._has_room, give_up=source.redelivers):
+            self._skipped += len(undeliverable)
+            self._skipped_bytes += size_of([envelope for envelope, _ in undeliverable])
+            return
+        letters = [dead_letter(envelope, reason, self._shovel) for envelope, reason in undeliverable]
+        if not self._count:
+            self.busy_since = self._clock.monotonic()
+        self._queued += letters
+        self._count += len(letters)
+        self._bytes += size_of(letters)
+        self._added.set()
+        if source.cumulative:
+            await self._wait(lambda: not self._count, give_up=False)
+
+    async def run(self) -> None:
+        """Publish dead letters until cancelled."""
+        while True:
+            await self._added.wait()
+            self._added.clear()
+            await self._sender.deliver(self._take(), self._on_confirmed, give_up=False)
+
+    async def finish(self) -> None:
+        """Wait until the dead letters in memory are confirmed, unless their destination is blocked."""
+        await self._wait(lambda: not self._count, give_up=True)
+
+    async def wait_for_reread(self, previous: float) -> None:
+        """Return once skipped messages should be delivered again. `previous` is when that last happened."""
+        while True:
+            await self._clock.sleep(CHECK_SECONDS if self._skipped else SLOW_SECONDS)
+            cost = self._skipped / REREAD_MESSAGES_PER_SECOND + self._skipped_bytes / REREAD_BYTES_PER_SECOND
+            if self._skipped and not self._count and self._clock.monotonic() >= previous + cost:
+                return
+
+    def _take(self) -> list[Envelope]:
+        letters, self._queued = self._queued, []
+        return letters
+
+    def _has_room(self) -> bool:
+        return self._count < BATCH_MESSAGES and self._bytes < BATCH_BYTES
+
+    async def _wait(self, condition: Callable[[], bool], *, give_up: bool) -> bool:
+        """Wait for a condition. With `give_up`, return False instead while the destination is blocked."""
+        while not condition():
+            is_slow = self.busy_since is not None and self._clock.monotonic() - self.busy_since > SLOW_SECONDS
+            if give_up and (is_slow or self._sender.health.problem):
+                return False
+            self._confirmed.clear()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(CHECK_SECONDS):
+                    await self._confirmed.wait()
+        return True
+
+    def _on_confirmed(self, letters: Sequence[Envelope], _: int) -> None:
+        self._count -= len(letters)
+        self._bytes -= size_of(letters)
+        self.busy_since = self._clock.monotonic() if self._count else None
+        self._progress.count_dead_letters(len(letters), letters[-1].message.headers[REASON_HEADER])
+        self._source.hold(-len(letters))
+        if not self._source.cumulative:
+            self._acknowledge(letters)
+        self._confirmed.set()
+
+
+def dead_letter(envelope: Envelope, reason: str, shovel: str) -> Envelope:
+    """Return a copy of a message that does not expire, with headers that say why and where it was undeliverable."""
+    original = envelope.message
+    notes = {REASON_HEADER: reason[:MAX_PROBLEM_LENGTH], SHOVEL_HEADER: shovel, ADDRESS_HEADER: envelope.address}
+    message = Message(body=original.body, headers={**original.headers, **notes}, priority=original.priority)
+    return envelope._replace(content=message.SerializeToString(), expiry=None)

@@ -1,0 +1,133 @@
+"""Delivers batches to one destination: retries with a small probe, and sorts out what must not be delivered."""
+
+from collections.abc import Callable, Sequence
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, field
+from random import Random
+
+import structlog
+
+from forebay.runtime import Backoff, BackoffSettings, Clock
+from forebay.runtime.errors import ForebayError
+from forebay.shovel.endpoints import BATCH_MESSAGES, Destination, Envelope, OpenDestination, Outcome
+from forebay.shovel.progress import EndpointHealth
+
+BACKOFF = BackoffSettings(0.1, 2.0)
+LARGE_PROBE_BACKOFF = BackoffSettings(0.1, 60.0)
+PROBE_BYTES_PER_SECOND = 32 * 1024
+"""Rate to which the back-off limits the retries of a large message that the destination refuses."""
+WINDOW_GROWTH = 4
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+@dataclass
+class Remainder:
+    """The messages of a batch that were not delivered."""
+
+    expired: list[Envelope] = field(default_factory=list)
+    undeliverable: list[tuple[Envelope, str]] = field(default_factory=list)
+
+
+class Sender:
+    """Delivers to one destination, and reconnects and retries for as long as that takes.
+
+    The first attempt, and each one after a failure, has a single message. So waiting is cheap, and a destination that
+    appears in the middle of a batch does not get its end first.
+    """
+
+    def __init__(self, open_destination: OpenDestination, health: EndpointHealth, clock: Clock, max_hops: int) -> None:
+        self.health = health
+        self._open = open_destination
+        self._clock = clock
+        self._max_hops = max_hops
+        self._backoff = Backoff(LARGE_PROBE_BACKOFF, clock, Random())  # noqa: S311 only used for jitter
+        self._connection = AsyncExitStack()
+        self._destination: Destination | None = None
+        self._window = 1
+
+    async def deliver(
+        self, batch: Sequence[Envelope], confirmed: Callable[[Sequence[Envelope], int], None], *, give_up: bool
+    ) -> Remainder:
+        """Deliver a batch. With `give_up`, undeliverable messages are returned; otherwise they are retried too.
+
+        `confirmed` is called after each attempt that had confirms, with those messages and the number of duplicates.
+        """
+        remainder = Remainder()
+        while batch := self._unexpired(batch, remainder):
+            sent, unsent = batch[: self._window], batch[self._window :]
+            outcome = await self._attempt(sent)
+            undeliverable = [envelope for envelope, _ in outcome.undeliverable]
+            if done := without(sent, [*outcome.retry, *undeliverable]):
+                confirmed(done, outcome.duplicates)
+            if give_up:
+                remainder.undeliverable += outcome.undeliverable
+            left = without(sent, [*done, *undeliverable] if give_up else done) if len(done) < len(sent) else []
+            stuck = outcome.undeliverable[0][1] if undeliverable and not give_up else ""
+            if len(left) < len(sent):
+                # A destination that takes some messages is slow, not failing.
+                self._backoff.reset()
+                self.health.report("")
+            elif stuck or outcome.problem:
+                self.health.fail(stuck or outcome.problem, undeliverable=bool(stuck))
+            if left and (stuck or outcome.problem):
+                await self._back_off(left[0])
+            elif len(sent) == self._window:
+                self._window = min(self._window * WINDOW_GROWTH, BATCH_MESSAGES)
+            batch = [*left, *unsent]
+        return remainder
+
+    def _unexpired(self, batch: Sequence[Envelope], remainder: Remainder) -> Sequence[Envelope]:
+        now = self._clock.monotonic()
+        expired = [each for each in batch if each.expiry and each.expiry.at <= now]
+        remainder.expired += expired
+        return without(batch, expired)
+
+    async def _back_off(self, probe: Envelope) -> None:
+        self._window = 1
+        # Without a connection, an attempt transfers nothing.
+        size = len(probe.content) if self._destination else 0
+        await self._clock.sleep(min(self._backoff.fail(), max(BACKOFF.longest, size / PROBE_BYTES_PER_SECOND)))
+
+    async def _attempt(self, batch: Sequence[Envelope]) -> Outcome:
+        circling = [each for each in batch if each.hops >= self._max_hops]
+        outcome = await self._send(allowed) if (allowed := without(batch, circling)) else Outcome()
+        outcome.undeliverable += [(each, _hop_limit(each.hops)) for each in circling]
+        return outcome
+
+    async def _send(self, batch: Sequence[Envelope]) -> Outcome:
+        try:
+            if self._destination is None:
+                self._destination = await self._connection.enter_async_context(self._open())
+            return await self._destination.send(batch, self.health.report)
+        except Exception as error:  # noqa: BLE001 nothing is acknowledged, so a retry is always safe
+            await self.close()
+            return Outcome(list(batch), describe(error))
+
+    async def close(self) -> None:
+        """Disconnect."""
+        self._destination, self._window = None, 1
+        try:
+            await self._connection.aclose()
+        except ForebayError as error:
+            log.debug("disconnecting failed", problem=str(error))
+
+
+def without(batch: Sequence[Envelope], others: Sequence[Envelope]) -> Sequence[Envelope]:
+    """Return the messages of a batch that are not among `others`, in order."""
+    if not others:
+        return batch
+    excluded = set(map(id, others))
+    return [each for each in batch if id(each) not in excluded]
+
+
+def _hop_limit(hops: int) -> str:
+    return f"the message has passed {hops} Shovels, which reaches the hop limit: break the cycle, or raise spec.maxHops"
+
+
+def describe(error: Exception) -> str:
+    """Return the problem that an error stands for. An unexpected one is logged with its traceback."""
+    if isinstance(error, ForebayError):
+        return str(error)
+    log.error("unexpected error", exc_info=error)
+    return f"unexpected {type(error).__name__}: see the shovel's log"

@@ -1,0 +1,220 @@
+"""A Store queue as a source."""
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager, suppress
+from math import inf
+from typing import Any
+
+from grpc.aio import AioRpcError
+
+from forebay.api.v1alpha1.shovel import StoreSource
+from forebay.client import Store
+from forebay.client.channels import service_errors
+from forebay.client.shovel import HOPS_HEADER
+from forebay.client.store.primary_discovery import cut_off
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import Clock
+from forebay.runtime.errors import ForebayError
+from forebay.runtime.grpclimits import LARGE_MESSAGE_LIMIT
+from forebay.runtime.host import cancel_and_wait
+from forebay.shovel.endpoints import (
+    BATCH_BYTES,
+    BATCH_MESSAGES,
+    FIRST_HOP,
+    EndpointError,
+    Envelope,
+    Expiry,
+    Location,
+    Source,
+    Stream,
+    parse_hops,
+)
+
+PREFETCH = 2 * BATCH_MESSAGES
+"""Deliveries that are not durably settled, apart from held ones. The next batch arrives while one is being delivered,
+and a queue can redeliver no more confirmed messages than this."""
+CREDIT_BYTES = 2 * BATCH_BYTES
+"""What the Store may send beyond the responses that the shovel has finished reading."""
+POSITION_BITS = 22
+"""Bits of a message's position in its number. The time of receipt has the others, and the stream's name the rest."""
+_POSITION_MASK = (1 << POSITION_BITS) - 1
+ZERO_TTL_MS = 1000
+"""Time within which a message with a TTL of 0 must be delivered, as in a Store."""
+CLOSE_SECONDS = 3.0
+"""Time for the Store to commit the last settlements and end the stream."""
+
+
+class StreamingStore(Store):
+    """Gives access to the Consume stream itself, because the shovel's credit follows rules of its own."""
+
+    def open_consume(self) -> Any:
+        """Start a Consume call at the pod that answered the last call."""
+        return self._route.endpoint().stub.Consume()
+
+
+class QueueReader(Source):
+    """Consumes a queue.
+
+    Positions alone do not identify messages: they are used again after a restore from a backup, or a restart that loses
+    transient messages. So a number includes the time of receipt. Clocks can be set back, so streams are not ordered.
+    """
+
+    redelivers = True
+
+    def __init__(self, store: StreamingStore, queue: pb.GetQueueResponse, shovel: str, clock: Clock) -> None:
+        self._store = store
+        self._name, self._uid = queue.status.name, queue.status.uid
+        self._clock = clock
+        self._update(queue)
+        self._call = store.open_consume()
+        start = pb.ConsumeStart(
+            queue=self._name,
+            consumer=shovel,
+            exclusive=True,
+            unlimited_prefetch=True,
+            credit=PREFETCH,
+            credit_bytes=CREDIT_BYTES,
+            max_response_bytes=LARGE_MESSAGE_LIMIT,
+        )
+        self._request = pb.ConsumeRequest()
+        """What to send next."""
+        self._credit = 0
+        """Credit to grant; negative if deliveries that were held are not yet settled."""
+        self._read_bytes = 0
+        self._expired: dict[int, None] = {}
+        """The numbers of the messages that were last returned as expired."""
+        self._due = asyncio.Event()
+        self._closing = False
+        self._responses: asyncio.Queue[pb.ConsumeResponse | Exception] = asyncio.Queue(1)
+        # Tasks of their own, because cancelling a read or write would end the stream.
+        self._writing = asyncio.create_task(self._write(start))
+        self._receiving = asyncio.create_task(self._receive())
+
+    def _update(self, queue: pb.GetQueueResponse) -> None:
+        self._queue_ttl = queue.ttl_ms if queue.HasField("ttl_ms") else None
+        # TTLs count on the Store's clock. The response is older than this, so no message expires early.
+        self._offset = self._clock.monotonic() - (queue.now_ms / 1000 or self._clock.wall())
+
+    async def read(self) -> list[Envelope]:
+        """See `Source`."""
+        self._request.credit_bytes += self._read_bytes
+        self._read_bytes = 0
+        self._due.set()
+        response = await self._responses.get()
+        if isinstance(response, Exception):
+            raise response
+        self._read_bytes = response.credit_bytes
+        batch = []
+        block, stream, queue_ttl = -1, Stream("", ordered=False), self._queue_ttl
+        for delivery in response.deliveries:
+            message, position = delivery.message, delivery.position
+            if position >> POSITION_BITS != block:
+                block = position >> POSITION_BITS
+                stream = Stream(f"{self._uid}/{block:x}", ordered=False)
+            number = message.taken_ms << POSITION_BITS | position & _POSITION_MASK
+            expiry = self._take_expiry(message, number) if queue_ttl is not None or message.HasField("ttl_ms") else None
+            address, publisher = message.address, message.publisher
+            # The source's own fields would count against the destination's size limit.
+            message.taken_ms = message.number = 0
+            message.address = message.publisher = ""
+            if HOPS_HEADER in message.headers:
+                hops = parse_hops(message.headers[HOPS_HEADER])
+                message.headers[HOPS_HEADER] = str(hops + 1)
+                content = message.SerializeToString()
+            else:
+                hops, content = 0, message.SerializeToString() + FIRST_HOP
+            batch.append(Envelope(content, address, stream, number, delivery.number, publisher, None, hops, expiry))
+        return batch
+
+    def _take_expiry(self, message: pb.Message, number: int) -> Expiry | None:
+        """Remove a message's TTL, and return when it expires."""
+        taken, own = message.taken_ms / 1000 + self._offset, message.ttl_ms if message.HasField("ttl_ms") else None
+        message.ClearField("ttl_ms")
+        # A message that comes back after `expire` arrived while its queue had a longer TTL, which still applies to it.
+        ttls = [each for each in (own, None if number in self._expired else self._queue_ttl) if each is not None]
+        if not ttls:
+            return None
+        deadline = None if own is None else taken + own / 1000 if own else -inf
+        return Expiry(taken + (min(ttls) or ZERO_TTL_MS) / 1000, deadline)
+
+    async def ack(self, batch: Sequence[Envelope]) -> None:
+        """See `Source`."""
+        self._settle(batch, pb.DISPOSITION_ACK)
+
+    def expire(self, batch: Sequence[Envelope]) -> None:
+        """Requeue messages, so that the queue itself expires, counts and dead-letters them."""
+        self._expired = dict.fromkeys([*self._expired, *(each.number for each in batch)][-2 * PREFETCH :])
+        self._settle(batch, pb.DISPOSITION_REQUEUE)
+
+    def hold(self, count: int) -> None:
+        """See `Source`."""
+        self._credit += count
+        self._due.set()
+
+    def _settle(self, batch: Sequence[Envelope], disposition: pb.Disposition) -> None:
+        numbers, start = [each.receipt for each in batch], 0
+        for at in range(1, len(numbers) + 1):
+            if at == len(numbers) or numbers[at] != numbers[at - 1] + 1:
+                self._request.settlements.add(first=numbers[start], count=at - start, disposition=disposition)
+                start = at
+        self._due.set()
+
+    async def backlog(self) -> int:
+        """See `Source`."""
+        self._update(queue := await self._store.queue(self._name))
+        return queue.status.ready + queue.status.unacked + queue.status.delayed
+
+    async def _write(self, start: pb.ConsumeStart) -> None:
+        with suppress(AioRpcError, asyncio.InvalidStateError):  # `_receive` gets the error.
+            await self._call.write(pb.ConsumeRequest(start=start))
+            while not self._closing:
+                self._due.clear()
+                request, self._request = self._request, pb.ConsumeRequest()
+                request.credit = max(self._credit, 0)
+                self._credit -= request.credit
+                if request.ByteSize():
+                    await self._call.write(request)
+                await self._due.wait()
+            # The unsettled deliveries return to the queue without counting against its `deliveryLimit`.
+            self._request.last_seen = 0
+            await self._call.write(self._request)
+            await self._call.done_writing()
+
+    async def _receive(self) -> None:
+        failure: Exception = EndpointError("the store has ended the Consume stream")
+        try:
+            with service_errors(), cut_off():
+                while response := await self._call.read():
+                    if response.settled:
+                        self.hold(sum([each.count for each in response.settled]))
+                    if response.deliveries and not self._closing:
+                        await self._responses.put(response)
+                    del response  # It may be large.
+        except ForebayError as error:
+            failure = error
+        if not self._closing:
+            await self._responses.put(failure)
+
+    async def close(self) -> None:
+        """Send the remaining settlements, and wait until the Store has ended the stream."""
+        self._closing = True
+        self._due.set()
+        with suppress(asyncio.QueueEmpty):
+            self._responses.get_nowait()
+        try:
+            await asyncio.wait([self._receiving], timeout=CLOSE_SECONDS)
+        finally:
+            self._call.cancel()
+            await cancel_and_wait(self._writing, self._receiving)
+
+
+@asynccontextmanager
+async def open_queue(spec: StoreSource, location: Location, shovel: str, *, clock: Clock) -> AsyncIterator[QueueReader]:
+    """Become the exclusive consumer of a queue."""
+    async with StreamingStore.connect(*location) as store:
+        reader = QueueReader(store, await store.queue(spec.queue), shovel, clock)
+        try:
+            yield reader
+        finally:
+            await reader.close()

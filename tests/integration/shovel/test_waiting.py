@@ -1,0 +1,126 @@
+"""Messages that a shovel cannot move at once: blocked dead letters, TTLs and cycles."""
+
+import pytest
+
+from forebay.cli.options import Output
+from forebay.cli.shovel.views import show_status
+from forebay.pb.shovel.v1 import shovel_pb2 as pb
+from forebay.pb.store.v1.store_pb2 import DEATH_REASON_EXPIRED
+from forebay.store.queueing.queuecore import QueueCore
+from forebay.store.servicer import MAX_PREFETCH
+from support.common.eventually import eventually
+
+from .conftest import DEAD_LETTER, bodies, depth, messages, numbered, publish, until_depth
+
+OWN_ADDRESS = {"store": {"name": "target"}}
+
+
+async def set_alarm(store, *, raised):
+    """Raise or clear the disk alarm, by a limit that no test machine has free."""
+    store.spec["storage"] = {"size": "2TiB", "freeLimit": "1TiB" if raised else "64MiB"}
+    await store.applied()
+
+    async def is_set():
+        async with store.client() as client:
+            return bool((await client.status()).alarms) == raised
+
+    await eventually(is_set)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("count", "size"), [(MAX_PREFETCH + 3000, 0), (12, 500_000)], ids=["many", "large"])
+async def test_a_source_with_an_alarm_is_drained_past_any_number_of_dead_letters(site, count, size):
+    source = await site.store("source", {"in": {"bindings": ["in.#"], "deliveryLimit": 1}, "dead": {}})
+    target = await site.store("target", {"out": {"bindings": ["in"]}})
+    await publish(source, [bytes(size)] * count, "in.unbound")
+    await publish(source, numbered(0, 10))
+    await set_alarm(source, raised=True)
+    shovel = await site.shovel(destination=OWN_ADDRESS, deadLetter=DEAD_LETTER)
+    assert await bodies(target, "out", 10) == numbered(0, 10)
+    view = await shovel.until(lambda view: view.backlog == view.dead_letters_waiting == count)
+    assert ("DISK" in view.dead_letter.problem, view.dead_lettered) == (True, 0)
+    assert shovel.service._pump._letters._bytes < 3 << 20
+    await set_alarm(source, raised=False)
+    await until_depth(source, "in", 0)
+    assert (await depth(source, "dead"), await depth(target, "out")) == (count, 10)
+
+
+async def test_a_message_above_the_size_limit_of_a_queue_is_dead_lettered(site, source):
+    target = await site.store("target", {"out": {"maxLengthBytes": "10KB", "overflow": "RejectPublish"}})
+    await publish(source, [b"first", bytes(20_000), b"last"])
+    await site.shovel(deadLetter=DEAD_LETTER)
+    [letter] = await messages(source, "dead", 1)
+    assert "maxLengthBytes" in letter.headers["x-shovel-reason"]
+    assert await bodies(target, "out", 2) == [b"first", b"last"]
+
+
+async def test_the_remaining_ttl_travels_and_that_of_the_queue_does_not(site, target, monkeypatch):
+    source = await site.store("source", {"in": {"ttl": "2h"}})
+    await publish(source, [b"own"], ttl=3600)
+    await publish(source, [b"none"])
+    # Only the queues' clock advances: the shovel must not go by its own.
+    now = QueueCore.now_ms.fget
+    monkeypatch.setattr(QueueCore, "now_ms", property(lambda self: now(self) + 1_000_000))
+    await site.shovel()
+    own, none = await messages(target, "out", 2)
+    assert 2_400_000 < own.ttl_ms <= 2_601_000
+    assert not none.HasField("ttl_ms")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("obstacle", "ttl"), [("alarm", "message"), ("down", "queue")])
+async def test_a_message_that_expires_while_it_waits_is_counted_and_not_delivered(site, target, obstacle, ttl, capsys):
+    limit = {"ttl": "2s"} if ttl == "queue" else {}
+    source = await site.store("source", {"in": {"deadLetter": {"address": "dead"}, **limit}, "dead": {}})
+    await (set_alarm(target, raised=True) if obstacle == "alarm" else target.stop())
+    shovel = await site.shovel()
+    await shovel.until(lambda view: view.state == pb.SHOVEL_STATE_RUNNING)
+    await publish(source, numbered(0, 3), ttl=2 if ttl == "message" else None)
+    assert {each.deaths[0].reason for each in await messages(source, "dead", 3)} == {DEATH_REASON_EXPIRED}
+    await (set_alarm(target, raised=False) if obstacle == "alarm" else target.start())
+    view = await shovel.until(lambda view: not view.destination.problem)
+    assert (view.delivered, view.expired, await depth(target, "out")) == (0, 3, 0)
+    assert [each.reason for each in await shovel.degradations()] == ["MessagesExpired"]
+    await show_status(shovel.address, None, Output.TABLE)
+    assert "expired: 3" in capsys.readouterr().out
+
+
+async def test_a_message_from_before_the_queue_had_a_ttl_is_delivered(site, target):
+    source = await site.store("source", {"in": {}})
+    await publish(source, [b"old"])
+    source.queue("in", ttl="1ms")
+    await source.applied()
+    await site.shovel()
+    assert await bodies(target, "out", 1) == [b"old"]
+
+
+@pytest.mark.slow
+async def test_a_cycle_of_two_shovels_stops_at_the_hop_limit(site, source, target):
+    await publish(source, [b"round"], headers={"x-shovel-hops": "not a number"})
+    back = {"store": {"name": "target", "queue": "out"}}, {"store": {"name": "source", "address": "in"}}
+    await site.shovel(*back, maxHops=99)
+    shovel = await site.shovel()
+    view = await shovel.until(lambda view: "spec.maxHops" in view.destination.problem)
+    assert (view.delivered, await shovel.metric("forebay_shovel_hop_limited_total")) == (8, 1)
+    assert [each.reason for each in await shovel.degradations()] == ["MessageUndeliverable"]
+    shovel.spec |= {"maxHops": 20, "deadLetter": DEAD_LETTER}
+    await shovel.applied()
+    [letter] = await messages(source, "dead", 1)
+    assert (letter.body, letter.headers["x-shovel-hops"]) == (b"round", "21")
+    await until_depth(source, "in", 0)
+
+
+async def test_it_can_be_paused_while_an_endpoint_is_missing(site, source, target):
+    shovel = await site.shovel()
+    await shovel.until(lambda view: view.state == pb.SHOVEL_STATE_RUNNING)
+    del site.ends["target"]
+    shovel.spec["pause"] = True
+    await shovel.applied()
+    assert (await shovel.view()).state == pb.SHOVEL_STATE_PAUSED
+    shovel.spec["pause"] = False
+    assert "Store target not found" in (await shovel.apply())["Shovel/mover"].violations[0].description
+    assert (await shovel.view()).state == pb.SHOVEL_STATE_PAUSED
+    site.ends["target"] = target
+    await shovel.applied()
+    await publish(source, [b"again"])
+    assert await bodies(target, "out", 1) == [b"again"]

@@ -1,0 +1,69 @@
+"""Retries, with a fake destination and clock."""
+
+import asyncio
+from contextlib import nullcontext
+
+import pytest
+
+from forebay.shovel.endpoints import Envelope, Expiry, Outcome, Stream
+from forebay.shovel.progress import EndpointHealth
+from forebay.shovel.sender import PROBE_BYTES_PER_SECOND, Sender
+from support.common.fakeclock import FakeClock
+
+
+class FakeDestination:
+    """Accepts `room` messages, and refuses the others as full or as undeliverable."""
+
+    def __init__(self, room=0, *, for_good=False):
+        self.room, self.for_good = room, for_good
+        self.attempts, self.accepted = [], []
+        self.clock = FakeClock()
+
+    async def send(self, batch, on_blocked):
+        self.attempts.append(len(batch))
+        taken, rest = batch[: self.room], list(batch[self.room :])
+        self.room -= len(taken)
+        self.accepted += [each.number for each in taken]
+        return Outcome(undeliverable=[(each, "never") for each in rest]) if self.for_good else Outcome(rest, "full")
+
+    def deliver(self, batch):
+        sender = Sender(lambda: nullcontext(self), EndpointHealth("destination", self.clock), self.clock, 16)
+        return asyncio.create_task(sender.deliver(batch, lambda *_: None, give_up=False))
+
+
+def envelopes(count, size=10):
+    return [Envelope(bytes(size), "a", Stream("s", ordered=True), number, None) for number in range(count)]
+
+
+@pytest.mark.parametrize("for_good", [False, True])
+async def test_a_destination_that_refuses_gets_one_message_at_a_time_and_later_all_in_order(for_good):
+    destination = FakeDestination(100, for_good=for_good)
+    delivering = destination.deliver(envelopes(1000))
+    await destination.clock.run(1)
+    destination.attempts.clear()
+    await destination.clock.run(60)
+    assert set(destination.attempts) == {1}
+    assert len(destination.attempts) < 40
+    destination.room, destination.attempts = 1000, []
+    await destination.clock.run(2)
+    await delivering
+    assert (destination.accepted, destination.attempts) == (list(range(1000)), [1, 4, 16, 64, 256, 559])
+
+
+async def test_a_large_probe_is_repeated_less_often():
+    destination = FakeDestination()
+    delivering = destination.deliver(envelopes(1, 30 * PROBE_BYTES_PER_SECOND))
+    await destination.clock.run(600)
+    delivering.cancel()
+    assert 20 <= len(destination.attempts) <= 30
+
+
+async def test_messages_that_expire_behind_the_probe_are_not_sent():
+    destination = FakeDestination()
+    first, second, third = envelopes(3)
+    second = second._replace(expiry=Expiry(destination.clock.monotonic() + 5, None))
+    delivering = destination.deliver([first, second, third])
+    await destination.clock.run(10)
+    destination.room = 3
+    await destination.clock.run(2)
+    assert ((await delivering).expired, destination.accepted) == ([second], [0, 2])
