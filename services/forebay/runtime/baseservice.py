@@ -2,6 +2,7 @@
 
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -9,7 +10,9 @@ from typing import Any, Generic, TypeVar
 import structlog
 
 from forebay.api import ParsedManifest
+from forebay.api.manifests import identify
 from forebay.api.v1alpha1 import AccessRule, Announcer, ConduitNode, Outfeed, Router, Shovel, Store
+from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
 from forebay.runtime.changes import Plan, parent_field
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.data_directory import DataDirectoryLock
@@ -100,6 +103,8 @@ class BaseService(ResourceService, Generic[R, S]):
         self._tasks: Supervisor
         self._applied: R | None = None
         """The last valid resource. Set by `_configure`."""
+        self._access: Sequence[AccessRule] = ()
+        """The newest valid access rules, which may belong to a resource that is otherwise invalid."""
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
@@ -107,8 +112,12 @@ class BaseService(ResourceService, Generic[R, S]):
         await self._data.take()
 
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Apply a configuration. An invalid resource keeps its last valid settings."""
+        """Apply a configuration. An invalid resource keeps its last valid settings, except for access rules."""
         selection = self._select(document, dry_run=False)
+        if selection.resource:
+            self._access = selection.resource.spec.access
+        elif rules := _stated_access(document, self.resource):
+            self._access = rules
         resource = selection.resource or self._applied
         subject = {self.kind.lower(): "/".join(self._identity)}
         if resource is None or not self._can_run(selection):
@@ -124,8 +133,8 @@ class BaseService(ResourceService, Generic[R, S]):
         return Plan(self._select(document, dry_run=True).results)
 
     def access(self) -> Sequence[AccessRule]:
-        """Return the access rules of the applied resource."""
-        return self._applied.spec.access if self._applied else ()
+        """Return the newest valid access rules."""
+        return self._access
 
     async def drain(self) -> None:
         """Unlock the data directory. Subclasses call this last."""
@@ -142,6 +151,15 @@ class BaseService(ResourceService, Generic[R, S]):
     @abstractmethod
     async def _configure(self, resource: R, selection: S) -> Sequence[ResourceResult]:
         """Bring the service in line with a selection, set `_applied`, and return the results."""
+
+
+def _stated_access(document: ConfigDocument, resource: tuple[str, str, str]) -> list[AccessRule]:
+    """Return the access rules in a resource's manifest if they are valid by themselves, or else none."""
+    for manifest in document.manifests:
+        if identify(manifest).identity == resource:
+            with suppress(KeyError, TypeError, ValueError):
+                return [AccessRule.model_validate(rule) for rule in manifest["spec"]["access"][:MAX_ACCESS_RULES]]
+    return []
 
 
 def result_of(reading: ParsedManifest, faults: Sequence[FieldViolation]) -> ResourceResult:

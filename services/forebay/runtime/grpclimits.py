@@ -4,10 +4,9 @@ MESSAGE_LIMIT = 16 * 1024 * 1024
 """Default maximum bytes of a request or response."""
 LARGE_MESSAGE_LIMIT = 65 * 1024 * 1024
 """Limit for services whose messages carry up to 64 MiB of user data plus an envelope."""
-CONNECTION_AGE_GRACE = 300.0
-"""Default seconds that calls may continue on a connection that has reached its maximum age."""
 UNLIMITED_GRACE = (2**31 - 1) / 1000
 """The `connection_age_grace` that gRPC treats as infinite."""
+CONNECTION_AGE_GRACE = UNLIMITED_GRACE
 MIN_PING_SECONDS = 20
 """Clients that send keepalive pings more often than this are disconnected."""
 

@@ -8,12 +8,17 @@ import grpc
 
 from forebay.runtime.address import check_plaintext, parse_address
 from forebay.runtime.certificates import CertificateDirectory
+from forebay.runtime.connections import connection_limit
 from forebay.runtime.errors import AddressError
-from forebay.runtime.grpclimits import CONNECTION_AGE_GRACE, MIN_PING_SECONDS, keepalive_options
 from forebay.runtime.grpclimits import LARGE_MESSAGE_LIMIT as LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpclimits import MESSAGE_LIMIT as MESSAGE_LIMIT
+from forebay.runtime.grpclimits import MIN_PING_SECONDS, UNLIMITED_GRACE, keepalive_options
 from forebay.runtime.interceptor import DeadlineSettings
 from forebay.runtime.tls import server_credentials
+
+MAX_PENDING_CALLS = 20_000
+ACCEPT_SECONDS = 60
+"""Time that a connection has for its handshake, and that a call may wait for a busy server to accept it."""
 
 
 @dataclass(frozen=True)
@@ -33,11 +38,11 @@ class GrpcSettings:
     send_limit: int = MESSAGE_LIMIT
     """Maximum bytes of a response message."""
     concurrent_calls: int = 1000
-    """Maximum concurrent calls, including streams. Further calls fail with RESOURCE_EXHAUSTED."""
+    """Maximum concurrent streams, and separately unary calls. Further ones fail with RESOURCE_EXHAUSTED."""
     connection_age: float = 3600.0
-    """Seconds after which a client is asked to reconnect, so that load spreads to new pods."""
-    connection_age_grace: float = CONNECTION_AGE_GRACE
-    """Seconds that calls on such a connection are given to finish."""
+    """Seconds after which a client is asked to use a new connection for new calls, so that load spreads to new pods."""
+    connection_age_grace: float = UNLIMITED_GRACE
+    """Seconds that calls on such a connection are given to finish. By default they are never ended."""
     keepalive: float = 60.0
     """Seconds of silence before the server pings a connection."""
     keepalive_timeout: float = 20.0
@@ -54,18 +59,23 @@ class GrpcSettings:
             *keepalive_options(self.keepalive, self.keepalive_timeout),
             ("grpc.http2.min_ping_interval_without_data_ms", MIN_PING_SECONDS * 1000),
             ("grpc.keepalive_permit_without_calls", 1),
+            # By default gRPC cancels calls at random once 1,000 wait to be accepted, as when all clients reconnect.
+            ("grpc.server.max_pending_requests", max(self.concurrent_calls, MAX_PENDING_CALLS)),
+            ("grpc.server.max_pending_requests_hard_limit", max(self.concurrent_calls, MAX_PENDING_CALLS)),
+            ("grpc.server_max_unrequested_time_in_server", ACCEPT_SECONDS),
+            ("grpc.server_handshake_timeout_ms", ACCEPT_SECONDS * 1000),
+            ("grpc.max_allowed_incoming_connections", connection_limit()),
             # Otherwise a second process on the same port would silently take half of the connections.
             ("grpc.so_reuseport", 0),
         ]
 
 
-def make_server(settings: GrpcSettings, interceptors: Sequence[grpc.aio.ServerInterceptor]) -> grpc.aio.Server:
-    """Create a server that is not listening yet."""
-    return grpc.aio.server(
-        interceptors=interceptors,
-        options=settings.options(),
-        maximum_concurrent_rpcs=settings.concurrent_calls,
-    )
+def make_server(
+    settings: GrpcSettings, interceptors: Sequence[grpc.aio.ServerInterceptor], *, fixed_window: bool = False
+) -> grpc.aio.Server:
+    """Create a server that is not listening yet. See `Service.fixed_window`."""
+    options = [*settings.options(), ("grpc.http2.bdp_probe", int(not fixed_window))]
+    return grpc.aio.server(interceptors=interceptors, options=options)
 
 
 def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: CertificateDirectory | None) -> int:

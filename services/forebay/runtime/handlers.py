@@ -3,14 +3,18 @@
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, aclosing
 from inspect import isawaitable
-from typing import Any, TypeAlias
+from time import monotonic
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import grpc
 from grpc.aio import ServicerContext
 
+if TYPE_CHECKING:
+    from forebay.runtime.open_calls import OpenCall
+
 Context: TypeAlias = ServicerContext[Any, Any]
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
-Around: TypeAlias = Callable[[Context], AbstractAsyncContextManager[None]]
+Around: TypeAlias = Callable[[Context], AbstractAsyncContextManager["OpenCall"]]
 """Returns the context manager for one call."""
 Behavior: TypeAlias = Callable[[Any, Context], Any]
 
@@ -53,13 +57,17 @@ def _unary(behavior: Behavior, around: Around) -> Callable[[Any, Context], Await
 
 def _streaming(behavior: Behavior, around: Around) -> Callable[[Any, Context], Awaitable[None]]:
     async def call(request: Any, context: Context) -> None:
-        async with around(context):
+        async with around(context) as open_call:
             responses = behavior(request, context)
             if isawaitable(responses):
                 await responses
                 return
             async with aclosing(responses):
                 async for response in responses:
+                    if isinstance(response, bytes):
+                        open_call.sending, open_call.sending_since = len(response), monotonic()
                     await context.write(response)
+                    open_call.sending = 0
+                    del response  # An idle stream must not keep its last response in memory.
 
     return call

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import chain
 from typing import Any
 
@@ -16,23 +17,29 @@ from forebay.pb.config.v1 import config_pb2
 from forebay.pb.config.v1.config_pb2_grpc import add_ConfigServiceServicer_to_server
 from forebay.runtime.access import HEALTH, Authorizer
 from forebay.runtime.address import parse_address
-from forebay.runtime.certificates import CertificateDirectory
+from forebay.runtime.certificates import AUTHORITIES, CertificateDirectory
+from forebay.runtime.clock import SystemClock
 from forebay.runtime.configservice import ConfigServicer
 from forebay.runtime.configuration import Configuration
+from forebay.runtime.connections import connection_limit, raise_open_file_limit
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import DrainTimeoutError
 from forebay.runtime.garbage_collection import freeze_after_startup
 from forebay.runtime.grpcserver import GrpcSettings, bind, make_server
 from forebay.runtime.health import Health
 from forebay.runtime.hostmetrics import host_metrics
-from forebay.runtime.interceptor import CallGuard, Interceptor, OpenCalls
+from forebay.runtime.interceptor import CallGuard, Interceptor
 from forebay.runtime.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring_server import MonitoringServer
+from forebay.runtime.open_calls import OpenCalls
+from forebay.runtime.peer_certificates import CertificateChecker
+from forebay.runtime.refusals import Refusals
 from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.service import ResourceService, Service
 from forebay.runtime.signals import Reload, Signals
 from forebay.runtime.state import Phase, ServiceState
+from forebay.runtime.stream_monitor import StreamMonitor
 from forebay.runtime.tasks import Supervisor
 from forebay.runtime.tracing import make_tracing
 
@@ -92,14 +99,28 @@ class Host:
         self._tracing = make_tracing(self.settings.traces, service.name)
         self._monitoring = MonitoringServer(self.state, self._registry, service.pages())
         self._health = Health()
-        self._calls = OpenCalls()
+        self.owns_process = False
+        """Whether the service is alone in its process, whose size then counts against its memory limit."""
+        raise_open_file_limit()
+        limit = self.settings.grpc.concurrent_calls
+        self._calls = OpenCalls(limit, service.stream_limit, connection_limit(), service.watched)
+        self._refusals = Refusals(SystemClock())
+        guard = self._guard()
+        self._monitor = StreamMonitor(guard, service.memory_limit)
+        self.state.runtime_degradations = lambda: [*self._refusals.degradations(), *self._monitor.degradations()]
         route = service.route if isinstance(service, ResourceService) else None
-        self._server = make_server(self.settings.grpc, [Interceptor(self._guard(), route)])
+        self._server = make_server(self.settings.grpc, [Interceptor(guard, route)], fixed_window=service.fixed_window)
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        return await self.service.apply(document)
+        # The rules apply from the start of a change, which may take long or fail.
+        asyncio.get_running_loop().call_soon(self._monitor.check_access)
+        try:
+            return await self.service.apply(document)
+        finally:
+            self._monitor.check_access()
 
     def _guard(self) -> CallGuard:
+        tls = self.settings.grpc.tls
         return CallGuard(
             calls=self._calls,
             admit=self.state.admit,
@@ -107,6 +128,8 @@ class Host:
             deadlines=self.settings.grpc.deadlines,
             metrics=RpcMetrics(self._registry),
             tracing=self._tracing,
+            certificates=CertificateChecker(tls / AUTHORITIES if tls else None),
+            refusals=self._refusals,
         )
 
     async def start(self) -> None:
@@ -119,6 +142,9 @@ class Host:
             self.http_port = await self._monitoring.start(parse_address(self.settings.http))
             names = await self._listen()
             self._started = True
+            self.tasks.spawn("stream monitor", partial(self._monitor.watch_calls, self.grpc_port))
+            if self.owns_process:
+                self.tasks.spawn("memory monitor", partial(self._monitor.watch_memory, self.grpc_port))
             await self.service.start(self.tasks)
             if self._document is not None:
                 await self.configuration.apply(self._document)
@@ -127,7 +153,8 @@ class Host:
             log.info("ready", grpc_port=self.grpc_port, http_port=self.http_port)
 
     def _collect(self) -> Iterable[Metric]:
-        return chain(host_metrics(self.state, self.configuration.revisions), self.service.collect())
+        own = host_metrics(self.state, self.configuration.revisions, self._calls.stream_limit)
+        return chain(own, self._refusals.collect(), self.service.collect())
 
     async def _listen(self) -> list[str]:
         """Start the gRPC server, which answers only health checks until ready. Returns the full service names."""
@@ -205,6 +232,8 @@ async def serve(hosts: Sequence[Host], reload: Reload | None = None) -> None:
 
     Raises any start-up error, `TaskCrashedError` if a service fails later, or `DrainTimeoutError`.
     """
+    for host in hosts:
+        host.owns_process = len(hosts) == 1
     async with Signals(reload) as signals:
         running = asyncio.ensure_future(run_until_crash(hosts))
         stop_requested = asyncio.ensure_future(signals.stop.wait())

@@ -9,8 +9,8 @@ from forebay.runtime.revisions import Revisions
 from forebay.runtime.state import ServiceState
 
 
-def host_metrics(state: ServiceState, revisions: Revisions) -> Iterable[Metric]:
-    """Yield the version, readiness, degradations, applied revision and certificate expiry."""
+def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -> Iterable[Metric]:
+    """Yield the version, readiness, degradations, applied revision, stream limit and certificate expiry."""
     yield InfoMetricFamily(
         "forebay", "Service name and version.", {"service": state.name, "version": version("forebay")}
     )
@@ -24,6 +24,7 @@ def host_metrics(state: ServiceState, revisions: Revisions) -> Iterable[Metric]:
     yield GaugeMetricFamily("forebay_config_revision", "Applied configuration revision.", value=revisions.current)
     refused = sum(not result.applied for result in revisions.results)
     yield GaugeMetricFamily("forebay_config_refused_resources", "Resources that could not be applied.", value=refused)
+    yield GaugeMetricFamily("forebay_grpc_stream_limit", "Maximum number of clients' streams.", value=stream_limit)
     if state.folder is not None:
         expires = state.folder.current.expires.timestamp()
         yield GaugeMetricFamily(

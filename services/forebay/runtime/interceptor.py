@@ -3,8 +3,8 @@
 import asyncio
 import re
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 
@@ -21,6 +21,9 @@ from forebay.runtime.errors import (
     UnimplementedError,
 )
 from forebay.runtime.handlers import Context, Handler, wrap_handler
+from forebay.runtime.open_calls import OpenCall, OpenCalls
+from forebay.runtime.peer_certificates import CertificateChecker, parse_peer_certificate
+from forebay.runtime.refusals import Refusals
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.status import DETAILS_KEY, to_status
 from forebay.runtime.tracing import Tracing
@@ -44,34 +47,6 @@ class DeadlineSettings:
     """Maximum seconds, regardless of the client's deadline."""
 
 
-class OpenCalls:
-    """Counts the calls in progress.
-
-    Stopping a gRPC server ends calls for the clients, but does not wait for their handlers to return.
-    """
-
-    def __init__(self) -> None:
-        self._count = 0
-        self._idle = asyncio.Event()
-        self._idle.set()
-
-    @contextmanager
-    def track(self) -> Iterator[None]:
-        """Count one call for the duration of the block."""
-        self._count += 1
-        self._idle.clear()
-        try:
-            yield
-        finally:
-            self._count -= 1
-            if not self._count:
-                self._idle.set()
-
-    async def wait_idle(self) -> None:
-        """Wait until no call is in progress."""
-        await self._idle.wait()
-
-
 @dataclass(frozen=True)
 class CallGuard:
     """The checks and instrumentation that surround every call."""
@@ -83,13 +58,16 @@ class CallGuard:
     deadlines: DeadlineSettings
     metrics: RpcMetrics
     tracing: Tracing
+    certificates: CertificateChecker
+    refusals: Refusals
 
     @asynccontextmanager
-    async def around(self, method: str, streaming: bool, context: Context) -> AsyncIterator[None]:
+    async def around(self, method: str, streaming: bool, context: Context) -> AsyncIterator[OpenCall]:
         """Surround one call of `package.Service/Method`, and convert its exceptions to a gRPC status."""
         request_id = request_id_of(context)
+        call = _describe(method, context)
         with (
-            self.calls.track(),
+            self.calls.track(call, streaming=streaming),
             bound_contextvars(request_id=request_id, method=method),
             self.metrics.call(method, context),
             self.tracing.call(method, context),
@@ -97,18 +75,48 @@ class CallGuard:
             try:
                 if not method.startswith(HEALTH):
                     self.admit()
-                self.authorizer.check(caller_of(context), method)
-                async with self.limit(streaming, context):
-                    yield
+                with self._accepted(call, streaming):
+                    async with self._interruptible(call) if streaming else self._within_deadline(context):
+                        yield call
             except AbortError:
                 raise
             except Exception as error:  # noqa: BLE001 unexpected errors must not reach the client
                 await context.abort_with_status(as_status(to_service_error(error), request_id))
 
+    def authorize(self, call: OpenCall) -> None:
+        """Raise a `ServiceError` unless the caller's certificate is still valid and the access rules allow the call."""
+        if call.certificate:
+            self.certificates.check(call.certificate)
+        self.authorizer.check(call.caller, call.method)
+
+    def _accepted(self, call: OpenCall, streaming: bool) -> ExitStack:
+        """Authorize a call and count it against its limit, or record its refusal."""
+        counted = ExitStack()
+        try:
+            self.authorize(call)
+            counted.enter_context(self.calls.admit(call, streaming=streaming))
+        except ServiceError as error:
+            self.refusals.record(error.reason, error.message, call.peer)
+            raise
+        return counted
+
     @asynccontextmanager
-    async def limit(self, streaming: bool, context: Context) -> AsyncIterator[None]:
-        """Enforce the server-side deadline. A response stream is limited only by its client's deadline."""
-        seconds = None if streaming else self.deadline_seconds(context)
+    async def _interruptible(self, call: OpenCall) -> AsyncIterator[None]:
+        """Let `OpenCall.end` interrupt a response stream, which otherwise only its client's deadline limits."""
+        try:
+            async with asyncio.timeout(None) as call.deadline:
+                yield
+        except TimeoutError:
+            if call.error is None:
+                raise
+            raise call.error from None
+        finally:
+            call.deadline = None
+
+    @asynccontextmanager
+    async def _within_deadline(self, context: Context) -> AsyncIterator[None]:
+        """Enforce the server-side deadline."""
+        seconds = self.deadline_seconds(context)
         try:
             async with asyncio.timeout(seconds) as scope:
                 yield
@@ -169,6 +177,15 @@ def caller_of(context: Context) -> Caller:
     loopback = context.peer().startswith(LOOPBACK_PEERS)
     # A certificate without a common name is reported to have an empty one.
     return Caller(tuple(name.decode(errors="replace") for name in names if name), secure, loopback)
+
+
+def _describe(method: str, context: Context) -> OpenCall:
+    call = OpenCall(method, caller_of(context), context.peer())
+    if call.caller.secure:
+        auth = context.auth_context()
+        pem = b"".join([*auth.get("x509_pem_cert", ()), *auth.get("x509_pem_cert_chain", ())])
+        call.certificate = parse_peer_certificate(pem)
+    return call
 
 
 class Interceptor(grpc.aio.ServerInterceptor):

@@ -44,6 +44,8 @@ class Service(Protocol):
     """The NAME in `forebay serve NAME`."""
     watched: Collection[str] = ()
     """Methods that the operator calls to read the service's status, as `package.Service/Method`."""
+    fixed_window: bool = False
+    """Keeps gRPC from growing its receive window, which buffers 4 MB for each stream that the service does not read."""
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Add the servicers, and return the full names of their gRPC services for health checks and reflection.
@@ -87,6 +89,14 @@ class Service(Protocol):
     def access(self) -> Sequence[AccessRule]:
         """Return the access rules. An empty list allows every certificate from our CA."""
         return ()
+
+    def memory_limit(self) -> int:
+        """Return the bytes that a process with only this service may use; 0 for no limit."""
+        return 0
+
+    def stream_limit(self) -> int | None:
+        """Return the number of clients' streams that fit in memory, or None if only the server's settings limit it."""
+        return None
 
     def pages(self) -> Mapping[str, Handler]:
         """Return additional GET handlers for the HTTP port, by path."""

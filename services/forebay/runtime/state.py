@@ -1,10 +1,14 @@
 """A service's lifecycle phase, readiness and degradations."""
 
 from enum import Enum
+from typing import TYPE_CHECKING
 
 from forebay.runtime.certificates import CertificateDirectory
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation, ResourceService, Service
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
 
 
 class Phase(Enum):
@@ -22,6 +26,8 @@ class ServiceState:
         self.name = service.name
         self.phase = Phase.STARTING
         self.folder = folder
+        self.runtime_degradations: Callable[[], Iterable[Degradation]] = tuple
+        """Returns the problems of the gRPC server and the process."""
         self._service = service
 
     @property
@@ -32,7 +38,7 @@ class ServiceState:
 
     def degradations(self) -> list[Degradation]:
         """Return the degradations of the service and its certificates."""
-        found = list(self._service.degradations())
+        found = [*self._service.degradations(), *self.runtime_degradations()]
         if self.folder is not None and self.folder.problem:
             expires = self.folder.current.expires
             message = f"{self.folder.problem}; keeping the previous certificates, which expire at {expires:%F %T} UTC"

@@ -136,20 +136,6 @@ async def test_a_message_over_the_limit_is_refused_and_the_connection_goes_on(se
         assert await client.call(b"y") == b"y"
 
 
-async def test_calls_over_the_limit_are_refused(service):
-    settings = HostSettings(grpc=GrpcSettings(concurrent_calls=2))
-    async with hosted(service, settings) as host, connected(host) as client:
-        chats = [client.chat()() for _ in range(2)]
-        for chat in chats:
-            await chat.write(b"one")
-            await chat.read()
-        with pytest.raises(AioRpcError) as caught:
-            await client.call(b"three")
-        assert caught.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
-        for chat in chats:
-            chat.cancel()
-
-
 async def test_a_client_that_leaves_in_the_middle_of_a_stream_ends_the_call(client, service):
     chat = client.chat()()
     await chat.write(b"sleep")

@@ -1,0 +1,54 @@
+"""Limits and closes the TCP connections of a gRPC server, for which its Python API offers nothing."""
+
+import os
+import resource
+import socket
+from collections.abc import Collection
+from contextlib import suppress
+from urllib.parse import unquote
+
+MAX_OPEN_FILES = 1 << 20
+RESERVED_FILES = 512
+"""Descriptors that connections may not use, so that a service can always open its files."""
+
+
+def raise_open_file_limit() -> None:
+    """Raise the soft limit of open files, often only 1,024, to the hard limit."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft < (wanted := min(hard, MAX_OPEN_FILES)):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+
+
+def connection_limit() -> int:
+    """Return the number of connections that a server may accept."""
+    files = min(resource.getrlimit(resource.RLIMIT_NOFILE)[0], MAX_OPEN_FILES)
+    return max(files - RESERVED_FILES, files // 4)
+
+
+def close_connections(port: int, peers: Collection[str]) -> None:
+    """Shut down the connections to a local port from these peers, given as gRPC names them: `ipv4:10.0.0.1:4711`.
+
+    Blocks for a time that grows with the number of open files.
+    """
+    wanted = {unquote(peer).partition(":")[2] for peer in peers}
+    for name in os.listdir("/proc/self/fd"):
+        with suppress(OSError):
+            # Closing any descriptor of a file would release the process's locks on it, so only sockets are duplicated.
+            if os.readlink(f"/proc/self/fd/{name}").startswith("socket:"):
+                _close_if_wanted(int(name), port, wanted)
+
+
+def _close_if_wanted(descriptor: int, port: int, wanted: Collection[str]) -> None:
+    # The duplicate keeps referring to the same socket, even if gRPC closes its own and the number is reused.
+    duplicate = os.dup(descriptor)
+    try:
+        connection = socket.socket(fileno=duplicate)
+    except OSError:
+        os.close(duplicate)
+        raise
+    with connection:
+        if connection.family in (socket.AF_INET, socket.AF_INET6) and connection.getsockname()[1] == port:
+            host, peer_port, *_ = connection.getpeername()
+            host = host.removeprefix("::ffff:")
+            if (f"[{host}]:{peer_port}" if ":" in host else f"{host}:{peer_port}") in wanted:
+                connection.shutdown(socket.SHUT_RDWR)

@@ -1,0 +1,92 @@
+"""Compares the resident memory of this process with its limit, as the last safeguard behind a service's estimates."""
+
+import ctypes
+import gc
+import mmap
+import time
+from enum import IntEnum
+
+BASE_BYTES = 64 << 20
+"""Memory set aside for the interpreter and the libraries."""
+HIGH, CRITICAL = 0.7, 0.85
+"""Fractions of the headroom at which the pressure levels begin."""
+TRIM_SECONDS, COLLECT_SECONDS = 0.05, 5.0
+"""Minimum intervals between attempts to return free memory to the system, and between garbage collections."""
+MAX_REUSED_BYTES = 8 << 20
+
+_M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD = -1, -3
+_libc = ctypes.CDLL(None)
+
+
+class Pressure(IntEnum):
+    """How close the process is to its memory limit."""
+
+    NORMAL = 0
+    HIGH = 1
+    """Caches are dropped, and nothing new is taken in."""
+    CRITICAL = 2
+    """Connections that hold memory are closed too."""
+
+
+def headroom(limit: int) -> int:
+    """Return the part of a memory limit that is left for a service's work."""
+    return limit - BASE_BYTES
+
+
+def resident_bytes() -> int:
+    """Return the resident memory of this process, without the file pages that the kernel can reclaim."""
+    with open("/proc/self/statm", "rb", buffering=0) as file:
+        _, resident, shared, *_ = file.read(200).split()
+    return (int(resident) - int(shared)) * mmap.PAGESIZE
+
+
+class ProcessMemory:
+    """The memory of a process. It has a limit only while the process runs a single service."""
+
+    def __init__(self) -> None:
+        self.limit = 0
+        """Bytes; 0 for none."""
+        self.resident = 0
+        """Bytes at the last call of `pressure` with a limit."""
+        self._trim_at = self._collect_at = 0.0
+
+    def set_limit(self, limit: int) -> None:
+        """Set the limit, and scale the freed memory that the allocator keeps for reuse to it; see mallopt(3)."""
+        if limit and limit != self.limit and hasattr(_libc, "mallopt"):
+            reused = min(headroom(limit) // 64, MAX_REUSED_BYTES)
+            _libc.mallopt(_M_MMAP_THRESHOLD, reused)
+            _libc.mallopt(_M_TRIM_THRESHOLD, 2 * reused)
+        self.limit = limit
+
+    def pressure(self) -> Pressure:
+        """Measure the pressure. Memory that is merely waiting to be reused is returned to the system first."""
+        if not self.limit:
+            return Pressure.NORMAL
+        if self._measure() and (now := time.monotonic()) >= self._trim_at:
+            if now >= self._collect_at:
+                gc.collect()
+                self._collect_at = _next_time(now, COLLECT_SECONDS)
+            now = time.monotonic()
+            if hasattr(_libc, "malloc_trim"):
+                _libc.malloc_trim(0)
+            self._trim_at = _next_time(now, TRIM_SECONDS)
+            return self._measure()
+        return self._level()
+
+    def _measure(self) -> Pressure:
+        self.resident = resident_bytes()
+        return self._level()
+
+    def _level(self) -> Pressure:
+        used = (self.resident - BASE_BYTES) / headroom(self.limit)
+        return Pressure((used >= HIGH) + (used >= CRITICAL))
+
+
+def _next_time(started: float, interval: float) -> float:
+    """Return when to repeat work that has just ended, so that it takes at most a twentieth of the time."""
+    now = time.monotonic()
+    return now + max(interval, 20 * (now - started))
+
+
+PROCESS = ProcessMemory()
+"""The memory of this process."""

@@ -1,0 +1,84 @@
+"""Checks the certificates of connected clients again, because TLS checks them only when a connection opens."""
+
+import time
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+from typing import NamedTuple
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature
+
+from forebay.runtime.errors import UnauthenticatedError, UnavailableError
+
+CACHED = 4096
+
+
+class PeerCertificate(NamedTuple):
+    """The parts of a client's certificate chain that can stop being valid."""
+
+    expires: float
+    """Expiry of the client's own certificate, in Unix time."""
+    chain: tuple[x509.Certificate, ...]
+
+
+@lru_cache(CACHED)
+def parse_peer_certificate(pem: bytes) -> PeerCertificate | None:
+    """Parse a chain that has passed the TLS handshake. Returns None if only the TLS library can read it."""
+    try:
+        chain = tuple(dict.fromkeys(x509.load_pem_x509_certificates(pem)))
+    except ValueError:
+        return None
+    return PeerCertificate(chain[0].not_valid_after_utc.timestamp(), chain)
+
+
+class CertificateChecker:
+    """Rejects certificates that have expired, or whose CA has been removed from a file since the service started."""
+
+    def __init__(self, authorities: Path | None) -> None:
+        self._path = authorities
+        self._pem = b""
+        self._trusted: set[x509.Certificate] = set()
+        self._removed: set[x509.Certificate] = set()
+        self._distrusted = lru_cache(CACHED)(self._is_distrusted)
+        self.refresh()
+
+    def refresh(self) -> bool:
+        """Read the CA file again, and return whether it has changed. An unreadable file is ignored."""
+        with suppress(OSError, ValueError):
+            if self._path and (pem := self._path.read_bytes()) != self._pem:
+                trusted = set(x509.load_pem_x509_certificates(pem))
+                self._pem, self._trusted, self._removed = pem, trusted, (self._removed | self._trusted) - trusted
+                self._distrusted.cache_clear()
+                return True
+        return False
+
+    def check(self, certificate: PeerCertificate) -> None:
+        """Raise `UnavailableError` for an expired certificate, and `UnauthenticatedError` for a distrusted one."""
+        if certificate.expires < time.time():
+            problem = "the client certificate has expired: reconnect with a renewed one"
+            raise UnavailableError(problem, reason="CERTIFICATE_EXPIRED", retry_after=1.0)
+        if self._removed and self._distrusted(certificate.chain):
+            problem = "the CA of the client certificate is no longer trusted: reconnect with a new certificate"
+            raise UnauthenticatedError(problem, reason="CERTIFICATE_UNTRUSTED")
+
+    def _is_distrusted(self, chain: tuple[x509.Certificate, ...]) -> bool:
+        return _issued_by_any(chain, self._removed) and not _issued_by_any(chain, self._trusted)
+
+
+def _issued_by_any(chain: tuple[x509.Certificate, ...], authorities: set[x509.Certificate]) -> bool:
+    """Return whether a CA signed the client's certificate, directly or through the rest of the chain."""
+    for certificate, issuer in zip(chain, (*chain[1:], None), strict=True):
+        if any(_issued_by(certificate, authority) for authority in authorities):
+            return True
+        if issuer is None or not _issued_by(certificate, issuer):
+            break
+    return False
+
+
+def _issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+    try:
+        certificate.verify_directly_issued_by(issuer)
+    except (ValueError, TypeError, InvalidSignature):
+        return False
+    return True

@@ -1,0 +1,51 @@
+"""Makes the calls that a service refuses or ends visible: in a metric, a rate-limited log line and a degradation."""
+
+from collections import Counter
+from collections.abc import Iterable
+
+import structlog
+from prometheus_client.metrics_core import CounterMetricFamily, Metric
+
+from forebay.runtime.clock import Clock
+from forebay.runtime.service import Degradation
+
+LOG_SECONDS = 10.0
+"""Minimum interval between two log lines with the same reason."""
+LASTING_SECONDS = 30.0
+"""Time for which a refusal that the administrator can remedy is reported as a degradation."""
+DEGRADATIONS = {"TOO_MANY_STREAMS": "StreamLimit", "TOO_MANY_CALLS": "CallLimit", "NOT_READING": "ClientsNotReading"}
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class Refusals:
+    """Counts refusals by reason."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._counts: Counter[str] = Counter()
+        self._log_at: dict[str, float] = {}
+        self._latest: dict[str, tuple[float, str]] = {}
+
+    def record(self, reason: str, problem: str, peer: str) -> None:
+        """Record one refusal."""
+        now = self._clock.monotonic()
+        self._counts[reason] += 1
+        self._latest[reason] = now, problem
+        if now >= self._log_at.get(reason, now):
+            self._log_at[reason] = now + LOG_SECONDS
+            log.warning("call refused", reason=reason, problem=problem, peer=peer, total=self._counts[reason])
+
+    def degradations(self) -> list[Degradation]:
+        """Return a degradation for each limit that has recently refused a call."""
+        since = self._clock.monotonic() - LASTING_SECONDS
+        recent = ((reason, problem) for reason, (time, problem) in self._latest.items() if time > since)
+        return [Degradation(DEGRADATIONS[reason], problem) for reason, problem in recent if reason in DEGRADATIONS]
+
+    def collect(self) -> Iterable[Metric]:
+        """Yield the counts."""
+        documentation = "Calls that were refused or ended because of a limit, an access rule or a certificate."
+        counts = CounterMetricFamily("forebay_grpc_refusals", documentation, labels=["reason"])
+        for reason in sorted({*self._counts, *DEGRADATIONS}):
+            counts.add_metric([reason], self._counts[reason])
+        yield counts

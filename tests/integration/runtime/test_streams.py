@@ -1,0 +1,201 @@
+"""Long streams: what limits their number, and what ends them."""
+
+import asyncio
+
+import grpc
+import pytest
+from cryptography import x509
+from grpc.aio import AioRpcError
+from grpc_health.v1.health_pb2 import HealthCheckRequest
+from grpc_health.v1.health_pb2_grpc import HealthStub
+
+from forebay.api.v1alpha1 import AccessRule
+from forebay.runtime import (
+    CertificateDirectory,
+    ConfigDocument,
+    GrpcSettings,
+    HostSettings,
+    from_rpc_error,
+    host,
+    open_calls,
+    stream_monitor,
+)
+from forebay.runtime.connections import close_connections
+from forebay.runtime.memory import PROCESS, Pressure
+from support.common.authority import Authority, mount
+from support.common.eventually import eventually
+
+from .echo import connected, hosted
+
+LOCALHOST = x509.DNSName("localhost")
+
+
+@pytest.fixture(autouse=True)
+def _check_often(monkeypatch):
+    monkeypatch.setattr(stream_monitor, "CHECK_SECONDS", 0.02)
+
+
+async def echo(chat):
+    await chat.write(b"hello")
+    return await chat.read()
+
+
+async def open_chat(client):
+    chat = client.chat()()
+    assert await echo(chat) == b"hello"
+    return chat
+
+
+async def failure(call):
+    with pytest.raises(AioRpcError) as caught:
+        await call
+    return from_rpc_error(caught.value)
+
+
+def reasons(running):
+    return [each.reason for each in running.state.degradations()]
+
+
+async def test_a_stream_outlives_the_maximum_age_of_its_connection(service):
+    settings = HostSettings(grpc=GrpcSettings(connection_age=0.3))
+    assert dict(settings.grpc.options())["grpc.max_connection_age_grace_ms"] == 2**31 - 1  # infinite
+    async with hosted(service, settings) as running, connected(running) as client:
+        chat = await open_chat(client)
+        (first,) = running._calls.streams
+
+        async def new_calls_use_another_connection():
+            probe = await open_chat(client)
+            peers = {call.peer for call in running._calls.streams}
+            probe.cancel()
+            return peers != {first.peer}
+
+        await eventually(new_calls_use_another_connection)
+        assert await echo(chat) == b"hello"
+        chat.cancel()
+
+
+async def test_at_the_stream_limit_other_calls_work_and_the_refusal_is_visible(service):
+    settings = HostSettings(grpc=GrpcSettings(concurrent_calls=2))
+    async with hosted(service, settings) as running, connected(running) as client:
+        chats = [await open_chat(client) for _ in range(2)]
+        error = await failure(client.chat()().read())
+        assert (error.code, error.reason) == (grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_STREAMS")
+        assert "limit of 2 streams" in error.message
+        assert await client.call(b"unary") == b"unary"
+        watch = HealthStub(client.channel.get()).Watch(HealthCheckRequest())
+        assert (await watch.read()).status == 1
+        assert reasons(running) == ["StreamLimit"]
+        counted = [sample for metric in running._collect() for sample in metric.samples if sample.value == 1]
+        assert {"reason": "TOO_MANY_STREAMS"} in [sample.labels for sample in counted]
+        for call in (*chats, watch):
+            call.cancel()
+        await eventually(lambda: not running._calls.streams)
+        (await open_chat(client)).cancel()
+
+
+async def test_unary_calls_have_their_own_limit_which_spares_administration(service):
+    settings = HostSettings(grpc=GrpcSettings(concurrent_calls=1))
+    async with hosted(service, settings) as running, connected(running) as client:
+        slow = client.unary()(b"sleep")
+        await eventually(lambda: "sleeping" in service.events)
+        assert (await failure(client.call(b"second"))).reason == "TOO_MANY_CALLS"
+        assert (await HealthStub(client.channel.get()).Check(HealthCheckRequest())).status == 1
+        slow.cancel()
+
+
+async def test_streams_leave_connections_for_other_calls_and_refused_clients_are_disconnected(service, monkeypatch):
+    monkeypatch.setattr(host, "connection_limit", lambda: 2)
+    async with hosted(service) as running, connected(running) as first, connected(running) as second:
+        chats = [await open_chat(first) for _ in range(3)]
+        assert "connections with streams" in (await failure(second.chat()().read())).message
+        assert await second.call(b"unary") == b"unary"
+        monkeypatch.setattr(open_calls, "MAX_REFUSED_CONNECTIONS", 1)
+        async with asyncio.timeout(60):
+            await second.channel.get().wait_for_state_change(grpc.ChannelConnectivity.READY)
+        for chat in chats:
+            assert await echo(chat) == b"hello"
+            chat.cancel()
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", "0.0.0.0"])
+async def test_closing_a_connection_leaves_the_others_open(service, address):
+    settings = HostSettings(grpc=GrpcSettings(listen=f"{address}:0", insecure=True))
+    async with hosted(service, settings) as running, connected(running) as first, connected(running) as second:
+        closed = await open_chat(first)
+        (call,) = running._calls.streams
+        other = await open_chat(second)
+        close_connections(running.grpc_port, [call.peer])
+        assert (await failure(closed.read())).code is grpc.StatusCode.UNAVAILABLE
+        assert await echo(other) == b"hello"
+        other.cancel()
+
+
+async def test_critical_memory_pressure_closes_only_the_connection_that_does_not_read(service, monkeypatch):
+    monkeypatch.setattr(stream_monitor, "UNREAD_SECONDS", 0.0)
+    for name, value in (("set_limit", lambda _: None), ("limit", 128 << 20), ("resident", 127 << 20)):
+        monkeypatch.setattr(PROCESS, name, value)
+    monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.CRITICAL)
+    async with hosted(service) as running, connected(running) as stuck, connected(running) as reading:
+        healthy = await open_chat(reading)
+        unread = stuck.stream()(b" ".join([bytes(5_000_000)] * 3))
+        await eventually(lambda: any(call.sending for call in running._calls.streams))
+        monitor = asyncio.create_task(running._monitor.watch_memory(running.grpc_port))
+        await eventually(lambda: len(running._calls.streams) == 1)
+        assert reasons(running) == ["ClientsNotReading", "MemoryNearLimit"]
+        assert await echo(healthy) == b"hello"
+        for each in (monitor, healthy, unread):
+            each.cancel()
+
+
+@pytest.fixture
+def authority():
+    return Authority()
+
+
+@pytest.fixture
+async def secured(service, authority, tmp_path):
+    settings = HostSettings(grpc=GrpcSettings(tls=authority.write(tmp_path / "server", "server", LOCALHOST)))
+    async with hosted(service, settings) as running:
+        yield running
+
+
+async def test_a_configuration_change_ends_the_streams_that_it_revokes(secured, service, authority, tmp_path):
+    kept, revoked = (CertificateDirectory(authority.write(tmp_path / name, name)) for name in ("kept", "revoked"))
+    async with connected(secured, kept) as first, connected(secured, revoked) as second:
+        chats = await open_chat(first), await open_chat(second)
+        service.rules = (AccessRule(principal="kept"),)
+        await secured.configuration.apply(ConfigDocument(1))
+        assert (await failure(chats[1].read())).reason == "ACCESS_DENIED"
+        assert await echo(chats[0]) == b"hello"
+        chats[0].cancel()
+
+
+async def test_an_expired_certificate_ends_its_streams_and_later_calls(secured, authority, tmp_path, monkeypatch):
+    async with connected(secured, CertificateDirectory(authority.write(tmp_path / "client", "client"))) as client:
+        chat = await open_chat(client)
+        now = stream_monitor.time.time
+        monkeypatch.setattr("time.time", lambda: now() + 2 * 86400)
+        error = await failure(chat.read())
+        assert (error.code, error.reason) == (grpc.StatusCode.UNAVAILABLE, "CERTIFICATE_EXPIRED")
+        assert (await failure(client.unary()(b"hello"))).reason == "CERTIFICATE_EXPIRED"
+
+
+async def test_removing_a_ca_ends_the_streams_of_its_clients_only(service, authority, tmp_path):
+    removed = Authority("removed")
+
+    def install(name, issuer, trusted, *names):
+        chain, key = issuer.issue(name, *names)
+        return mount(tmp_path / name, {"tls.crt": chain, "tls.key": key, "ca.crt": trusted})
+
+    server = install("server", authority, authority.pem + removed.pem, LOCALHOST)
+    async with (
+        hosted(service, HostSettings(grpc=GrpcSettings(tls=server))) as running,
+        connected(running, CertificateDirectory(install("first", authority, authority.pem))) as first,
+        connected(running, CertificateDirectory(install("second", removed, authority.pem))) as second,
+    ):
+        chats = await open_chat(first), await open_chat(second)
+        install("server", authority, authority.pem, LOCALHOST)
+        assert (await failure(chats[1].read())).reason == "CERTIFICATE_UNTRUSTED"
+        assert (await failure(second.call(b"hello"))).reason == "CERTIFICATE_UNTRUSTED"
+        assert await echo(chats[0]) == b"hello"
+        chats[0].cancel()
