@@ -11,6 +11,8 @@ PINNED = b"\xff"
 """Prefix of marks exempt from `MAX_MARKS`, which their owner bounds and removes. No UTF-8 name begins with it."""
 REMOVED = (1 << 64) - 1
 """The value that removes a pinned mark."""
+FORGET = PINNED + bytes(16) + b"forget:"
+"""Setting this prefix and the name of an unpinned mark to `REMOVED` removes that mark. Older releases ignore it."""
 
 
 class QueueMarks:
@@ -28,6 +30,8 @@ class QueueMarks:
             self._values[name] = max(value, self._values.pop(name, 0))
         elif value == REMOVED:
             self._pinned.pop(name, None)
+            if name.startswith(FORGET):
+                self._values.pop(name.removeprefix(FORGET), None)
         else:
             self._pinned[name] = value
         if len(self._values) > MAX_MARKS:

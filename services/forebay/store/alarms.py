@@ -37,6 +37,7 @@ class PressureAlarms:
         self._memory = self._memory_limit = 0
         self._disk_free = self._disk_limit = 0
         self._sampled = False
+        self._process_problem = ""
         self._raised: dict[Kind, _ActiveAlarm] = {}
 
     @property
@@ -65,10 +66,18 @@ class PressureAlarms:
         self._memory, self._disk_free, self._sampled = memory, disk_free, True
         self._evaluate()
 
+    def check_process(self, problem: str) -> None:
+        """See `Alarms`."""
+        if problem != self._process_problem:
+            self._process_problem = problem
+            if self._sampled:
+                self._evaluate()
+
     def _evaluate(self) -> None:
         before = self.blocked
         margin = HYSTERESIS if "MEMORY" in self._raised else 0.0
-        self._set("MEMORY", self._memory > self._memory_limit * (1 - margin), self._memory_message)
+        above = self._memory > self._memory_limit * (1 - margin)
+        self._set("MEMORY", above or bool(self._process_problem), self._memory_message)
         margin = HYSTERESIS if "DISK" in self._raised else 0.0
         self._set("DISK", self._disk_free < self._disk_limit * (1 + margin), self._disk_message)
         if self.blocked != before:
@@ -85,7 +94,7 @@ class PressureAlarms:
             log.info("alarm cleared", kind=kind, seconds=round(self._clock.monotonic() - known.monotonic, 3))
 
     def _memory_message(self) -> str:
-        return (
+        return self._process_problem or (
             f"messages use {self._memory} bytes of memory, above the limit of {self._memory_limit}: consume them, or "
             "raise spec.memory.limit of the Store"
         )
@@ -112,6 +121,10 @@ class Alarms(Protocol):
         """Evaluate the current message memory and free disk space, in bytes."""
         ...
 
+    def check_process(self, problem: str) -> None:
+        """Keep the memory alarm raised for a problem with the size of the process, until it is empty."""
+        ...
+
     def raised(self) -> Sequence[pb.Alarm]:
         """Return the active alarms."""
         ...
@@ -129,6 +142,9 @@ class NullAlarms:
         self.on_change: Callable[[], None] = lambda: None
 
     def check(self, memory: int, disk_free: int) -> None:
+        """Do nothing."""
+
+    def check_process(self, problem: str) -> None:
         """Do nothing."""
 
     def raised(self) -> Sequence[pb.Alarm]:

@@ -42,6 +42,7 @@ class ConsumeStream:
                 self._wakeup.clear()
                 if response := self._session.take():
                     yield response
+                    del response  # An idle stream must not keep its last response in memory.
                 elif self._session.failure:
                     raise self._session.failure
                 else:
@@ -68,8 +69,8 @@ class ConsumeStream:
                 raise InvalidArgumentError(f"start {problem}", violations=[FieldViolation("start", problem)])
             if request.settlements:
                 session.settle(request.settlements)
-            if request.credit:
-                session.allow(request.credit)
+            if request.credit or request.credit_bytes:
+                session.allow(request.credit, request.credit_bytes)
             if request.HasField("last_seen"):
                 session.leave(request.last_seen)
                 return

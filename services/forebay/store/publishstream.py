@@ -6,11 +6,13 @@ from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.responsesize import split
+from forebay.store.intake import Intake
 from forebay.store.queueing.messages import PublishBatch
 from forebay.store.sessions import PublisherSession
 
 RETRY_SECONDS = 0.1
 """Short, because a mirror takes over at once when a primary stops."""
+SHED_RETRY_SECONDS = 1.0
 MAX_UNCONFIRMED = 65_536
 """Reading pauses while this many messages await their confirm."""
 MAX_UNCONFIRMED_BYTES = 64 * 1024 * 1024
@@ -20,9 +22,10 @@ MAX_UNCONFIRMED_BYTES = 64 * 1024 * 1024
 class PublishStream:
     """Reads batches while the unconfirmed window has capacity, and sends the confirms that have accumulated."""
 
-    def __init__(self, session: PublisherSession, blocked: str) -> None:
+    def __init__(self, session: PublisherSession, blocked: str, intake: Intake) -> None:
         """`blocked` is the reason why publishing is currently blocked, or empty."""
         self._session = session
+        self._intake = intake
         session.wake = self._wake
         self._blocked = blocked
         self._reported_blocked = ""
@@ -33,12 +36,20 @@ class PublishStream:
         """Number of messages passed to the session."""
         self._written = 0
         """Number of messages whose outcome has been sent."""
-        self._ended = False
+        self._ended: UnavailableError | None = None
         self._reading: asyncio.Task[None] | None = None
 
     def end(self) -> None:
         """Stop reading. The stream ends once every message read has its outcome."""
-        self._ended = True
+        problem = "the store is shutting down: republish the unconfirmed messages"
+        self._end(UnavailableError(problem, retry_after=RETRY_SECONDS))
+
+    def _shed(self) -> None:
+        problem = "the store is out of memory: republish the unconfirmed messages, or raise its spec.memory.limit"
+        self._end(UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=SHED_RETRY_SECONDS))
+
+    def _end(self, error: UnavailableError) -> None:
+        self._ended = error
         if self._reading:
             self._reading.cancel()
 
@@ -59,6 +70,8 @@ class PublishStream:
         """
         self._reading = reading = asyncio.ensure_future(self._read(requests))
         reading.add_done_callback(lambda _: self._wake())
+        if self._ended:
+            reading.cancel()
         try:
             yield self._response([])
             while not reading.done() or self._written < self._submitted:
@@ -71,9 +84,7 @@ class PublishStream:
                 else:
                     await self._wakeup.wait()
             if self._ended:
-                raise UnavailableError(
-                    "the store is shutting down: republish the unconfirmed messages", retry_after=RETRY_SECONDS
-                )
+                raise self._ended
             await reading
         finally:
             reading.cancel()
@@ -86,17 +97,43 @@ class PublishStream:
         return response
 
     async def _read(self, requests: AsyncIterator[PublishBatch]) -> None:
-        async for request in requests:
-            await self._wait_for_capacity()
-            if request.messages:
-                self._session.publish(request.first, request.messages)
-                self._submitted += len(request.messages)
+        size: int | None = None
+        requests = aiter(requests)
+        while (size := await self._read_one(requests, size)) is not None:
+            pass
 
-    async def _wait_for_capacity(self) -> None:
-        while (
+    async def _read_one(self, requests: AsyncIterator[PublishBatch], previous: int | None) -> int | None:
+        """Publish the next request and return its size, or None at the end. No request outlives this call."""
+        request = None
+        try:
+            await self._intake.begin_read(self, previous, self._shed)
+            request = await anext(requests, None)
+        finally:
+            self._intake.end_read(self, request.size_bytes if request else 0)
+        if request is None:
+            return None
+        if previous is None:
+            self._session.open(request.publisher)
+        if not self._has_capacity_now:
+            await self._wait_for_capacity(request.size_bytes)
+        if request.messages:
+            self._session.publish(request.first, request.messages)
+            self._submitted += len(request.messages)
+        return request.size_bytes if request.messages else 0
+
+    @property
+    def _has_capacity_now(self) -> bool:
+        return not (
             self._blocked
             or self._submitted - self._written >= MAX_UNCONFIRMED
             or self._session.unconfirmed_bytes >= MAX_UNCONFIRMED_BYTES
-        ):
-            self._has_capacity.clear()
-            await self._has_capacity.wait()
+        )
+
+    async def _wait_for_capacity(self, size: int) -> None:
+        self._intake.park(self, size, self._shed)
+        try:
+            while not self._has_capacity_now:
+                self._has_capacity.clear()
+                await self._has_capacity.wait()
+        finally:
+            self._intake.unpark(self, size)

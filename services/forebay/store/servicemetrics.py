@@ -94,6 +94,12 @@ def _alarms(snapshot: StoreSnapshot) -> Iterable[Metric]:
     yield _gauge("messages_unconfirmed", "Published messages that are not yet confirmed.", snapshot.unconfirmed)
     yield _gauge("memory_bytes", "Memory used by messages.", snapshot.memory)
     yield _gauge("memory_limit_bytes", "Message memory above which publishers are blocked.", snapshot.memory_limit)
+    yield _gauge("resident_bytes", "Resident memory that the kernel cannot reclaim.", snapshot.resident)
+    yield _gauge(
+        "resident_limit_bytes", "Limit of the resident memory; 0 in a shared process.", snapshot.resident_limit
+    )
+    yield _gauge("publisher_state_bytes", "Memory used to deduplicate named publishers.", snapshot.publisher_bytes)
+    yield _counter("publishers_forgotten", "Times that a queue forgot a publisher.", snapshot.publishers_forgotten)
     yield _gauge("disk_free_bytes", "Free space on the data volume.", snapshot.disk_free)
     yield _gauge("disk_limit_bytes", "Free space below which publishers are blocked.", snapshot.disk_limit)
 

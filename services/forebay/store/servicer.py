@@ -70,12 +70,11 @@ class StoreServicer(GeneratedServicer):
     ) -> AsyncIterator[pb.PublishResponse]:
         """Serve a Publish stream. Requests arrive as `PublishBatch` values."""
         hub = self._require_hub()
-        if (first_request := await read_first_request(requests, self._ending, shutdown_error)) is None:
-            return
-        check_name("publisher", first_request.publisher)
-        stream = PublishStream(hub.publisher(first_request.publisher), self._blocked)
+        if self._ending.is_set():
+            raise shutdown_error()
+        stream = PublishStream(hub.publisher(""), self._blocked, hub.intake)
         with _registered(self._publishing, stream):
-            async with aclosing(stream.run(_chained(first_request, requests))) as responses:
+            async with aclosing(stream.run(requests)) as responses:
                 async for response in responses:
                     yield response
 
@@ -92,6 +91,14 @@ class StoreServicer(GeneratedServicer):
             async with aclosing(stream.run(requests)) as responses:
                 async for response in responses:
                     yield response
+                    del response  # An idle stream must not keep its last response in memory.
+
+    async def GetPublisher(self, request: pb.GetPublisherRequest, context: Context) -> pb.GetPublisherResponse:
+        """Return the last number of a named publisher."""
+        if not request.publisher:
+            raise invalid_field("publisher", "is empty: only named publishers are remembered")
+        check_name("publisher", request.publisher)
+        return pb.GetPublisherResponse(last_number=await self._require_hub().last_number(request.publisher))
 
     async def Get(self, request: pb.GetRequest, context: Context) -> pb.GetResponse:
         """Remove and return messages."""
@@ -178,6 +185,8 @@ def store_status(snapshot: StoreSnapshot, members: Sequence[str] = ()) -> pb.Get
         disk_free=snapshot.disk_free,
         memory_bytes=snapshot.memory,
         members=members,
+        resident_bytes=snapshot.resident,
+        resident_limit=snapshot.resident_limit,
     )
 
 
@@ -198,7 +207,7 @@ def check_start(first_request: pb.ConsumeRequest) -> None:
     """Raise `InvalidArgumentError` unless this is a valid first request of a Consume stream."""
     if not first_request.HasField("start"):
         raise invalid_field("start", "is missing: the first request must name the queue in start.queue")
-    if first_request.settlements or first_request.credit or first_request.HasField("last_seen"):
+    if len(first_request.ListFields()) > 1:
         raise invalid_field(
             "start", "must be the only field in the first request: set the initial credit in start.credit"
         )
@@ -226,12 +235,6 @@ def _registered(streams: set[S], stream: S) -> Iterator[None]:
         yield
     finally:
         streams.discard(stream)
-
-
-async def _chained(first: PublishBatch, others: AsyncIterator[PublishBatch]) -> AsyncIterator[PublishBatch]:
-    yield first
-    async for request in others:
-        yield request
 
 
 def shutdown_error() -> UnavailableError:

@@ -10,6 +10,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FieldViolation, ServiceError
 from forebay.runtime.tasks import Supervisor
+from forebay.store.intake import Intake
 from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.spec import QueueSpec
@@ -23,6 +24,10 @@ class PublisherSession(Protocol):
     wake: Callable[[], None]
     """Called when `take` has outcomes or `unconfirmed_bytes` decreases. The stream sets it first."""
     unconfirmed_bytes: int
+
+    def open(self, name: str) -> None:
+        """Name the publisher, before its first batch. Raises `InvalidArgumentError` if the name is too long."""
+        ...
 
     def publish(self, first: int, messages: Messages) -> None:
         """Publish a batch whose first message has sequence number `first`.
@@ -52,7 +57,7 @@ class ConsumerSession(Protocol):
         """The error that ended the session, e.g. because its queue crashed or was removed."""
         ...
 
-    def allow(self, credit: int) -> None:
+    def allow(self, credit: int, credit_bytes: int = 0) -> None:
         """Grant credit for more deliveries."""
         ...
 
@@ -92,8 +97,17 @@ class QueueHub(Protocol):
         """The reason why publishers are blocked; empty if they are not."""
         ...
 
+    @property
+    def intake(self) -> Intake:
+        """The budget within which Publish streams read."""
+        ...
+
     def publisher(self, name: str) -> PublisherSession:
         """Open a publisher session. An empty name disables deduplication."""
+        ...
+
+    async def last_number(self, publisher: str) -> int | None:
+        """Return the highest number that a queue has durably accepted from a publisher, or None."""
         ...
 
     def attach(self, start: pb.ConsumeStart, peer: str) -> ConsumerSession:

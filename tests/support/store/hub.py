@@ -9,6 +9,7 @@ from forebay.msgstore import Disk
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock, SystemClock
+from forebay.runtime.memory import ProcessMemory
 from forebay.runtime.tasks import Supervisor
 from forebay.store.queueing import queueprocess
 from forebay.store.queueing.hub import QueueHub
@@ -80,6 +81,7 @@ class Tap:
     def __init__(self, hub: QueueHub, queue: str, *, credit: int = 1000, **start: Any) -> None:
         self.session = hub.attach(pb.ConsumeStart(queue=queue, credit=credit, **start), "test")
         self.got: list[pb.Delivery] = []
+        self.used_bytes = 0
         self.settled: list[int] = []
         self.deferred: list[int] = []
         self.active: bool | None = None
@@ -92,6 +94,7 @@ class Tap:
         while octets := self.session.take():
             response = pb.ConsumeResponse.FromString(octets)
             self.got += response.deliveries
+            self.used_bytes += response.credit_bytes
             self.settled += [n for run in response.settled for n in range(run.first, run.first + run.count)]
             self.deferred += [n for run in response.deferred for n in range(run.first, run.first + run.count)]
             if response.HasField("active"):
@@ -139,13 +142,16 @@ class Queues:
         self.is_open = False
         self.alarms: Alarms | None = None
         self.followers: Followers | None = None
+        self.process = ProcessMemory()
         self.specs: list[QueueSpec] = []
 
     async def open(self, *specs: QueueSpec) -> QueueHub:
         self.specs = list(specs)
         self.tasks = Supervisor(self.clock)
         storage = await Storage.open_on(self.disk, self.clock, checked=self.checked)
-        self.hub = await QueueHub.open(storage, self.store, specs, self.tasks, self.clock, self.alarms, self.followers)
+        self.hub = await QueueHub.open(
+            storage, self.store, specs, self.tasks, self.clock, self.alarms, self.followers, self.process
+        )
         self.is_open = True
         return self.hub
 

@@ -37,7 +37,7 @@ class Session:
             return pb.ConsumeResponse(deliveries=[pb.Delivery(number=self.ready.pop(0))])
         return None
 
-    def allow(self, credit):
+    def allow(self, credit, credit_bytes):
         self.allowed += credit
 
     def settle(self, settlements):

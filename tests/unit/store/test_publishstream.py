@@ -7,7 +7,9 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.store import publishstream
+from forebay.store.intake import Intake
 from forebay.store.publishstream import PublishStream
+from forebay.store.queueing.messages import read_batch
 from support.common.fakeclock import settle
 
 from .streams import Reader, Requests
@@ -22,6 +24,9 @@ class Session:
         self.unconfirmed_bytes = 0
         self.closed = False
         self.wake = None
+
+    def open(self, name):
+        self.name = name
 
     def publish(self, first, messages):
         if first == 666:
@@ -40,8 +45,9 @@ class Session:
         self.closed = True
 
 
-def batch(first, count=1):
-    return pb.PublishRequest(first=first, messages=[pb.Message(body=b"x")] * count)
+def batch(first, count=1, body=b"x", publisher=""):
+    request = pb.PublishRequest(publisher=publisher, first=first, messages=[pb.Message(body=body)] * count)
+    return read_batch(request.SerializeToString())
 
 
 @pytest.fixture
@@ -56,7 +62,7 @@ async def requests():
 
 @pytest.fixture
 async def stream(session):
-    return PublishStream(session, "")
+    return PublishStream(session, "", Intake(1 << 20, 1 << 20))
 
 
 @pytest.fixture
@@ -100,10 +106,10 @@ async def test_what_gathers_while_a_response_is_written_goes_in_the_next(reader,
 
 
 async def test_an_empty_batch_is_nothing(reader, requests, session):
-    requests.send(pb.PublishRequest(publisher="loader"))
+    requests.send(batch(0, 0, publisher="loader"))
     requests.send(batch(7))
     await settle()
-    assert session.batches == [(7, 1)]
+    assert (session.name, session.batches) == ("loader", [(7, 1)])
 
 
 async def test_it_ends_when_all_has_its_outcome(reader, requests, session):
@@ -173,7 +179,7 @@ async def test_while_it_is_blocked_nothing_is_taken_and_the_client_is_told(reade
 
 
 async def test_one_that_begins_while_the_store_is_blocked_is_told_at_once(session, requests):
-    reader = Reader(PublishStream(session, "MEMORY").run(requests))
+    reader = Reader(PublishStream(session, "MEMORY", Intake(1 << 20, 1 << 20)).run(requests))
     await settle()
     assert [response.blocked for response in reader.got] == ["MEMORY"]
     reader.task.cancel()
@@ -209,3 +215,36 @@ async def test_a_client_that_goes_away_closes_the_session(reader, requests, sess
     await asyncio.gather(reader.task, return_exceptions=True)
     await settle()
     assert session.closed
+
+
+async def test_nothing_is_read_while_the_intake_is_exhausted(session, requests):
+    intake = Intake(1000, 1000)
+    intake.pin(1000)
+    reader = Reader(PublishStream(session, "", intake).run(requests))
+    requests.send(batch(1))
+    await settle()
+    assert requests.read == 0
+    intake.pin(-1000)
+    await settle()
+    assert session.batches == [(1, 1)]
+    reader.task.cancel()
+
+
+@pytest.mark.parametrize(
+    ("body", "reading", "ended"),
+    [(bytes(100_000), False, True), (b"x", False, False), (None, False, False), (None, True, True)],
+    ids=["large waiting request", "small waiting request", "idle", "idle under critical pressure"],
+)
+async def test_memory_pressure_ends_only_the_streams_that_may_hold_much(session, requests, body, reading, ended):
+    intake = Intake(1 << 20, 1 << 20)
+    reader = Reader(PublishStream(session, "DISK", intake).run(requests))
+    if body:
+        requests.send(batch(1, body=body))
+    await settle()
+    intake.shed(reading=reading)
+    await settle()
+    assert reader.task.done() is ended
+    if ended:
+        assert reader.task.exception().reason == "MEMORY_EXHAUSTED"
+    assert session.batches == []
+    reader.task.cancel()

@@ -22,6 +22,11 @@ class HeldMessages:
     def __iter__(self) -> Iterator[Run]:
         return iter(self._runs)
 
+    @property
+    def runs(self) -> int:
+        """The number of runs."""
+        return len(self._runs)
+
     def add(self, run: Run) -> None:
         """Add a fetched run."""
         if not self._firsts or run.first > self._firsts[-1]:

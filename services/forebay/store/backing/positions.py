@@ -27,8 +27,13 @@ class Level(BackingQueue, Protocol):
         """The number of runs in which the ready messages outside delta are kept."""
         ...
 
+    @property
+    def held_runs(self) -> int:
+        """The number of runs in which the held messages are kept."""
+        ...
+
     def shrink(self) -> None:
-        """Drop the metadata of paged-out messages from memory, and make a checkpoint due if that frees more."""
+        """Page out all contents and the metadata of ready messages, and make a checkpoint due if that frees more."""
         ...
 
     def skip_to(self, seq: int) -> None:

@@ -255,7 +255,10 @@ class BackingQueue(Protocol):
         ...
 
     async def unmarked(self) -> list[Run]:
-        """Return the recovered messages that follow the last mark, with contents. Their marks may have been lost."""
+        """Return the recovered messages that follow the last mark, whose marks may have been lost.
+
+        Beyond the first few megabytes they may lack their contents; see `contents_of`.
+        """
         ...
 
     def close(self) -> None:

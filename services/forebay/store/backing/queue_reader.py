@@ -14,13 +14,17 @@ from forebay.store.backing.indexpager import IndexPager
 from forebay.store.backing.loader import MessageLoader
 from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.run import Run, total
+from forebay.store.backing.runqueue import count_fitting
 from forebay.store.backing.stages import QueueStages
 
 LOAD_MESSAGES = 2048
 """Maximum number of messages loaded at a time."""
 
 LOAD_BYTES = 4 << 20
-"""Content bytes loaded at a time. The last run and embedded contents may exceed it."""
+"""Content bytes loaded at a time. A single message and embedded contents may exceed it."""
+
+MIN_LOAD_BYTES = 64 << 10
+"""Loads become smaller, down to this size, while memory pressure pages them out again before they are delivered."""
 
 MIN_LOAD_MESSAGES = 256
 """Messages loaded at a time however low the memory target is."""
@@ -53,18 +57,30 @@ class QueueReader:
         self._loader = loader
         self._on_unreadable = on_unreadable
         self._lock = asyncio.Lock()
+        self.load_bytes = LOAD_BYTES
+        self._wasted = False
+
+    def note_wasted(self) -> None:
+        """Note that loaded messages were paged out before they were delivered."""
+        self.load_bytes, self._wasted = max(self.load_bytes // 4, MIN_LOAD_BYTES), True
 
     async def warm(self) -> None:
         """Load the head of q3 into q4, and continue from delta if q3 runs low."""
         stages = self._stages
         async with self._lock:
             wanted = int(max(MIN_LOAD_MESSAGES, min(LOAD_MESSAGES, self._rates.target)))
-            requested = _peek(stages.q3, wanted, LOAD_BYTES)
+            self.load_bytes = self.load_bytes if self._wasted else min(2 * self.load_bytes, LOAD_BYTES)
+            self._wasted, load_bytes = False, self.load_bytes
+            requested, _ = split_by_size(_peek(stages.q3, wanted), load_bytes, at_least_one=not stages.q4.count)
             loaded = await self._loader.contents(requested)
             more: list[Run] = []
             if stages.q3.count - total(requested) <= Q3_RESERVE:
-                max_bytes = LOAD_BYTES - sum(run.octets for run in loaded)
-                more = await self._advance(max(wanted - total(requested), Q3_RESERVE) + Q3_RESERVE, max_bytes)
+                behind_loaded = stages.q3.count == total(requested)
+                max_bytes = load_bytes - sum(run.octets for run in loaded) if behind_loaded else 0
+                # Embedded contents are read with their entries, so the count has to bound them.
+                fitting = load_bytes * stages.delta.count // max(stages.delta.size_bytes, 1)
+                count = max(min(wanted - total(requested), fitting), Q3_RESERVE) + Q3_RESERVE
+                more = await self._advance(count, max_bytes)
             self._place_loaded(requested, loaded)
             self._place_from_delta(more, Q3_RESERVE)
             stages.move_up()
@@ -114,7 +130,7 @@ class QueueReader:
         delta = self._stages.delta
         insertions = delta.insertions
         runs = await self._loader.read_range(seqs)
-        near, far = _divide(runs, max_bytes)
+        near, far = split_by_size(runs, max_bytes)
         loaded = await self._loader.contents(near)
         if (delta.start, delta.insertions) != (seqs.start, insertions) or not delta.count:
             return []
@@ -207,24 +223,24 @@ class QueueReader:
                     self._on_unreadable(part.part(seqs.start - part.first, seqs.stop - part.first))
 
 
-def _peek(queue: Iterable[Run], count: int, max_bytes: int) -> list[Run]:
-    """Return leading runs until a limit is reached; at least one."""
+def _peek(queue: Iterable[Run], count: int) -> list[Run]:
+    """Return the leading runs that cover `count` messages."""
     found: list[Run] = []
     for run in queue:
-        if found and (count <= 0 or max_bytes <= 0):
+        if count <= 0:
             break
         found.append(run)
         count -= len(run)
-        max_bytes -= run.octets
     return found
 
 
-def _divide(runs: Sequence[Run], max_bytes: int) -> tuple[list[Run], list[Run]]:
-    """Split runs into a prefix of about `max_bytes` and the rest."""
+def split_by_size(runs: Sequence[Run], max_bytes: int, *, at_least_one: bool = False) -> tuple[list[Run], list[Run]]:
+    """Split runs into the leading messages that fit in `max_bytes`, and the rest."""
     near: list[Run] = []
     for at, run in enumerate(runs):
-        if max_bytes <= 0:
-            return near, list(runs[at:])
+        count = count_fitting(run, len(run), max_bytes) or int(at_least_one and not near)
+        if count < len(run):
+            return [*near, run.part(0, count)] if count else near, [run.part(count, len(run)), *runs[at + 1 :]]
         near.append(run)
         max_bytes -= run.octets
     return near, []

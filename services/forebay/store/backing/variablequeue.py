@@ -15,7 +15,7 @@ from forebay.store.backing.loader import MessageLoader
 from forebay.store.backing.paging import PagingPolicy
 from forebay.store.backing.positions import Level, merged
 from forebay.store.backing.protocol import Batch, Bodies, Browsed, Insides, QueueDamage
-from forebay.store.backing.queue_reader import LOAD_MESSAGES, ExpiryScanner, QueueReader
+from forebay.store.backing.queue_reader import LOAD_MESSAGES, ExpiryScanner, QueueReader, split_by_size
 from forebay.store.backing.queue_writer import QueueWriter, UncommittedChanges
 from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.run import Arrival, Run, Span, joined, total
@@ -148,7 +148,11 @@ class VariableQueue:
     @property
     def cooling(self) -> bool:
         """See `BackingQueue`."""
-        return self._stages.q4.count < READ_AHEAD_THRESHOLD and self._stages.q3.count > 0
+        q3, q4, load_bytes = self._stages.q3, self._stages.q4, self._reader.load_bytes
+        if not q3.count or q4.count >= READ_AHEAD_THRESHOLD or q4.size_bytes >= load_bytes // 4:
+            return False
+        # A larger message is loaded only when it is at the head.
+        return not q4.count or next(iter(q3)).sizes[0] <= load_bytes
 
     async def warm(self) -> None:
         """See `BackingQueue`."""
@@ -292,9 +296,20 @@ class VariableQueue:
         stages = self._stages
         return stages.q1.runs + stages.q2.runs + stages.q3.runs + stages.q4.runs
 
+    @property
+    def held_runs(self) -> int:
+        """See `Level`."""
+        return self._pending.runs
+
     def shrink(self) -> None:
         """See `Level`."""
-        self._stages.betas_to_delta(_ALL, SHRUNK_HEAD)
+        stages = self._stages
+        if stages.q4.count and stages.q4.first <= stages.warmed:
+            self._reader.note_wasted()
+        stages.warmed = -1
+        self._pending.page_out(_ALL, self._pager.page_out)
+        stages.alphas_to_betas(_ALL)
+        stages.betas_to_delta(_ALL, SHRUNK_HEAD)
         self._shrinking = self._index.unsaved_bytes > 0
         self._after_operation()
 
@@ -372,8 +387,13 @@ class VariableQueue:
 
     async def unmarked(self) -> list[Run]:
         """See `BackingQueue`."""
-        runs = [run for seqs in self._index.seqs_after_marks() for run in await self._loader.read_range(seqs)]
-        return await self._loader.contents(runs)
+        runs: list[Run] = []
+        for seqs in self._index.seqs_after_marks():
+            for start in seqs[::LOAD_MESSAGES]:
+                read = await self._loader.read_range(range(start, min(start + LOAD_MESSAGES, seqs.stop)))
+                runs += [run.with_contents(None) for run in read]
+        first, rest = split_by_size(runs, self._reader.load_bytes)
+        return await self._loader.contents(first) + rest
 
     def references(self) -> Iterator[tuple[bytes, int]]:
         """See `BackingQueue`."""

@@ -1,6 +1,8 @@
 """A queue's consumers: credit, prefetch, exclusive access, and the choice of who receives the next batch."""
 
-from itertools import count
+import heapq
+from itertools import count, islice
+from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
@@ -37,18 +39,18 @@ class Consumer:
         no_ack: bool = False,
         priority: int = 0,
         max_response_bytes: int = 0,
+        credit_bytes: int | None = None,
     ) -> None:
         """`peer` identifies the client for display. The other arguments are as in ConsumeStart."""
         self.name = name
         self.peer = peer
         self.credit = credit
+        self.credit_bytes = inf if credit_bytes is None else credit_bytes
         self.prefetch = prefetch or MAX_OUTSTANDING
         self.exclusive = exclusive
         self.no_ack = no_ack
         self.priority = priority
         self.receive_limit = receive_limit(max_response_bytes)
-        self.oldest_since = 0.0
-        """Monotonic time at which its oldest unsettled delivery became the oldest."""
         self.wake: Callable[[], None] = lambda: None
         """Called when there is something to send to the consumer."""
         self.active = False
@@ -59,6 +61,8 @@ class Consumer:
         self.batch: list[Run] = []
         self.batch_first = 0
         """Delivery number of the first message in `batch`."""
+        self.removing = False
+        """With `no_ack`: `batch` may not be sent yet, because its removal from the queue is not durable."""
         self.unsettled = 0
         """Number of settlements that are not yet durable."""
         self.settled: list[range] = []
@@ -71,9 +75,14 @@ class Consumer:
     @property
     def capacity(self) -> int:
         """Number of deliveries that it can accept now."""
-        if self.left or self.batch or not self.active:
+        if self.left or self.batch or not self.active or self.credit_bytes <= 0:
             return 0
         return max(0, min(self.credit, self.prefetch - self.outstanding.count, self.turns * MAX_BATCH_MESSAGES))
+
+    @property
+    def capacity_bytes(self) -> int:
+        """Size of the next batch. Its first message may exceed it."""
+        return int(min(self.credit_bytes, self.turns * MAX_BATCH_BYTES))
 
     def assign(self, run: Run) -> None:
         """Add messages to its next batch and charge its credit."""
@@ -82,6 +91,7 @@ class Consumer:
         self.batch.append(run)
         self.outstanding.add(run)
         self.credit -= len(run)
+        self.credit_bytes -= run.octets
 
     def record_settled(self, numbers: range) -> None:
         """Record that the settlement of these deliveries is durable."""
@@ -100,13 +110,19 @@ class Consumer:
 
 
 class ConsumerSet:
-    """All consumers of a queue, in connection order."""
+    """All consumers of a queue, in connection order. No operation for a delivery visits the other consumers."""
 
     def __init__(self, *, single: bool = False) -> None:
         """`single` enables single active consumer mode."""
         self._single = single
         self._all: dict[Consumer, None] = {}
+        self._active: dict[Consumer, None] = {}
         self._waiting: dict[Consumer, int] = {}
+        """The order in which consumers asked for their next batch."""
+        self._able: dict[Consumer, int] = {}
+        """Those of `_waiting` that are in `_heap`, because they had capacity when they were last seen."""
+        self._heap: list[tuple[int, int, Consumer]] = []
+        """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
 
     def __len__(self) -> int:
@@ -116,15 +132,10 @@ class ConsumerSet:
         """Return the consumers in connection order."""
         return list(self._all)
 
-    @property
-    def exclusive(self) -> bool:
-        """Whether a consumer has exclusive access."""
-        return any(consumer.exclusive for consumer in self._all)
-
     def check(self, *, exclusive: bool) -> None:
         """Raise `FailedPreconditionError` if a new consumer would conflict over exclusive access."""
-        if self._all and (exclusive or self.exclusive):
-            holder = next((each for each in self._all if each.exclusive), next(iter(self._all)))
+        holder = next(iter(self._all), None)  # An exclusive consumer is the only one.
+        if holder and (exclusive or holder.exclusive):
             kind = "an exclusive consumer" if holder.exclusive else "a consumer, so exclusive access is not possible"
             problem = f"the queue has {kind} ({holder.name or 'unnamed'}, {holder.peer}): stop that consumer first"
             raise FailedPreconditionError(problem, reason="EXCLUSIVE")
@@ -133,54 +144,74 @@ class ConsumerSet:
         """Add a consumer. Raises like `check`."""
         self.check(exclusive=consumer.exclusive)
         self._all[consumer] = None
-        self._elect()
+        if not (self._single and self._active):
+            self._set_active(consumer, True)
 
     def remove(self, consumer: Consumer) -> None:
         """Remove a consumer. If it was the single active consumer, the next one takes over."""
-        consumer.active = False
         self._all.pop(consumer, None)
-        self._waiting.pop(consumer, None)
-        self._elect()
+        self.served(consumer)
+        self._set_active(consumer, False)
+        if self._all and not self._active:
+            self._set_active(max(self._all, key=lambda each: each.priority), True)
+        if len(self._heap) > 2 * len(self._all):
+            self._heap = sorted((-each.priority, order, each) for each, order in self._able.items())
 
     def set_single(self, single: bool) -> None:
-        """Enable or disable single active consumer mode."""
+        """Enable or disable single active consumer mode. The earliest consumer stays active."""
         if single != self._single:
             self._single = single
-            self._elect()
+            for at, consumer in enumerate(self._all):
+                self._set_active(consumer, not (single and at))
 
     def want(self, consumer: Consumer) -> None:
         """Mark a consumer as waiting for its next batch."""
-        if consumer in self._all:
-            self._waiting.setdefault(consumer, next(self._order))
+        if consumer in self._all and consumer not in self._waiting:
+            self._waiting[consumer] = next(self._order)
+        self.refresh(consumer)
+
+    def refresh(self, consumer: Consumer) -> None:
+        """Note that a consumer may have gained capacity."""
+        if consumer in self._waiting and consumer not in self._able and consumer.capacity:
+            self._able[consumer] = order = self._waiting[consumer]
+            heapq.heappush(self._heap, (-consumer.priority, order, consumer))
 
     def next(self) -> Consumer | None:
         """Return the consumer to serve next: the highest priority, then the longest waiting."""
-        available = [consumer for consumer in self._waiting if consumer.capacity]
-        return min(available, key=lambda consumer: (-consumer.priority, self._waiting[consumer])) if available else None
+        while self._heap:
+            _, order, consumer = self._heap[0]
+            if self._able.get(consumer) == order:
+                if consumer.capacity:
+                    return consumer
+                del self._able[consumer]
+            heapq.heappop(self._heap)
+        return None
 
     def served(self, consumer: Consumer) -> None:
         """Mark a consumer as no longer waiting."""
         self._waiting.pop(consumer, None)
+        self._able.pop(consumer, None)
+        if self._heap and self._heap[0][2] is consumer:
+            heapq.heappop(self._heap)
 
-    @property
-    def demand(self) -> int:
-        """Number of deliveries that the waiting consumers can accept now."""
-        return sum(consumer.capacity for consumer in self._waiting)
+    def demand(self, enough: int) -> int:
+        """Return the number of deliveries that the waiting consumers can accept now, or at least `enough`."""
+        return sum(consumer.capacity for consumer in islice(self._able, enough))
 
-    def _elect(self) -> None:
-        """Activate all consumers or, in single mode, the current one or else the earliest of the highest priority."""
-        active = [consumer for consumer in self._all if consumer.active]
-        if not self._single:
-            chosen = list(self._all)
-        elif active:
-            chosen = active[:1]
+    def _set_active(self, consumer: Consumer, active: bool) -> None:
+        if consumer.active == active:
+            return
+        if len(self._active) == 1:
+            next(iter(self._active)).turns = 1
+        if active:
+            self._active[consumer] = None
         else:
-            chosen = [max(self._all, key=lambda consumer: consumer.priority)] if self._all else []
-        for consumer in self._all:
-            consumer.turns = SOLE_CONSUMER_TURNS if len(chosen) == 1 else 1
-            if consumer.active != (consumer in chosen):
-                consumer.active = not consumer.active
-                consumer.wake()
+            del self._active[consumer]
+        if len(self._active) == 1:
+            next(iter(self._active)).turns = SOLE_CONSUMER_TURNS
+        consumer.active = active
+        self.refresh(consumer)
+        consumer.wake()
 
 
 HALF_LIFE = 5.0

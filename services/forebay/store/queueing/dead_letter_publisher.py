@@ -87,7 +87,7 @@ class DeadLetterPublisher:
         self._forward = forward
         self._guarded = guarded
         self._batches: deque[_PendingBatch] = deque()
-        self._in_flight = 0
+        self._in_flight = self._in_flight_bytes = 0
         self._retry_at = 0.0
         self._retry_seconds = MIN_RETRY_SECONDS
 
@@ -142,10 +142,18 @@ class DeadLetterPublisher:
         """Forward the waiting dead letters, in order, until a target refuses."""
         if not self.retry_in():
             self._retry_at = 0.0
-        backing = self._core.backing
-        while self._batches and self._in_flight < MAX_IN_FLIGHT and not self._retry_at:
-            batch = self._batches.popleft()
-            self._send(batch, await backing.contents_of(backing.held([batch.span])))
+        backing, budget = self._core.backing, self._core.deliveries
+        while self._batches and self._may_send:
+            with budget.holder() as holder:
+                await budget.acquire(holder, sum(run.octets for run in backing.held([self._batches[0].span])))
+                if self._batches:  # A purge may have removed them meanwhile.
+                    batch = self._batches.popleft()
+                    self._send(batch, await backing.contents_of(backing.held([batch.span])))
+
+    @property
+    def _may_send(self) -> bool:
+        within_limits = self._in_flight < MAX_IN_FLIGHT and self._in_flight_bytes < self._core.deliveries.limit
+        return within_limits and not self._retry_at
 
     def _send(self, batch: _PendingBatch, loaded: Sequence[Run]) -> None:
         if not self._core.spec.dead_letter_address:
@@ -158,8 +166,11 @@ class DeadLetterPublisher:
         if not seqs:
             return
         letters = self._letters([content for run in loaded for content in run.contents or ()], batch.cause.reason)
-        accepted = self._forward(letters, lambda outcome: self._guarded(lambda: self._finish(batch, seqs, outcome)))
-        self._in_flight += bool(accepted.letters)
+        size = sum(run.octets for run in loaded)
+        accepted = self._forward(letters, lambda done: self._guarded(lambda: self._finish(batch, seqs, size, done)))
+        if accepted.letters:
+            self._in_flight += 1
+            self._in_flight_bytes += size
         if accepted.letters < len(seqs):
             self._retry_later(batch.select(seqs[accepted.letters :]), accepted.problem)
 
@@ -170,8 +181,9 @@ class DeadLetterPublisher:
             for content in contents
         ]
 
-    def _finish(self, batch: _PendingBatch, seqs: Sequence[int], outcome: Forwarded) -> None:
+    def _finish(self, batch: _PendingBatch, seqs: Sequence[int], size: int, outcome: Forwarded) -> None:
         self._in_flight -= 1
+        self._in_flight_bytes -= size
         self._count(outcome)
         if outcome.failed:
             self._retry_later(batch.select([seqs[at] for at in sorted(outcome.failed)]), outcome.problem)

@@ -3,12 +3,14 @@
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence, Set
 
-from forebay.msgstore.queuemarks import MAX_MARKS, PINNED
+from forebay.msgstore.queuemarks import FORGET, MAX_MARKS, PINNED, REMOVED
 from forebay.msgstore.queuerecord import ranges
 from forebay.store.queueing.gaps import SequenceGaps
 
 REMEMBERED_RUNS = 2048
 """Runs of consecutive numbers that stay apart for a publisher that numbers its messages itself."""
+NAME_BYTES, GAP_BYTES = 200, 350
+"""Estimated memory, in the queue and its index, of each entry for a publisher and of each gap, without the name."""
 
 
 class PublisherSequences:
@@ -19,6 +21,10 @@ class PublisherSequences:
     """
 
     def __init__(self, mark: Callable[[bytes, int], None]) -> None:
+        self._forgotten = 0
+        self._mark = mark
+        self._longest = 0
+        """Length of the longest name so far."""
         self._highest: dict[bytes, int] = {}
         self._unwritten: dict[bytes, int] = {}
         self._gaps = SequenceGaps(mark)
@@ -30,6 +36,7 @@ class PublisherSequences:
         for name, number in (*marks.items(), *unmarked):
             if not name.startswith(PINNED):
                 self._highest[name] = max(number, self._highest.pop(name, -1))
+                self._longest = max(self._longest, len(name))
         self._gaps.restore(marks, self._highest)
         reached = dict(marks)
         for name, number in sorted(unmarked):
@@ -39,6 +46,39 @@ class PublisherSequences:
             reached[name] = max(number, reached.get(name, -1))
             self._gaps.fill(name, range(number, number + 1))
             self._unwritten[name] = self._highest[name]
+
+    @property
+    def memory_bytes(self) -> int:
+        """Estimated memory of this state, and of its marks in the index."""
+        entries = len(self._highest) + len(self._refused)
+        return entries * (NAME_BYTES + self._longest // 2) + len(self._gaps) * (GAP_BYTES + self._longest)
+
+    def highest(self, name: bytes) -> int | None:
+        """Return the highest number taken from a publisher, or None."""
+        return self._highest.get(name)
+
+    def forget_oldest(self, max_bytes: int) -> None:
+        """Forget the least recently used publishers, but not the last one, until `memory_bytes` is within a limit."""
+        for name in [name for name in self._refused if name not in self._highest]:
+            del self._refused[name]
+        for name in list(self._highest)[:-1]:
+            if self.memory_bytes <= max_bytes:
+                break
+            # Ahead of the removal of its gaps: a highest number without its gaps would turn them into duplicates.
+            self._mark(FORGET + name, REMOVED)
+            self._forget(name)
+
+    def _forget(self, name: bytes) -> None:
+        del self._highest[name]
+        self._unwritten.pop(name, None)
+        self._refused.pop(name, None)
+        self._gaps.forget(name)
+        self._forgotten += 1
+
+    def take_forgotten(self) -> int:
+        """Return the number of publishers that were forgotten since the last call."""
+        forgotten, self._forgotten = self._forgotten, 0
+        return forgotten
 
     def known(self, name: bytes, first: int, positions: Sequence[int]) -> Set[int]:
         """Return the positions of a batch's duplicates. `first` is the number of the message at position 0."""
@@ -90,10 +130,7 @@ class PublisherSequences:
         self._unwritten.pop(name, None)
         self._highest[name] = self._unwritten[name] = highest
         if len(self._highest) > MAX_MARKS:
-            oldest = next(iter(self._highest))
-            del self._highest[oldest]
-            self._refused.pop(oldest, None)
-            self._gaps.forget(oldest)
+            self._forget(next(iter(self._highest)))
 
     def _update_gaps(
         self, name: bytes, numbers: Sequence[int], highest: int, doubtful: int, untaken: Sequence[int]
@@ -107,6 +144,7 @@ class PublisherSequences:
             highest = max(highest, run.stop - 1)
 
     def _note_refused(self, name: bytes, number: int) -> None:
+        self._longest = max(self._longest, len(name))
         self._refused[name] = max(number, self._refused.pop(name, -1))
         if len(self._refused) > MAX_MARKS:
             del self._refused[next(iter(self._refused))]

@@ -1,6 +1,7 @@
 """Dispatches a queue's messages to its consumers and applies their settlements."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections import OrderedDict
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf
 
@@ -11,9 +12,9 @@ from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.responsesize import exceeds_receive_limit
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import deadletters
-from forebay.store.queueing.consumers import MAX_BATCH_BYTES, Consumer, ConsumerCapacity, ConsumerSet
+from forebay.store.queueing.consumers import Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
-from forebay.store.queueing.queuecore import QueueCore
+from forebay.store.queueing.queuecore import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.redelivery import Redelivery
 from forebay.store.queueing.responses import ENVELOPE_BYTES
 
@@ -45,12 +46,43 @@ class SettlementWaiter:
         """See `CommitWaiter`. The consumer is notified of the crash separately."""
 
 
-class DeliveryDispatcher:
-    """The consumer side of one queue. `returned` is called after messages are requeued."""
+@dataclass(slots=True)
+class RemovalWaiter:
+    """Releases the batch of a `no_ack` consumer once no replica can deliver its messages again."""
 
-    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, returned: Callable[[], None]) -> None:
+    consumer: Consumer
+
+    def committed(self) -> None:
+        """See `CommitWaiter`."""
+        self.consumer.removing = False
+        self.consumer.wake()
+
+    def failed(self, reason: str) -> None:
+        """See `CommitWaiter`. The messages may return when the queue restarts, so they are not sent."""
+        self.consumer.batch = []
+        self.committed()
+
+
+class DeliveryDispatcher:
+    """The consumer side of one queue.
+
+    `returned` is called after messages are requeued. `guarded` runs callbacks so that an error crashes only this queue.
+    """
+
+    def __init__(
+        self,
+        core: QueueCore,
+        dead_letters: DeadLetterPublisher,
+        returned: Callable[[], None],
+        guarded: Callable[[Callable[[], None]], None],
+    ) -> None:
         self._core = core
         self._dead_letters = dead_letters
+        self._resume = lambda: guarded(lambda: self.serve(has_turn=True))
+        self._oldest: OrderedDict[Consumer, float] = OrderedDict()
+        """For each consumer with unsettled deliveries, the time at which its oldest became the oldest. Ascending."""
+        self.limited = False
+        """Whether the queue holds more messages than its share of memory allows."""
         self.redelivery = Redelivery(core, dead_letters, returned)
         self.consumers = ConsumerSet(single=core.spec.single_active_consumer)
         self.capacity = ConsumerCapacity(core.clock)
@@ -61,40 +93,93 @@ class DeliveryDispatcher:
         self.consumers.want(consumer)
         self.serve()
 
-    def serve(self) -> None:
-        """Dispatch ready messages to the waiting consumers."""
+    def limit(self, limited: bool) -> None:
+        """Start or end the limitation of deliveries."""
+        self.limited = limited
+        for consumer in self.consumers.all():
+            consumer.wake()
+
+    @property
+    def problem(self) -> str:
+        """Why deliveries are limited, with the remedy; empty if they are not."""
+        if not self.limited:
+            return ""
+        remedy = "or raise spec.memory.limit of the Store"
+        if self._mostly_waiting:
+            waiting = "messages wait for their redelivery delay or their dead-letter target, so no others are delivered"
+            return f"{self.redelivery.delayed + self._core.dead_lettering} {waiting}: fix their cause, {remedy}"
+        unacked = "messages are unacknowledged, so each consumer gets one at a time"
+        return f"{self._core.backing.unacked} {unacked}: lower the consumers' prefetch, {remedy}"
+
+    @property
+    def _mostly_waiting(self) -> bool:
+        """Whether most held messages are with no consumer, so that even one delivery at a time would add to them."""
+        return 2 * (self.redelivery.delayed + self._core.dead_lettering) > self._core.backing.unacked
+
+    def serve(self, *, has_turn: bool = False) -> None:
+        """Dispatch ready messages to the waiting consumers. With `has_turn`, one batch does not wait for the budget."""
         core, consumers = self._core, self.consumers
         while len(core.backing) and (consumer := consumers.next()):
-            self.expire()
-            runs = core.backing.fetch(consumer.capacity, consumer.turns * MAX_BATCH_BYTES, counted=not consumer.no_ack)
-            if not runs:
+            count = consumer.capacity
+            if self.limited and not consumer.no_ack:
+                if self._mostly_waiting:
+                    break
+                if consumer.outstanding.count:
+                    consumers.served(consumer)  # It asks again when it settles.
+                    continue
+                count = 1
+            if not (has_turn or core.deliveries.available):
+                core.deliveries.wait(self, self._resume)
                 break
-            core.request_lazy_commit()
-            fresh = self.redelivery.within_limit(runs)
-            if fresh and consumer.no_ack and not _receivable(fresh[0], consumer):
-                core.backing.requeue(spans_of(fresh))
-                self._dismiss(consumer, exceeds_receive_limit(fresh[0].octets + ENVELOPE_BYTES, consumer.receive_limit))
-            elif fresh:
-                self._assign(consumer, fresh)
+            has_turn = False
+            if not self._deliver(consumer, count):
+                break
         if core.backing.cooling or core.backing.cold:
             core.wake()
         self.capacity.record(consumers.next() is not None)
 
+    def _deliver(self, consumer: Consumer, count: int) -> bool:
+        """Fetch one batch for a consumer, and return whether the queue had one in memory."""
+        core = self._core
+        self.expire()
+        runs = core.backing.fetch(count, consumer.capacity_bytes, counted=not consumer.no_ack)
+        if not runs:
+            return False
+        core.request_lazy_commit()
+        fresh = self.redelivery.within_limit(runs)
+        if fresh and consumer.no_ack and not _receivable(fresh[0], consumer):
+            core.backing.requeue(spans_of(fresh))
+            self._dismiss(consumer, exceeds_receive_limit(fresh[0].octets + ENVELOPE_BYTES, consumer.receive_limit))
+        elif fresh:
+            self._assign(consumer, fresh)
+        return True
+
     def _assign(self, consumer: Consumer, runs: Sequence[Run]) -> None:
-        counters = self._core.counters
+        core, counters = self._core, self._core.counters
         if consumer.outstanding.count:
             self.redelivery.prefetched(runs)
-        else:
-            consumer.oldest_since = self._core.clock.monotonic()
-            if self._core.spec.delivery_limit:
+        elif not consumer.no_ack:
+            self._oldest[consumer] = core.clock.monotonic()
+            if core.spec.delivery_limit:
                 self.redelivery.prefetched([runs[0].part(1, len(runs[0])), *runs[1:]])
+        count = size = 0
         for run in runs:
             consumer.assign(run)
-            counters.delivered += len(run)
+            count += len(run)
+            size += run.octets
             if run.deliveries:
                 counters.redelivered += len(run) - run.deliveries.count(0)
+        counters.delivered += count
         self.consumers.served(consumer)
-        consumer.wake()
+        core.deliveries.hold(consumer, size)
+        if consumer.no_ack:
+            counters.acked += count
+            core.ack(consumer.outstanding.take_all())
+            consumer.removing = True
+            core.wait(RemovalWaiter(consumer))
+        else:
+            core.grew(MESSAGE_OVERHEAD * count + RUN_OVERHEAD * len(runs))
+            consumer.wake()
 
     def expire(self) -> None:
         """Dead-letter or remove the expired messages whose metadata is in memory."""
@@ -115,7 +200,10 @@ class DeliveryDispatcher:
         core = self._core
         spans = consumer.outstanding.take(numbers.start, len(numbers))
         if numbers.start < consumer.outstanding.oldest:
-            consumer.oldest_since = core.clock.monotonic()
+            self._oldest.pop(consumer, None)
+            if consumer.outstanding.count:
+                self._oldest[consumer] = core.clock.monotonic()
+        self.consumers.refresh(consumer)
         consumer.unsettled += 1
         waiter = SettlementWaiter(consumer, numbers)
         if disposition == pb.DISPOSITION_REJECT:
@@ -128,11 +216,6 @@ class DeliveryDispatcher:
                 core.counters.acked += len(numbers)
                 core.ack(spans)
             core.wait_lazily(waiter)
-
-    def sent(self, consumer: Consumer, numbers: range) -> None:
-        """Acknowledge `no_ack` deliveries that have been sent."""
-        self._core.counters.acked += len(numbers)
-        self._core.ack(consumer.outstanding.take(numbers.start, len(numbers)))
 
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
         """Remove a consumer and take back what it holds. last_seen: as in ConsumeRequest; None if unknown."""
@@ -153,9 +236,12 @@ class DeliveryDispatcher:
     def _remove(self, consumer: Consumer, last_seen: int | None) -> None:
         outstanding, redelivery = consumer.outstanding, self.redelivery
         self.consumers.remove(consumer)
-        if consumer.batch:
+        self._oldest.pop(consumer, None)
+        consumer.left = True
+        # The batch of a `no_ack` consumer has left the queue, so it is still sent if the stream lasts.
+        if consumer.batch and not consumer.no_ack:
             redelivery.unseen(outstanding.take_from(consumer.batch_first))
-        consumer.left, consumer.batch = True, []
+            consumer.batch = []
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
             redelivery.failed(outstanding.take_all())
@@ -170,8 +256,9 @@ class DeliveryDispatcher:
     def run_timers(self) -> None:
         """Dismiss the consumers that exceeded the acknowledgement timeout, and end redelivery delays."""
         core = self._core
-        late = [consumer for consumer, seconds in self._timeouts() if seconds <= 0]
-        for consumer in late:
+        late = False
+        while (seconds := self._timeout_in()) is not None and seconds <= 0:
+            late, consumer = True, next(iter(self._oldest))
             core.counters.timed_out += 1
             log.warning("acknowledgement timed out", queue=core.spec.name, consumer=consumer.name, peer=consumer.peer)
             problem = (
@@ -184,15 +271,16 @@ class DeliveryDispatcher:
 
     def due_in(self) -> float | None:
         """Return the seconds until `run_timers` should be called, or None if it need not."""
-        times = (self.redelivery.due_in(), *(seconds for _, seconds in self._timeouts()))
+        times = (self.redelivery.due_in(), self._timeout_in())
         return min((seconds for seconds in times if seconds is not None), default=None)
 
-    def _timeouts(self) -> Iterator[tuple[Consumer, float]]:
-        """Yield the time left to each consumer. An idle one has all of it, so a delivery need not set a timer."""
-        if timeout := self._core.spec.ack_timeout_ms / 1000:
-            now = self._core.clock.monotonic()
-            for consumer in self.consumers.all():
-                yield consumer, consumer.oldest_since + timeout - now if consumer.outstanding.count else timeout
+    def _timeout_in(self) -> float | None:
+        """Return the least time left to a consumer. Idle ones have all of it, so a delivery need not set a timer."""
+        timeout = self._core.spec.ack_timeout_ms / 1000
+        if not (timeout and len(self.consumers)):
+            return None
+        now = self._core.clock.monotonic()
+        return next(iter(self._oldest.values()), now) + timeout - now
 
 
 def _receivable(run: Run, consumer: Consumer) -> bool:

@@ -32,6 +32,9 @@ class SequenceGaps:
         """Publishers with several gaps, least recently changed first."""
         self._removals: dict[bytes, int] = {}
 
+    def __len__(self) -> int:
+        return self._count
+
     def restore(self, marks: Mapping[bytes, int], highest: Mapping[bytes, int]) -> None:
         """Load the stored gaps. A crash may have left some that overlap, or whose message was never written."""
         for key in sorted(key for key, value in marks.items() if key.startswith(PINNED) and value != REMOVED):

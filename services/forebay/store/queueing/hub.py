@@ -11,6 +11,7 @@ from google.protobuf.message import DecodeError
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore import MessageStoreError
+from forebay.msgstore.queuerecord import EMBED_BELOW
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import (
@@ -21,9 +22,11 @@ from forebay.runtime.errors import (
     Resource,
     UnavailableError,
 )
+from forebay.runtime.memory import PROCESS, ProcessMemory, resident_bytes
 from forebay.runtime.responsesize import receive_limit
 from forebay.runtime.tasks import Supervisor
 from forebay.store.alarms import Alarms, NullAlarms, PressureAlarms
+from forebay.store.intake import Intake
 from forebay.store.mirroring.followers import Followers
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.exchange import Exchange
@@ -31,7 +34,9 @@ from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
 from forebay.store.queueing.hub_consumer import HubConsumer
 from forebay.store.queueing.hub_publisher import HubPublisher
 from forebay.store.queueing.incoming_batch import IncomingBatch
-from forebay.store.queueing.memory import MemoryMonitor
+from forebay.store.queueing.livequeue import MemoryHooks
+from forebay.store.queueing.memory_control import MemoryControl
+from forebay.store.queueing.memory_shares import MemoryShares
 from forebay.store.queueing.messages import Messages
 from forebay.store.queueing.queueprocess import QueueProcess, not_found
 from forebay.store.queueing.spec import QueueSpec
@@ -42,10 +47,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 TICK_SECONDS = 2.5
 """Interval between checks of rates, memory and disk."""
-CHECK_AFTER_BYTES = 8 << 20
-"""An extra check runs after this many published bytes, so that a limit is not overshot by much."""
+PROCESS_SECONDS = 0.1
+"""Interval between checks of the process's size."""
 PRELOAD_MESSAGES = 32_768
-"""Messages that all queues together load while they open."""
+"""Messages that all queues together load while they open, if there is enough memory."""
 MIN_PRELOAD = 4
 
 IMMUTABLE = {"durable": "spec.durable", "max_priority": "spec.maxPriority", "implementation": "spec.implementation"}
@@ -63,6 +68,7 @@ class QueueHub:
         clock: Clock,
         alarms: Alarms,
         followers: Followers | None = None,
+        process: ProcessMemory = PROCESS,
     ) -> None:
         self.on_blocked: Callable[[str], None] = lambda _: None
         """Called with `blocked` after each change."""
@@ -72,11 +78,10 @@ class QueueHub:
         self._alarms = alarms
         self._full = ""
         self._blocked = ""
-        self._unchecked_bytes = 0
         self._committer = GroupCommitter(storage.persistent, storage.transient, clock, fsync_policy(spec), followers)
         self._followers = followers
         self._committer.on_full = self._on_disk_full
-        self._memory = MemoryMonitor()
+        self._memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
         self._exchange = Exchange(self._committer)
         self._queues: dict[str, QueueProcess] = {}
         """By UID."""
@@ -99,9 +104,10 @@ class QueueHub:
         clock: Clock,
         alarms: Alarms | None = None,
         followers: Followers | None = None,
+        process: ProcessMemory = PROCESS,
     ) -> "QueueHub":
         """Recover all queues. One that fails to open is retried while the others run."""
-        hub = cls(storage, spec, tasks, clock, alarms or NullAlarms(), followers)
+        hub = cls(storage, spec, tasks, clock, alarms or NullAlarms(), followers, process)
         start_gate = asyncio.Event()
         hub._start(queues, start_gate)
         await hub._recount()
@@ -138,9 +144,16 @@ class QueueHub:
         """See `sessions.QueueHub`."""
         return self._blocked
 
+    @property
+    def intake(self) -> Intake:
+        """See `sessions.QueueHub`."""
+        return self._memory.intake
+
     def publisher(self, name: str) -> HubPublisher:
         """See `sessions.QueueHub`."""
-        session = HubPublisher(name, self._exchange.publish, self._parse_batch, self._publishers.discard)
+        session = HubPublisher(
+            name, self._exchange.publish, self._parse_batch, self._publishers.discard, self.intake.pin
+        )
         self._publishers.add(session)
         return session
 
@@ -149,13 +162,22 @@ class QueueHub:
             incoming = IncomingBatch(messages, self._now_ms, publisher=publisher, first=first)
         except DecodeError:
             raise _malformed() from None
-        if incoming.largest > (limit := self._spec.messages.max_size):
+        configured, fitting = self._spec.messages.max_size, self._memory.shares.largest_message
+        if incoming.largest > (limit := min(configured, fitting)):
+            field = "spec.messages.maxSize" if configured <= fitting else "spec.memory.limit"
             sizes = enumerate(map(len, messages.contents))
-            incoming.oversized = {at: _too_large(size, limit) for at, size in sizes if size > limit}
-        self._unchecked_bytes += incoming.size_bytes
-        if self._unchecked_bytes >= CHECK_AFTER_BYTES:
-            self._check_resources()
+            incoming.oversized = {at: _too_large(size, limit, field) for at, size in sizes if size > limit}
         return incoming
+
+    async def last_number(self, publisher: str) -> int | None:
+        """See `sessions.QueueHub`."""
+        name = publisher.encode()
+        # A queue that is not running raises an error, since it may hold the highest number.
+        known = [
+            each for each in self._queues.values() if not each.live or each.live.sequences.highest(name) is not None
+        ]
+        numbers = await asyncio.gather(*(process.last_number(name) for process in known))
+        return max((number for number in numbers if number is not None), default=None)
 
     @property
     def _now_ms(self) -> int:
@@ -167,7 +189,7 @@ class QueueHub:
     # Consuming
     def attach(self, start: pb.ConsumeStart, peer: str) -> HubConsumer:
         """See `sessions.QueueHub`."""
-        return HubConsumer(self._named(start.queue), start, peer)
+        return HubConsumer(self._named(start.queue), start, peer, self._memory.deliveries)
 
     # Calls
     async def get(self, queue: str, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
@@ -225,8 +247,12 @@ class QueueHub:
             unconfirmed=sum(publisher.unconfirmed for publisher in self._publishers),
             disk_free=self._storage.disk.free_bytes(),
             disk_limit=self._spec.storage.free_limit,
-            memory=self._memory.used(),
-            memory_limit=self._memory_limit,
+            memory=self._memory.queues.used(),
+            memory_limit=self._memory.shares.messages,
+            resident=resident_bytes(),
+            resident_limit=self._memory.process.limit,
+            publisher_bytes=self._memory.queues.publishers,
+            publishers_forgotten=self._memory.queues.forgotten,
             alarms=self._alarms.raised(),
         )
 
@@ -303,11 +329,13 @@ class QueueHub:
 
     def _start(self, queues: Sequence[QueueSpec], start_gate: asyncio.Event | None = None) -> None:
         levels = len(self._queues) + sum(queue.max_priority + 1 for queue in queues)
-        site = replace(self._storage.site, preload=max(MIN_PRELOAD, PRELOAD_MESSAGES // max(levels, 1)))
+        preload = min(PRELOAD_MESSAGES, self._memory.shares.cache // EMBED_BELOW)
+        site = replace(self._storage.site, preload=max(MIN_PRELOAD, preload // max(levels, 1)))
+        hooks = MemoryHooks(self._memory.queues.changed, self._memory.grew, self._memory.deliveries)
         for queue in queues:
             self._detached.pop(queue.uid, None)
-            process = QueueProcess(queue, site, self._committer, self._forward, self._followers)
-            process.start_gate, process.on_activity = start_gate, self._memory.changed
+            process = QueueProcess(queue, site, self._committer, self._forward, hooks, self._followers)
+            process.start_gate = start_gate
             self._queues[queue.uid] = process
             process.start(self._tasks)
 
@@ -327,23 +355,28 @@ class QueueHub:
     def _apply_settings(self, spec: StoreSpec) -> None:
         self._spec = spec
         self._committer.policy = fsync_policy(spec)
-        self._alarms.set_limits(self._memory_limit, spec.storage.free_limit)
-
-    @property
-    def _memory_limit(self) -> int:
-        return int(self._spec.memory.limit * self._spec.memory.high_watermark)
+        self._memory.shares = MemoryShares.of(spec)
+        self._memory.check_process()
+        self._alarms.set_limits(self._memory.shares.messages, spec.storage.free_limit)
 
     # Memory and disk
     async def _watch(self) -> None:
         while True:
-            await self._clock.sleep(TICK_SECONDS)
+            await self._watch_process(self._clock.monotonic() + TICK_SECONDS)
             self._check_resources()
-            self._memory.reclaim(self._memory_limit)
+            self._memory.queues.reclaim(self._memory.shares)
+
+    async def _watch_process(self, until: float) -> None:
+        if not self._memory.process.limit:
+            await self._clock.sleep(TICK_SECONDS)
+        while self._memory.process.limit and self._clock.monotonic() < until:
+            await self._clock.sleep(PROCESS_SECONDS)
+            self._memory.check_process()
+            self._alarms.check_process(self._memory.problem)
 
     def _check_resources(self) -> None:
         """Update rates and memory targets, and evaluate the alarms."""
-        self._unchecked_bytes = 0
-        self._alarms.check(self._memory.check(self._memory_limit), self._storage.disk.free_bytes())
+        self._alarms.check(self._memory.check(), self._storage.disk.free_bytes())
 
     def _on_disk_full(self, problem: str) -> None:
         self._full = f"DISK: {problem}" if problem else ""
@@ -367,6 +400,7 @@ class QueueHub:
     async def close(self) -> None:
         """See `sessions.QueueHub`."""
         await self.flush()
+        self._memory.check_due = lambda: None
         await asyncio.gather(*(process.stop() for process in self._queues.values()))
         for task in self._running:
             task.cancel()
@@ -402,8 +436,8 @@ def _malformed() -> InvalidArgumentError:
     return InvalidArgumentError(f"messages {problem}", violations=[FieldViolation("messages", problem)])
 
 
-def _too_large(size: int, limit: int) -> str:
-    return f"its {size} bytes exceed the limit of {limit}: split it, or raise spec.messages.maxSize of the Store"
+def _too_large(size: int, limit: int, field: str) -> str:
+    return f"its {size} bytes exceed the limit of {limit}: split it, or raise {field} of the Store"
 
 
 async def open_hub(

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
 from forebay.runtime.responsesize import BATCH_BYTES
+from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing.consumers import MAX_OUTSTANDING, Consumer
 from forebay.store.queueing.livequeue import LiveQueue
@@ -17,8 +18,9 @@ _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJE
 class HubConsumer:
     """A `ConsumerSession` attached to one queue process."""
 
-    def __init__(self, queue: QueueProcess, start: pb.ConsumeStart, peer: str) -> None:
-        """Attach to the queue. Raises like `QueueProcess.attach`."""
+    def __init__(self, queue: QueueProcess, start: pb.ConsumeStart, peer: str, budget: TransferBudget) -> None:
+        """Attach to the queue, or raise like `QueueProcess.attach`. A batch holds `budget` until it has been sent."""
+        self._budget = budget
         self._queue = queue
         self._consumer = Consumer(
             start.consumer,
@@ -29,7 +31,9 @@ class HubConsumer:
             no_ack=start.no_ack,
             priority=start.priority,
             max_response_bytes=start.max_response_bytes,
+            credit_bytes=start.credit_bytes if start.HasField("credit_bytes") else None,
         )
+        self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
         queue.attach(self._consumer)
 
@@ -45,11 +49,12 @@ class HubConsumer:
     @property
     def failure(self) -> ServiceError | None:
         """See `ConsumerSession`."""
-        return self._consumer.failure
+        return None if self._consumer.removing else self._consumer.failure
 
-    def allow(self, credit: int) -> None:
+    def allow(self, credit: int, credit_bytes: int = 0) -> None:
         """See `ConsumerSession`."""
         self._consumer.credit += credit
+        self._consumer.credit_bytes += credit_bytes
         self._consumer.wake()
 
     def settle(self, settlements: Sequence[pb.Settlement]) -> None:
@@ -80,9 +85,11 @@ class HubConsumer:
     def take(self) -> bytes | None:
         """See `ConsumerSession`."""
         consumer = self._consumer
-        if not consumer.batch and not consumer.left:
-            self._request_batch()
-        delivered = self._deliver() if consumer.batch else b""
+        if not consumer.batch:
+            self._budget.release(consumer)
+            if not consumer.left:
+                self._request_batch()
+        delivered = self._deliver() if consumer.batch and not consumer.removing else b""
         if len(delivered) > BATCH_BYTES // 2:
             return delivered  # Settlements could push it over the receive limit; they follow in the next response.
         if consumer.settled or consumer.deferred or self._reported_active is not consumer.active:
@@ -114,10 +121,8 @@ class HubConsumer:
         runs, consumer.batch = consumer.batch, []
         try:
             with self._queue.for_consumer(consumer) as live:
-                delivered = deliveries(runs, consumer.batch_first, live.core.backing.position)
-                if consumer.no_ack:
-                    live.dispatcher.sent(consumer, range(consumer.batch_first, consumer.outstanding.next))
-                return delivered
+                used = sum(run.octets for run in runs) if self._reports_bytes else 0
+                return deliveries(runs, consumer.batch_first, live.core.backing.position, used)
         except UnavailableError:
             return b""
 
@@ -135,6 +140,8 @@ class HubConsumer:
     def idle(self) -> bool:
         """See `ConsumerSession`."""
         consumer = self._consumer
+        if consumer.no_ack and consumer.batch:
+            return False
         return consumer.left and (
             consumer.failure is not None or not (consumer.unsettled or consumer.settled or consumer.deferred)
         )
@@ -142,6 +149,7 @@ class HubConsumer:
     def close(self) -> None:
         """See `ConsumerSession`."""
         self.leave()
+        self._budget.release(self._consumer)
         self._consumer.wake = lambda: None
 
 

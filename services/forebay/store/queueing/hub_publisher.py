@@ -20,6 +20,8 @@ from forebay.store.queueing.pending_confirm import (
 
 MAX_SEQUENCE_NUMBER = (1 << 64) - 1
 MAX_PUBLISHER_LENGTH = 255
+UNCONFIRMED_OVERHEAD = 200
+"""Estimated bytes of metadata per unconfirmed message."""
 
 _OUTCOMES = {
     UNROUTED: pb.OUTCOME_UNROUTED,
@@ -42,14 +44,19 @@ class HubPublisher:
         publish: Publish,
         read: Callable[[Messages, str, int], IncomingBatch],
         closed: Callable[["HubPublisher"], None],
+        pin: Callable[[int], None],
     ) -> None:
-        """`read` validates messages and converts them to columns. `closed` is called by `close`."""
+        """`read` validates messages and converts them to columns. `closed` is called by `close`.
+
+        `pin` is called with the memory of each batch, and with its negative once the batch has its outcomes.
+        """
         self.wake: Callable[[], None] = lambda: None
         self.unconfirmed_bytes = 0
         self._name = name
         self._publish = publish
         self._read = read
         self._closed = closed
+        self._pin = pin
         self._window = ConfirmWindow()
         self._next: int | None = None
         self._first = 0
@@ -58,6 +65,13 @@ class HubPublisher:
     def unconfirmed(self) -> int:
         """Number of messages whose outcome has not been taken yet."""
         return self._window.count
+
+    def open(self, name: str) -> None:
+        """See `PublisherSession`."""
+        if len(name) > MAX_PUBLISHER_LENGTH:
+            problem = f"has {len(name)} characters: use at most {MAX_PUBLISHER_LENGTH}"
+            raise InvalidArgumentError(f"publisher {problem}", violations=[FieldViolation("publisher", problem)])
+        self._name = name
 
     def publish(self, first: int, messages: Messages) -> None:
         """See `PublisherSession`."""
@@ -70,6 +84,7 @@ class HubPublisher:
         self._next = first + len(incoming)
         confirm = PendingConfirm(first, len(incoming), incoming.size_bytes, self._done)
         self.unconfirmed_bytes += confirm.size_bytes
+        self._pin(confirm.size_bytes + UNCONFIRMED_OVERHEAD * confirm.count)
         self._window.add(confirm)
         name = origin.publisher if origin else self._name
         self._first = self._publish(incoming, confirm, name.encode(), self._first)
@@ -87,6 +102,7 @@ class HubPublisher:
 
     def _done(self, confirm: PendingConfirm) -> None:
         self.unconfirmed_bytes -= confirm.size_bytes
+        self._pin(-confirm.size_bytes - UNCONFIRMED_OVERHEAD * confirm.count)
         self.wake()
 
     def take(self) -> list[pb.Confirm]:

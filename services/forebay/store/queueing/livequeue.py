@@ -3,15 +3,18 @@
 import asyncio
 from collections.abc import Callable, Sequence, Set
 from math import inf
+from typing import NamedTuple
 
 import structlog
 
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.responsesize import exceeds_receive_limit
+from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import BackingQueue, Batch
+from forebay.store.backing.queue_reader import LOAD_BYTES, split_by_size
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import admission, deadletters, limits
 from forebay.store.queueing.admission import Admission
@@ -31,7 +34,7 @@ from forebay.store.queueing.pending_confirm import (
     PendingConfirm,
 )
 from forebay.store.queueing.queue_status import QueueCounters
-from forebay.store.queueing.queuecore import QueueCore
+from forebay.store.queueing.queuecore import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.responses import ENVELOPE_BYTES
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
@@ -40,6 +43,17 @@ log = structlog.stdlib.get_logger(__name__)
 
 MAX_GET_BYTES = 16 << 20
 """Bytes of a response to Get, whatever the client accepts; a single message may be larger."""
+MIN_RESPONSE_BYTES = 1 << 20
+
+
+class MemoryHooks(NamedTuple):
+    """How a queue takes part in its store's memory control."""
+
+    changed: "Callable[[LiveQueue], None]"
+    """Called when the memory that the queue uses may have changed."""
+    grew: Callable[[int], None]
+    """Called with the bytes by which it has grown."""
+    deliveries: TransferBudget
 
 
 class LiveQueue:
@@ -57,14 +71,14 @@ class LiveQueue:
         clock: Clock,
         committer: GroupCommitter,
         forward: Forward,
+        memory: MemoryHooks,
     ) -> None:
-        self.on_activity: Callable[[LiveQueue], None] = lambda _: None
-        """Called when the memory that the queue uses may have changed."""
+        self._memory = memory
         self._committer = committer
         self._wakeup = asyncio.Event()
         self._failure: Exception | None = None
         self._ended = False
-        self._sequences = PublisherSequences(backing.mark)
+        self.sequences = PublisherSequences(backing.mark)
         self._letters_arrived = self._letters_taken = False
         """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
         self._committing: list[CommitWaiter] = []
@@ -81,26 +95,46 @@ class LiveQueue:
             on_change=lambda: committer.add(self),
             on_lazy_change=lambda: committer.add_lazy(self),
             on_wake=self._wakeup.set,
+            deliveries=memory.deliveries,
+            on_growth=self._grew,
         )
         self.dead_letters = DeadLetterPublisher(self.core, forward, self._guarded)
         self._limiter = LengthLimiter(self.core, self.dead_letters)
-        self.dispatcher = DeliveryDispatcher(self.core, self.dead_letters, self._limiter.trim)
+        self.dispatcher = DeliveryDispatcher(self.core, self.dead_letters, self._limiter.trim, self._guarded)
         self.claim = QueueClaim(self.core)
 
     async def recover(self) -> None:
         """Restore the deduplication state and the claim from disk."""
         backing = self.core.backing
         self.claim.restore()
-        origins = [deadletters.origin(content) for run in await backing.unmarked() for content in run.contents or ()]
-        self._sequences.restore(backing.marks(), [(name, number) for name, number in origins if name])
+        self.sequences.restore(backing.marks(), await self._unmarked_origins())
         self._limiter.largest = backing.octets
-        self.on_activity(self)
+        self._memory.changed(self)
         self._wakeup.set()
+
+    async def _unmarked_origins(self) -> list[tuple[bytes, int]]:
+        """Return the publisher and number of each recovered message whose mark may have been lost."""
+        backing, budget = self.core.backing, self.core.deliveries
+        origins: list[tuple[bytes, int]] = []
+        with budget.holder() as holder:
+            await budget.acquire(holder, min(backing.octets, LOAD_BYTES))
+            runs = await backing.unmarked()
+            while runs:
+                first, runs = split_by_size(runs, LOAD_BYTES, at_least_one=True)
+                await budget.acquire(holder, sum(run.octets for run in first))
+                contents = (content for run in await backing.contents_of(first) for content in run.contents or ())
+                origins += [origin for origin in map(deadletters.origin, contents) if origin[0]]
+                del contents
+        return origins
+
+    def _grew(self, size: int) -> None:
+        self._memory.changed(self)
+        self._memory.grew(size)
 
     def change(self, spec: QueueSpec) -> None:
         """Apply new settings. Existing messages keep their expiry."""
         if spec.bindings != self.core.spec.bindings:
-            self._sequences.interrupt()
+            self.sequences.interrupt()
         self.core.spec = spec
         self.dispatcher.consumers.set_single(spec.single_active_consumer)
         self._limiter.trim()
@@ -112,10 +146,12 @@ class LiveQueue:
         """Classify messages of a batch without changing anything."""
         core = self.core
         if incoming.numbers:
-            known = self._sequences.known_numbers(name, incoming.numbers, positions)
+            known = self.sequences.known_numbers(name, incoming.numbers, positions)
         else:
-            known = self._sequences.known(name, first, positions) if name else frozenset()
-        demand = self.dispatcher.consumers.demand
+            known = self.sequences.known(name, first, positions) if name else frozenset()
+        demand = 0
+        if core.spec.ttl_ms == 0 or incoming.ttls:
+            demand = self.dispatcher.consumers.demand(core.depth.ready + len(positions))
         return admission.admit(core.spec, incoming, positions, known=known, depth=core.depth, demand=demand)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
@@ -126,10 +162,11 @@ class LiveQueue:
             self.use()
         if arrivals:
             core.backing.publish(arrivals)
-            self.on_activity(self)
+            size = sum(arrivals.sizes)
+            self._grew(size + MESSAGE_OVERHEAD * len(arrivals) + RUN_OVERHEAD)
             self._letters_arrived |= incoming.letters
             core.uncommitted += len(arrivals)
-            core.uncommitted_bytes += sum(arrivals.sizes)
+            core.uncommitted_bytes += size
             self._limiter.largest = max(self._limiter.largest, incoming.largest)
             counters.published += len(arrivals)
             self._confirm_after_commit(confirm, admitted.kept, CONFIRMED)
@@ -152,17 +189,19 @@ class LiveQueue:
         self, name: bytes, first: int, stream_first: int, admitted: Admission, incoming: IncomingBatch
     ) -> None:
         """Note which messages of a named publisher were admitted, before they enter; see `PublisherSequences.take`."""
+        before = self.sequences.memory_bytes
         numbers, origin = incoming.numbers, incoming.messages.origin
         refused = [numbers[at] if numbers else first + at for at in admitted.refused]
         untaken = sorted([*incoming.untaken, *refused]) if refused else incoming.untaken
         taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
         if numbers and origin:
             taken = [numbers[at] for at in taken]
-            self._sequences.take_numbers(name, taken, stream_first, untaken, ordered=origin.ordered)
+            self.sequences.take_numbers(name, taken, stream_first, untaken, ordered=origin.ordered)
         else:
-            self._sequences.take(name, first, taken, stream_first, untaken)
+            self.sequences.take(name, first, taken, stream_first, untaken)
         if refused:
-            self._sequences.refuse(name, refused[-1])
+            self.sequences.refuse(name, refused[-1])
+        self._grew(max(0, self.sequences.memory_bytes - before))
         self.core.request_commit()
 
     def _confirm_after_commit(self, confirm: PendingConfirm, positions: Sequence[int], outcome: int) -> None:
@@ -186,7 +225,7 @@ class LiveQueue:
 
     # Group commit
     def take(self) -> Batch | None:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         batch: Batch | None = None
 
         def work() -> None:
@@ -203,24 +242,24 @@ class LiveQueue:
         return batch
 
     def mark_sequences(self) -> None:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         self._guarded(self._mark_sequences)
 
     def _mark_sequences(self) -> None:
-        for name, number in self._sequences.take_marks().items():
+        for name, number in self.sequences.take_marks().items():
             self.core.backing.mark(name, number)
 
     def write(self, batch: Batch, *, sync: bool) -> None:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         self.core.backing.write(batch, sync=sync or self._letters_taken)
 
     def settle(self, batch: Batch | None) -> None:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         self._guarded(lambda: self._settle(batch))
 
     def _settle(self, batch: Batch | None) -> None:
         core = self.core
-        self.on_activity(self)
+        self._memory.changed(self)
         self.dispatcher.expire()
         became_ready = core.backing.settle(batch) if batch else 0
         count, size_bytes = self._taken
@@ -243,20 +282,20 @@ class LiveQueue:
 
     @property
     def unsynced(self) -> bool:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         return self.core.backing.unsynced
 
     def sync(self) -> None:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         self.core.backing.sync()
 
     @property
     def checkpoint_due(self) -> bool:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         return not (self._failure or self._ended) and self.core.backing.checkpoint_due
 
     def checkpoint(self) -> None:
-        """See `Member`."""
+        """See `CommitParticipant`."""
         self.core.backing.checkpoint()
 
     @property
@@ -280,7 +319,7 @@ class LiveQueue:
     def end(self, reason: str) -> None:
         """Stop the queue and fail all commit waiters."""
         self._ended = True
-        self.on_activity(self)
+        self._memory.changed(self)
         self._timer.cancel()
         self._committer.leave(self)
         waiters, self._committing = self._committing + self.core.take_waiters(), []
@@ -308,10 +347,19 @@ class LiveQueue:
                 self.core.request_commit()
 
     def shrink(self) -> None:
-        """Free the memory that paging leaves in use."""
+        """Page out all messages, and free the memory that paging leaves in use."""
         for level in get_levels(self.core.backing):
             self._guarded(level.shrink)
         self._guarded(self.core.request_commit)
+
+    def forget_publishers(self, max_bytes: int) -> None:
+        """Reduce the deduplication state to a size."""
+        self._guarded(lambda: self.sequences.forget_oldest(max_bytes))
+        self._guarded(self.core.request_commit)
+
+    def limit_deliveries(self, limited: bool) -> None:
+        """Start or end the limitation of deliveries that keeps the queue from holding more messages."""
+        self._guarded(lambda: self.dispatcher.limit(limited))
 
     # Calls
     def use(self) -> None:
@@ -327,12 +375,16 @@ class LiveQueue:
             self.core.wait(call)
         await call.future
 
+    def response_bytes(self, wanted: int) -> int:
+        """Return the size to which the memory limits the messages of a unary response."""
+        return min(wanted, max(self.core.deliveries.limit, MIN_RESPONSE_BYTES))
+
     async def get(self, count: int, receive_limit: int) -> list[Run]:
         """Remove and return messages from the head. The removal is durable after the next commit.
 
         Raises `FailedPreconditionError` if the first message exceeds the client's receive limit, in bytes.
         """
-        size_bytes = min(receive_limit, MAX_GET_BYTES) - count * ENVELOPE_BYTES
+        size_bytes = self.response_bytes(min(receive_limit, MAX_GET_BYTES)) - count * ENVELOPE_BYTES
         self.use()
         core, taken = self.core, list[Run]()
         try:
@@ -384,7 +436,7 @@ class LiveQueue:
             await self.dead_letters.send()
             await self._warm()
             await self._empty_unused()
-            self.on_activity(self)
+            self._memory.changed(self)
             self._arm()
 
     async def _expire_deep(self) -> None:
@@ -398,10 +450,16 @@ class LiveQueue:
             self._wakeup.set()
 
     async def _warm(self) -> None:
-        backing = self.core.backing
+        backing, budget = self.core.backing, self.core.deliveries
         if (backing.cooling or backing.cold) and len(self.dispatcher.consumers):
-            await backing.warm()
-            self.dispatcher.serve()
+            head = backing.head()
+            size = max(min(backing.octets, LOAD_BYTES), head.octets if head and backing.cold else 0)
+            with budget.holder() as holder:
+                await budget.acquire(holder, size)
+                await backing.warm()
+            self._grew(size)
+            # One batch goes out at once, or memory pressure could page out every load before its turn.
+            self.dispatcher.serve(has_turn=True)
 
     async def _empty_unused(self) -> None:
         """Purge the queue if it has been unused for `expires_ms`. The queue itself remains."""

@@ -8,6 +8,9 @@ from typing import NamedTuple
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import PublishOctets
 
+MAX_COMPARED_BYTES = 64 << 10
+"""Larger messages are parsed, because comparing them would take more copies and save nothing."""
+
 
 class Messages:
     """An ordered batch of messages. It must not be empty when published."""
@@ -41,6 +44,8 @@ class Messages:
         None means that they must be parsed individually. Raises `DecodeError` if the first is malformed.
         """
         contents = self.contents
+        if len(contents[0]) > MAX_COMPARED_BYTES:
+            return None
         first = pb.Message.FromString(contents[0])
         if pb.Message(address=first.address, body=first.body).SerializeToString() != contents[0]:
             return None
@@ -56,6 +61,8 @@ class PublishBatch(NamedTuple):
     publisher: str
     first: int
     messages: Messages
+    size_bytes: int = 0
+    """Size of the request."""
 
 
 def read_batch(request: bytes) -> PublishBatch:
@@ -63,4 +70,4 @@ def read_batch(request: bytes) -> PublishBatch:
     raw = PublishOctets.FromString(request)
     origin = pb.Origin.FromString(raw.origin) if raw.HasField("origin") else None
     messages = Messages(list(raw.messages), lambda: pb.PublishRequest.FromString(request).messages, origin)
-    return PublishBatch(raw.publisher, raw.first, messages)
+    return PublishBatch(raw.publisher, raw.first, messages, len(request))

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from forebay.runtime.clock import Clock
+from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run, Span, total
 from forebay.store.queueing.group_committer import CommitWaiter
@@ -10,12 +11,18 @@ from forebay.store.queueing.limits import QueueDepth
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
 
+MESSAGE_OVERHEAD = 200
+"""Estimated bytes of metadata per message outside delta, in the queue and its index."""
+RUN_OVERHEAD = 600
+"""Estimated further bytes per run. A message that arrives alone in its queue is a run of its own."""
+
 
 class QueueCore:
     """The shared state of one queue.
 
     `on_change` requests a commit, `on_lazy_change` requests one that may be delayed briefly, and `on_wake` wakes the
-    queue's background task.
+    queue's background task. `deliveries` is the store's budget for reading and sending messages, and `on_growth`
+    receives the bytes by which the queue's memory has grown.
     """
 
     def __init__(
@@ -28,6 +35,8 @@ class QueueCore:
         on_change: Callable[[], None],
         on_lazy_change: Callable[[], None],
         on_wake: Callable[[], None],
+        deliveries: TransferBudget,
+        on_growth: Callable[[int], None],
     ) -> None:
         self.spec = spec
         self.backing = backing
@@ -36,6 +45,8 @@ class QueueCore:
         self.request_commit = on_change
         self.request_lazy_commit = on_lazy_change
         self.wake = on_wake
+        self.deliveries = deliveries
+        self.grew = on_growth
         self.waiting: list[CommitWaiter] = []
         """Waiters to notify after the next commit."""
         self.waiting_lazily: list[CommitWaiter] = []

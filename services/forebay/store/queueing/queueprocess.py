@@ -1,8 +1,8 @@
 """Supervises one queue: opens it, runs it, and restarts it after a crash without affecting other queues."""
 
 import asyncio
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -27,7 +27,7 @@ from forebay.store.queueing.consumers import Consumer
 from forebay.store.queueing.dead_letter_publisher import Forward
 from forebay.store.queueing.group_committer import GroupCommitter
 from forebay.store.queueing.incoming_batch import IncomingBatch
-from forebay.store.queueing.livequeue import LiveQueue
+from forebay.store.queueing.livequeue import LiveQueue, MemoryHooks
 from forebay.store.queueing.pending_confirm import REFUSED, PendingConfirm
 from forebay.store.queueing.responses import deliveries
 from forebay.store.queueing.spec import QueueSpec
@@ -75,6 +75,7 @@ class QueueProcess:
         site: Site,
         committer: GroupCommitter,
         forward: Forward,
+        memory: MemoryHooks,
         followers: Followers | None = None,
     ) -> None:
         self.spec = spec
@@ -92,6 +93,7 @@ class QueueProcess:
         self._site = site
         self._committer = committer
         self._forward = forward
+        self._memory = memory
         self._followers = followers
         self._task: asyncio.Task[None] | None = None
         self._restarting = asyncio.Lock()
@@ -100,8 +102,6 @@ class QueueProcess:
         """One future for each unary call in progress."""
         self.start_gate: asyncio.Event | None = None
         """If present, the queue runs only after this event, so that all references are recounted first."""
-        self.on_activity: Callable[[LiveQueue], None] = lambda _: None
-        """See `LiveQueue.on_activity`."""
         self.backing: BackingQueue | None = None
 
     def start(self, tasks: Supervisor) -> None:
@@ -131,8 +131,9 @@ class QueueProcess:
             await self.start_gate.wait()
         backing = self.backing
         assert backing is not None  # noqa: S101 - it was opened
-        live = LiveQueue(self.spec, backing, self.counters, self._site.clock, self._committer, self._forward)
-        live.on_activity = self.on_activity
+        live = LiveQueue(
+            self.spec, backing, self.counters, self._site.clock, self._committer, self._forward, self._memory
+        )
         try:
             await live.recover()
             live.change(self.spec)
@@ -276,7 +277,7 @@ class QueueProcess:
     # Calls
     async def get(self, count: int, receive_limit: int) -> pb.GetResponse:
         """Remove and return messages; the removal is durable on return."""
-        with self._call() as live:
+        async with self._reading_call(count) as live:
             live.claim.check_unclaimed()
             live.dispatcher.consumers.check(exclusive=False)
             runs = await live.get(count, receive_limit)
@@ -287,8 +288,8 @@ class QueueProcess:
 
     async def browse(self, position: int, count: int) -> pb.BrowseResponse:
         """Return messages without removing them."""
-        with self._call() as live:
-            runs, following = await live.core.backing.browse(position, count, BATCH_BYTES)
+        async with self._reading_call(count) as live:
+            runs, following = await live.core.backing.browse(position, count, live.response_bytes(BATCH_BYTES))
             response = pb.BrowseResponse.FromString(deliveries(runs, 0, live.core.backing.position))
             response.next = following
             return response
@@ -331,8 +332,16 @@ class QueueProcess:
 
     async def read_range(self, request: pb.ReadRangeRequest) -> pb.ReadRangeResponse:
         """Return the leading messages of a range of positions without removing them."""
+        start, end = request.range.start, request.range.end
+        async with self._reading_call(max(0, end - start)) as live:
+            return await live.claim.read(request.queue_id, start, end, request.max_bytes)
+
+    async def last_number(self, publisher: bytes) -> int | None:
+        """Return the highest number accepted from a publisher, once it is durable, or None."""
         with self._call() as live:
-            return await live.claim.read(request.queue_id, request.range.start, request.range.end, request.max_bytes)
+            if (number := live.sequences.highest(publisher)) is not None:
+                await live.committed()
+            return number
 
     async def commit_positions(self, token: int, positions: Sequence[int]) -> int:
         """Remove the messages before these positions and return their number; the removal is durable on return."""
@@ -357,6 +366,18 @@ class QueueProcess:
         finally:
             self._calls.remove(finished)
             finished.set_result(None)
+
+    @asynccontextmanager
+    async def _reading_call(self, count: int) -> AsyncIterator[LiveQueue]:
+        """Like `_call`, within the budget for deliveries, for a call that returns up to `count` messages."""
+        with self._guard() as live:
+            backing = live.core.backing
+            average = backing.octets // max(len(backing), 1)
+        with self._memory.deliveries.holder() as holder:
+            await self._memory.deliveries.acquire(holder, max(average, min(count * average, BATCH_BYTES)))
+            with self._call() as live:
+                yield live
+                live.core.grew(min(count * average, BATCH_BYTES))
 
     def _guard(self) -> _CrashGuard:
         """Provide the running queue. Raises `UnavailableError` if it is not running or the block crashes it."""
@@ -388,7 +409,7 @@ class QueueProcess:
 
     @property
     def troubled(self) -> bool:
-        """Whether `status` may report a crash, a loss or blocked dead letters. Much faster than `status`."""
+        """Whether `status` may report a problem. Much faster than `status`."""
         counters = self.counters
         return bool(
             self.reason
@@ -396,7 +417,7 @@ class QueueProcess:
             or counters.lost
             or counters.index_damage
             or counters.dead_letters_dropped
-            or (self.live and self.live.dead_letters.problem)
+            or (self.live and (self.live.dead_letters.problem or self.live.dispatcher.limited))
             or (self.backing is not None and any(get_damage(self.backing)))
         )
 
@@ -418,6 +439,7 @@ class QueueProcess:
             queue_status.fill_contents(status, live.core.backing)
             status.delayed, status.dead_letters_pending = live.dispatcher.redelivery.delayed, live.core.dead_lettering
             status.dead_letter_problem = live.dead_letters.problem
+            status.delivery_problem = live.dispatcher.problem
             status.unacked -= status.delayed + status.dead_letters_pending
             status.unacked_bytes -= live.dispatcher.redelivery.delayed_bytes + live.core.dead_lettering_bytes
             status.claimed_by = live.claim.owner

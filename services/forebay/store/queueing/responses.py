@@ -18,9 +18,12 @@ _NUMBER, _DELIVERY_COUNT, _POSITION = (
 )
 
 
-def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int]) -> bytes:
-    """Return a serialised response with these messages, numbered from `first`, or unnumbered if it is 0."""
-    chunks: list[bytes] = []
+def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int], credit_bytes: int = 0) -> bytes:
+    """Return a serialised response with these messages, numbered from `first`, or unnumbered if it is 0.
+
+    `credit_bytes` is for a ConsumeResponse only.
+    """
+    chunks = [pb.ConsumeResponse(credit_bytes=credit_bytes).SerializeToString()] if credit_bytes else []
     for run in runs:
         if run.contents is not None:
             heads = _heads(run, first, position(run.span))

@@ -26,3 +26,10 @@ class StoreSnapshot:
     memory_limit: int
     """Memory use above which the memory alarm is raised."""
     alarms: Sequence[pb.Alarm]
+    resident: int = 0
+    """Resident memory of the process."""
+    resident_limit: int = 0
+    """Limit of `resident`; 0 if other services share the process."""
+    publisher_bytes: int = 0
+    """Memory of the deduplication state."""
+    publishers_forgotten: int = 0

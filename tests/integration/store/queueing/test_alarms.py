@@ -4,7 +4,6 @@ import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.store.alarms import PressureAlarms
-from forebay.store.queueing import hub as hub_module
 from support.common.powerloss import PowerLossDisk
 from support.store.hub import CONFIRMED, Queues, Source, Tap, message, queue
 
@@ -12,9 +11,8 @@ MEBIBYTE = 1 << 20
 
 
 @pytest.fixture
-async def alarmed(monkeypatch):
+async def alarmed():
     """A hub with 12.8 MiB for messages and 64 MiB to be left on a disk of 200 MiB; it looks after each MiB."""
-    monkeypatch.setattr(hub_module, "CHECK_AFTER_BYTES", MEBIBYTE)
     queues = Queues(PowerLossDisk(limit=200 * MEBIBYTE))
     queues.alarms = PressureAlarms(queues.clock)
     queues.store = StoreSpec.model_validate(
@@ -38,22 +36,16 @@ async def test_a_queue_that_grows_goes_to_disk_and_raises_no_alarm(alarmed):
     assert alarmed.hub.describe("q").insides[0].delta > 10_000
 
 
-async def test_what_consumers_hold_raises_the_memory_alarm_until_they_let_go(alarmed):
-    await alarmed.open(queue("q", durable=False))
-    told = []
-    alarmed.hub.on_blocked = told.append
-    tap = Tap(alarmed.hub, "q", credit=60_000)
+async def test_messages_that_cannot_be_paged_out_raise_the_memory_alarm_until_they_are_committed(alarmed):
+    await alarmed.open(queue("q"))
+    changes = []
+    alarmed.hub.on_blocked = changes.append
     source = Source(alarmed.hub)
-    while not alarmed.hub.blocked:
-        source.send([message("q", bytes(3000)) for _ in range(100)])
-        await source.outcomes(source.next - 1)
-        await tap.deliveries(source.next - 1)
-    assert told[0].startswith("MEMORY: messages use")
-    (alarm,) = alarmed.hub.snapshot().alarms
-    assert alarm.kind == "MEMORY"
-    await tap.settle_safely(1, source.next - 1)
+    source.send([message("q", bytes(MEBIBYTE)) for _ in range(14)])
+    await source.outcomes(14)
+    assert changes[0].startswith("MEMORY: messages use")
     alarmed.hub._check_resources()
-    assert told[-1] == ""
+    assert changes[-1] == ""
     assert alarmed.hub.snapshot().alarms == []
 
 

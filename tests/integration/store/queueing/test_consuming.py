@@ -307,3 +307,32 @@ async def test_many_waiting_consumers_all_get_their_part(queues):
     await queues.publish("q", *numbered(30))
     await asyncio.gather(*(tap.deliveries(1) for tap in taps))
     assert sorted(tap.got[0].message.body for tap in taps) == sorted(numbered(30))
+
+
+class StalledFollowers:
+    """Fake mirrors that confirm nothing until `reachable` is set."""
+
+    def __init__(self):
+        self.reachable = asyncio.Event()
+
+    def ship(self, puts):
+        pass
+
+    async def commit(self):
+        await self.reachable.wait()
+
+
+async def test_no_ack_and_get_deliver_only_after_the_mirrors_have_stored_the_removal(queues):
+    await queues.open(queue("q"))
+    await queues.publish("q", b"consumed", b"fetched")
+    queues.hub._committer._followers = followers = StalledFollowers()
+    consumer = Tap(queues.hub, "q", credit=1, no_ack=True)
+    get = asyncio.ensure_future(queues.hub.get("q", 1))
+    await queues.until(lambda: queues.status("q").counters.acked == 2)
+    consumer.session.leave()
+    consumer.look()
+    assert (consumer.got, consumer.session.idle, get.done()) == ([], False, False)
+    followers.reachable.set()
+    assert await consumer.bodies(1) == [b"consumed"]
+    assert consumer.session.idle
+    assert (await get).deliveries[0].message.body == b"fetched"

@@ -209,3 +209,12 @@ async def test_a_refusal_makes_no_gaps_of_the_messages_for_other_queues(queues, 
         source.send(batch)
         assert (await source.outcomes(41))[:40] == expected
         await queues.hub.purge("a")
+
+
+async def test_a_restarted_publisher_learns_the_highest_number_of_any_queue(queues):
+    await queues.open(queue("a"), queue("b"))
+    source = Source(queues.hub, "till", first=5)
+    source.send([message("b", b"5"), message("a", b"6"), message("unrouted", b"7")])
+    await source.outcomes(3)
+    await queues.reopen()
+    assert (await queues.hub.last_number("till"), await queues.hub.last_number("other")) == (6, None)

@@ -8,6 +8,7 @@ from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore import open_journals
 from forebay.store.alarms import PressureAlarms
 from forebay.store.queueing import hub, memory
+from forebay.store.queueing.memory_shares import MemoryShares
 from support.store.hub import CONFIRMED, queue
 
 NAMES = [f"q{number}" for number in range(20)]
@@ -41,7 +42,7 @@ async def test_a_memory_check_visits_the_changed_queues_and_a_few_others(volatil
     await volatile.open(*map(queue, NAMES))
     await volatile.pass_time(hub.TICK_SECONDS)
     await volatile.publish(NAMES[10], bytes(1000))
-    with patch.object(memory, "used_bytes", wraps=memory.used_bytes) as measure:
+    with patch.object(memory.QueueMemory, "of", wraps=memory.QueueMemory.of) as measure:
         assert volatile.hub.snapshot().memory > 1000
     assert measure.call_count <= 3
 
@@ -61,8 +62,8 @@ async def test_many_small_backlogs_are_paged_out(volatile):
     bodies = [bytes([number]) * 3000 for number in range(150)]
     for name in NAMES:
         await volatile.publish(name, *bodies)
-    threshold = volatile.hub.snapshot().memory_limit * memory.PAGING_THRESHOLD
-    assert volatile.hub.snapshot().memory > threshold
+    threshold = MemoryShares.of(volatile.store).cache
+    assert len(NAMES) * sum(map(len, bodies)) > threshold
     await volatile.pass_time(3 * hub.TICK_SECONDS)
     await volatile.until(lambda: volatile.hub.snapshot().memory < threshold)
     assert [await volatile.contents(name) for name in NAMES] == [bodies] * len(NAMES)

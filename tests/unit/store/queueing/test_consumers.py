@@ -85,7 +85,7 @@ def test_takers_are_the_deliveries_that_could_be_made():
     consumers = ConsumerSet()
     joined(consumers, "a", "b", prefetch=7)
     consumers.add(Consumer("idle", credit=50))
-    assert consumers.demand == 14
+    assert consumers.demand(100) == 14
 
 
 def test_an_exclusive_one_is_alone():
@@ -123,3 +123,36 @@ def test_settlements_that_follow_each_other_are_told_as_one():
     for numbers in (range(1, 3), range(3, 4), range(7, 9)):
         consumer.record_settled(numbers)
     assert (consumer.settled, consumer.unsettled) == ([range(1, 4), range(7, 9)], 0)
+
+
+class CountingConsumer(Consumer):
+    visits = 0
+
+    @property
+    def capacity(self):
+        CountingConsumer.visits += 1
+        return super().capacity
+
+
+@pytest.mark.parametrize("credit", [0, 1000])
+def test_a_delivery_does_not_visit_the_other_consumers(credit):
+    consumers = ConsumerSet()
+    for number in range(2000):
+        consumer = CountingConsumer(str(number), credit=credit if number else 1000)
+        consumers.add(consumer)
+        consumers.want(consumer)
+    CountingConsumer.visits = 0
+    for first in range(10):
+        consumer = consumers.next()
+        assign(consumers, consumer, first, 1)
+        sent(consumers, consumer)
+    assert CountingConsumer.visits <= 30
+
+
+def test_consumers_that_leave_without_a_delivery_are_not_retained():
+    consumers = ConsumerSet()
+    (staying,) = joined(consumers, "staying")
+    for number in range(100):
+        consumers.remove(*joined(consumers, str(number)))
+    assert len(consumers._heap) <= 3
+    assert consumers.next() is staying

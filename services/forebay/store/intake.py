@@ -1,0 +1,76 @@
+"""Paces the reading of all Publish streams, so that requests in transit and unconfirmed messages fit in memory."""
+
+from collections.abc import Callable, Hashable
+
+from forebay.runtime.transfer_budget import TransferBudget
+
+SMALL_BYTES = 64 << 10
+"""Requests below this size fit in gRPC's receive window, so reading them needs no reservation."""
+FIRST_REQUEST_BYTES = 1 << 20
+"""Size assumed for the first request of a stream."""
+DECAY = 0.99
+"""Factor by which the estimate for new streams falls with each request."""
+
+
+class Intake:
+    """The budget of a store's publishers, in bytes.
+
+    gRPC receives a whole request as soon as it is asked for one, and its size is not known before. So a stream reserves
+    the size of its previous request, and a new one that of the largest recent request.
+    """
+
+    def __init__(self, limit: int, largest: int) -> None:
+        self._budget = TransferBudget(limit)
+        self._openings = TransferBudget(limit)
+        """For first requests, so that new streams that send nothing do not delay the established ones."""
+        self._largest = largest
+        self._recent = 0.0
+        self._reading: dict[Hashable, Callable[[], None]] = {}
+        self._parked: dict[Hashable, Callable[[], None]] = {}
+
+    def configure(self, limit: int, largest: int) -> None:
+        """Set the budget and the size of the largest message. With a budget of 0, no stream reads."""
+        self._budget.limit = self._openings.limit = limit
+        self._largest = largest
+
+    def pin(self, size: int) -> None:
+        """Count bytes that have been read and are not yet confirmed. A negative size returns them."""
+        self._budget.pin(size)
+
+    async def begin_read(self, stream: Hashable, previous: int | None, end: Callable[[], None]) -> None:
+        """Wait until a stream may read. `previous` is the size of its last request, and `end` ends the stream."""
+        budget = self._budget
+        if previous is None:
+            await self._openings.acquire(stream, max(int(self._recent), FIRST_REQUEST_BYTES))
+        expected = previous or int(self._recent)
+        if expected >= SMALL_BYTES or budget.pinned >= budget.limit:
+            await budget.acquire(stream, 0 if previous is None else expected)
+        self._reading[stream] = end
+
+    def end_read(self, stream: Hashable, size: int) -> None:
+        """Note that a stream has read a request of this size, or has stopped reading."""
+        self._reading.pop(stream, None)
+        self._budget.release(stream)
+        self._openings.release(stream)
+        self._recent = max(self._recent * DECAY, size)
+
+    def park(self, stream: Hashable, size: int, end: Callable[[], None]) -> None:
+        """Count a request that has to wait, as during an alarm."""
+        self.pin(size)
+        if size >= SMALL_BYTES:
+            self._parked[stream] = end
+
+    def unpark(self, stream: Hashable, size: int) -> None:
+        """Undo `park`."""
+        self.pin(-size)
+        self._parked.pop(stream, None)
+
+    def shed(self, *, reading: bool) -> None:
+        """End the streams that hold a large waiting request and, if `reading`, those that may be receiving one."""
+        ends, self._parked = list(self._parked.values()), {}
+        if reading and self._reading:
+            ends += self._reading.values()
+            self._reading = {}
+            self._recent = self._largest
+        for end in ends:
+            end()

@@ -1,0 +1,50 @@
+"""Divides a Store's memory limit among everything that grows with its workload."""
+
+from dataclasses import dataclass
+
+from forebay.api.v1alpha1 import StoreSpec
+from forebay.runtime.memory import headroom
+
+MESSAGE_COPIES = 8
+"""Copies of one message that may exist at once: in gRPC, the parser, the queue, and the streams to mirrors."""
+STREAM_BYTES = 48 << 10
+"""Headroom per stream, which leaves about as much again for other uses when all streams are idle."""
+MAX_CHECK_BYTES = 8 << 20
+
+
+@dataclass(frozen=True)
+class MemoryShares:
+    """Limits in bytes, except for `streams`."""
+
+    messages: int
+    """Memory of messages at which the alarm is raised."""
+    cache: int
+    """Memory of messages at which queues page them out."""
+    held: int
+    """Metadata of unacknowledged, delayed and dead-lettered messages, which cannot be paged out."""
+    publishers: int
+    """Deduplication state."""
+    intake: int
+    """Published messages that are being received or await their confirm."""
+    deliveries: int
+    """Messages that are being read from disk, sent or dead-lettered."""
+    largest_message: int
+    check_after: int
+    """Growth after which memory is measured again."""
+    streams: int
+
+    @classmethod
+    def of(cls, spec: StoreSpec) -> "MemoryShares":
+        """Return the shares of a Store."""
+        space, watermark = headroom(spec.memory.limit), spec.memory.high_watermark
+        return cls(
+            messages=int(spec.memory.limit * watermark),
+            cache=int(space * watermark / 2),
+            held=int(space * min(0.1, watermark / 2)),
+            publishers=space // 10,
+            intake=space // 16,
+            deliveries=space // 32,
+            largest_message=space // MESSAGE_COPIES,
+            check_after=min(space // 64, MAX_CHECK_BYTES),
+            streams=space // STREAM_BYTES,
+        )
