@@ -64,13 +64,17 @@ def _parameters(value) -> str:
     elif not (inspect.isfunction(value) or inspect.ismethod(value)):
         return ""
     parameters = [each for each in inspect.signature(value).parameters.values() if each.name != "self"]
+    former_names = getattr(value.__init__ if inspect.isclass(value) else value, "former_names", {})
+    formerly = {current: former for former, current in former_names.items()}
     words = []
     for index, each in enumerate(parameters):
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
             words.append("*=" if each.kind is each.VAR_POSITIONAL else "**=")
         else:
             position = "" if each.kind is each.KEYWORD_ONLY else f"{index}:"
-            words.append(f"{position}{each.name}{'' if each.default is each.empty else '='}")
+            name = formerly.get(each.name, each.name)
+            words.append(f"{position}{name}{'' if each.default is each.empty else '='}")
+            words += [f"{position}{each.name}="] * (name != each.name)
     return " ".join(words)
 
 

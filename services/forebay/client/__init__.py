@@ -12,6 +12,7 @@ if TYPE_CHECKING:
         ClientError,
         ClosedError,
         NotKeptError,
+        NotStoredError,
         OversizedError,
         ProtocolError,
         SettledError,
@@ -25,16 +26,21 @@ if TYPE_CHECKING:
     from forebay.client.store.consumer import Consumer, Consumption
     from forebay.client.store.delivery import Delivery
     from forebay.client.store.publisher import Publisher
-    from forebay.client.tally import PublishTally, Tally
+    from forebay.client.store.worker import Worker
+    from forebay.client.tally import OfferCounts, PublishCounts, PublishTally, Tally
+    from forebay.client.worker_program import run_worker
     from forebay.pb.outfeed.v1.outfeed_pb2 import DeadLetter, Outcome, PeerState, PeerStatus, Verdict
     from forebay.pb.store.v1.store_pb2 import Message, QueueState, QueueStatus
+    from forebay.runtime.backoff import BackoffSettings
     from forebay.runtime.errors import (
         AbortedError,
         AddressError,
         AlreadyExistsError,
+        ArgumentError,
         CertificateError,
         DeadlineExceededError,
         FailedPreconditionError,
+        ForebayError,
         InternalError,
         InvalidArgumentError,
         NotFoundError,
@@ -52,7 +58,9 @@ __all__ = [
     "AddressedArticle",
     "AlreadyExistsError",
     "AnnouncerClient",
+    "ArgumentError",
     "ArticleTooLargeError",
+    "BackoffSettings",
     "CertificateError",
     "ClientError",
     "ClosedError",
@@ -64,12 +72,15 @@ __all__ = [
     "DeadlineExceededError",
     "Delivery",
     "FailedPreconditionError",
+    "ForebayError",
     "InternalError",
     "InvalidArgumentError",
     "LifecycleClient",
     "Message",
     "NotFoundError",
     "NotKeptError",
+    "NotStoredError",
+    "OfferCounts",
     "OfferSettings",
     "OfferStream",
     "Offering",
@@ -80,6 +91,7 @@ __all__ = [
     "PeerStatus",
     "PermissionDeniedError",
     "ProtocolError",
+    "PublishCounts",
     "PublishSettings",
     "PublishTally",
     "Publisher",
@@ -94,15 +106,20 @@ __all__ = [
     "UnavailableError",
     "UnimplementedError",
     "Verdict",
+    "Worker",
     "make_message",
+    "run_worker",
 ]
 
 _MODULES = {
     "AbortedError": "forebay.runtime.errors",
     "AddressError": "forebay.runtime.errors",
+    "AddressedArticle": ".outfeed.addressed_article",
     "AlreadyExistsError": "forebay.runtime.errors",
     "AnnouncerClient": ".announcer",
+    "ArgumentError": "forebay.runtime.errors",
     "ArticleTooLargeError": ".errors",
+    "BackoffSettings": "forebay.runtime.backoff",
     "CertificateError": "forebay.runtime.errors",
     "ClientError": ".errors",
     "ClosedError": ".errors",
@@ -114,13 +131,15 @@ _MODULES = {
     "DeadlineExceededError": "forebay.runtime.errors",
     "Delivery": ".store.delivery",
     "FailedPreconditionError": "forebay.runtime.errors",
+    "ForebayError": "forebay.runtime.errors",
     "InternalError": "forebay.runtime.errors",
     "InvalidArgumentError": "forebay.runtime.errors",
     "LifecycleClient": ".lifecycle",
     "Message": "forebay.pb.store.v1.store_pb2",
     "NotFoundError": "forebay.runtime.errors",
     "NotKeptError": ".errors",
-    "AddressedArticle": ".outfeed.addressed_article",
+    "NotStoredError": ".errors",
+    "OfferCounts": ".tally",
     "OfferSettings": ".settings",
     "OfferStream": ".outfeed.offer_stream",
     "Offering": ".outfeed.offer_stream",
@@ -131,6 +150,7 @@ _MODULES = {
     "PeerStatus": "forebay.pb.outfeed.v1.outfeed_pb2",
     "PermissionDeniedError": "forebay.runtime.errors",
     "ProtocolError": ".errors",
+    "PublishCounts": ".tally",
     "PublishSettings": ".settings",
     "PublishTally": ".tally",
     "Publisher": ".store.publisher",
@@ -145,7 +165,9 @@ _MODULES = {
     "UnavailableError": "forebay.runtime.errors",
     "UnimplementedError": "forebay.runtime.errors",
     "Verdict": "forebay.pb.outfeed.v1.outfeed_pb2",
+    "Worker": ".store.worker",
     "make_message": ".store.client",
+    "run_worker": ".worker_program",
 }
 
 

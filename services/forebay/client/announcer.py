@@ -15,7 +15,7 @@ PAGE_SIZE = 1000
 class AnnouncerClient(ServiceClient):
     """Sends announces to an announcer, inspects its state and enables its forwarders.
 
-    Create it inside a running event loop:
+    Example:
 
         async with AnnouncerClient.connect("127.0.0.1:7969") as client:
             for forwarder in await client.forwarders():
@@ -35,7 +35,7 @@ class AnnouncerClient(ServiceClient):
             InvalidArgumentError: The batch is empty or too large.
             ServiceError: The call failed for another reason.
         """
-        with service_errors():
+        with service_errors(self._channel):
             response = await self._stub().Announce(pb.AnnounceRequest(announces=announces), timeout=TIMEOUT)
         return list(response.answers)
 
@@ -52,7 +52,7 @@ class AnnouncerClient(ServiceClient):
             InvalidArgumentError: The number of info hashes or the length of one is invalid.
             ServiceError: The call failed for another reason.
         """
-        with service_errors():
+        with service_errors(self._channel):
             response = await self._stub().Scrape(pb.ScrapeRequest(info_hashes=info_hashes), timeout=TIMEOUT)
         return list(response.swarms)
 
@@ -65,7 +65,7 @@ class AnnouncerClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return list((await self._stub().ListForwarders(pb.ListForwardersRequest(), timeout=TIMEOUT)).forwarders)
 
     async def enable(self, forwarder: str) -> pb.Forwarder:
@@ -82,7 +82,7 @@ class AnnouncerClient(ServiceClient):
             FailedPreconditionError: The forwarder is paused by `spec.pause`.
             ServiceError: The call failed for another reason.
         """
-        with service_errors():
+        with service_errors(self._channel):
             request = pb.EnableForwarderRequest(name=forwarder)
             return (await self._stub().EnableForwarder(request, timeout=TIMEOUT)).forwarder
 
@@ -95,7 +95,7 @@ class AnnouncerClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return await self._stub().GetQueue(pb.GetQueueRequest(), timeout=TIMEOUT)
 
     async def swarms(self) -> AsyncIterator[pb.Swarm]:
@@ -109,7 +109,7 @@ class AnnouncerClient(ServiceClient):
         """
         request = pb.ListSwarmsRequest(page_size=PAGE_SIZE)
         while True:
-            with service_errors():
+            with service_errors(self._channel):
                 response = await self._stub().ListSwarms(request, timeout=TIMEOUT)
             for swarm in response.swarms:
                 yield swarm

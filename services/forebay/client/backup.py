@@ -23,7 +23,7 @@ class BackupClient(ServiceClient):
         """
         call = BackupServiceStub(self._channel.get()).Backup(pb.BackupRequest(kind=kind))
         try:
-            with service_errors():
+            with service_errors(self._channel):
                 async for response in call:
                     await receive(response)
         finally:

@@ -1,13 +1,16 @@
 """gRPC channel setup and error translation for the clients."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from pathlib import Path
+from functools import lru_cache
+from typing import Any
 
-from grpc.aio import AioRpcError
+from grpc.aio import AioRpcError, Channel
 
-from forebay.runtime import CertificateFolder, ChannelSettings, ClientChannel, from_rpc_error, parse_address
+from forebay.client.failures import explain
+from forebay.runtime import AddressError, CertificateDirectory, ChannelSettings, ClientChannel, parse_address
+from forebay.runtime.arguments import Directory, as_tls_directory
 from forebay.runtime.cancellation import cancellable
 from forebay.runtime.grpclimits import MESSAGE_LIMIT
 
@@ -29,25 +32,49 @@ class FastReconnectSettings(ChannelSettings):
         ]
 
 
-def open_channel(address: str, tls: Path | None = None, limit: int = MESSAGE_LIMIT) -> ClientChannel:
-    """Open a channel to `host:port` or `unix:/path`.
+def parse_target(address: str) -> tuple[str, str]:
+    """Return the gRPC target of a client's address, and the name to verify if it has one. Raises `AddressError`."""
+    if not isinstance(address, str) or ("://" in address and not address.startswith("unix:")):
+        raise AddressError(f"invalid address {address!r}: expected a str with host:port or unix:/path, and no scheme")
+    name, _, location = ("", "", address) if address.startswith("unix:") else address.rpartition("@")
+    parsed = parse_address(location)
+    return str(parsed) if parsed.is_unix else f"dns:///{parsed}", name
+
+
+def open_channel(address: str, tls: Directory | None = None, limit: int = MESSAGE_LIMIT) -> ClientChannel:
+    """Create a channel to `host:port` or `unix:/path`, which connects on first use.
 
     `name@host:port` verifies the server certificate against `name` instead of the host, as a tunnel requires. `tls` is
     a certificate directory, and `limit` the maximum gRPC message size in bytes. Raises `AddressError` or
     `CertificateError`.
     """
-    name, _, location = ("", "", address) if address.startswith("unix:") else address.rpartition("@")
-    parsed = parse_address(location)
-    target = str(parsed) if parsed.is_unix else f"dns:///{parsed}"
+    target, name = parse_target(address)
+    directory = as_tls_directory(tls)
     settings = FastReconnectSettings(server_name=name, receive_limit=limit, send_limit=limit)
-    return ClientChannel(target, CertificateFolder(tls) if tls else None, settings)
+    return ClientChannel(target, CertificateDirectory(directory) if directory else None, settings)
+
+
+class CurrentStub:
+    """Stands in for a stub that is kept for long, so that each call uses the channel's current certificates."""
+
+    def __init__(self, channel: ClientChannel, create: Callable[[Channel], object]) -> None:
+        self.channel = channel
+        self._create = lru_cache(maxsize=1)(create)
+
+    def __getattr__(self, method: str) -> Any:
+        return getattr(self._create(self.channel.get()), method)
+
+
+def channel_of(stub: object) -> ClientChannel | None:
+    """Return the channel of a `CurrentStub`, or None for any other stub."""
+    return stub.channel if isinstance(stub, CurrentStub) else None
 
 
 @contextmanager
-def service_errors() -> Iterator[None]:
-    """Translate gRPC errors into `ServiceError`, preserving task cancellation."""
+def service_errors(channel: ClientChannel | None = None) -> Iterator[None]:
+    """Translate gRPC errors of calls on `channel` into `ServiceError`, preserving task cancellation."""
     try:
         with cancellable():
             yield
     except AioRpcError as error:
-        raise from_rpc_error(error) from error
+        raise explain(error, channel) from error

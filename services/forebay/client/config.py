@@ -1,11 +1,14 @@
 """Client for ConfigService, which every service provides."""
 
+from typing import TYPE_CHECKING
+
 from forebay.client.channels import service_errors
 from forebay.client.serviceclient import ServiceClient
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
-from forebay.runtime import ConfigDocument
-from forebay.runtime.document import encode
+
+if TYPE_CHECKING:
+    from forebay.runtime import ConfigDocument
 
 TIMEOUT = 60.0
 """Call timeout in seconds."""
@@ -20,10 +23,10 @@ class ConfigClient(ServiceClient):
         Raises:
             ServiceError: the call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return await self._stub().GetStatus(pb.GetStatusRequest(), timeout=TIMEOUT)
 
-    async def apply(self, document: ConfigDocument, *, merge: bool = False) -> pb.ApplyResponse:
+    async def apply(self, document: "ConfigDocument", *, merge: bool = False) -> pb.ApplyResponse:
         """Apply a configuration document.
 
         Args:
@@ -36,11 +39,11 @@ class ConfigClient(ServiceClient):
         Raises:
             ServiceError: the call failed, or the document was refused.
         """
-        request = pb.ApplyRequest(revision=document.revision, document=encode(document), merge=merge)
-        with service_errors():
+        request = pb.ApplyRequest(revision=document.revision, document=_encode(document), merge=merge)
+        with service_errors(self._channel):
             return await self._stub().Apply(request, timeout=TIMEOUT)
 
-    async def plan(self, document: ConfigDocument, *, merge: bool = False) -> pb.PlanResponse:
+    async def plan(self, document: "ConfigDocument", *, merge: bool = False) -> pb.PlanResponse:
         """Return the changes that `apply` would make, without making them.
 
         Args:
@@ -50,8 +53,15 @@ class ConfigClient(ServiceClient):
         Raises:
             ServiceError: the call failed, or the document was refused.
         """
-        with service_errors():
-            return await self._stub().Plan(pb.PlanRequest(document=encode(document), merge=merge), timeout=TIMEOUT)
+        with service_errors(self._channel):
+            return await self._stub().Plan(pb.PlanRequest(document=_encode(document), merge=merge), timeout=TIMEOUT)
 
     def _stub(self) -> ConfigServiceStub:
         return ConfigServiceStub(self._channel.get())
+
+
+def _encode(document: "ConfigDocument") -> bytes:
+    # Imported here, because documents need the resource models, which forebay-client does not include.
+    from forebay.runtime.document import encode
+
+    return encode(document)

@@ -3,6 +3,7 @@
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import FieldViolation, InvalidArgumentError
 from forebay.runtime.errors import ClientError as ClientError
+from forebay.runtime.errors import ClosedError as ClosedError
 
 
 class ArticleTooLargeError(ClientError):
@@ -16,34 +17,37 @@ class ArticleTooLargeError(ClientError):
         self.limit = limit
 
 
-class NotKeptError(ClientError):
+class NotStoredError(ClientError):
     """Published messages were refused, or no queue is bound to their address."""
 
-    def __init__(self, count: int, confirm: store_pb2.Confirm) -> None:
-        """`count` is the number of such messages, and `confirm` the store's answer to the first."""
-        unrouted = confirm.outcome == store_pb2.OUTCOME_UNROUTED
-        reason = "no queue is bound to its address: bind one, or publish to another" if unrouted else confirm.reason
+    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
+        """`count` is the number of such messages. `confirm` and `message_address` describe the first."""
+        reason = confirm.reason
+        if confirm.outcome == store_pb2.OUTCOME_UNROUTED:
+            named = f" {message_address!r}" if message_address else ""
+            reason = f"no queue is bound to its address{named}: bind one, or publish to another"
         others = f" (and {count - 1} more like it)" if count > 1 else ""
         super().__init__(f"message {confirm.first} was not stored{others}: {reason}")
         self.count = count
         self.confirm = confirm
+        self.message_address = message_address
 
 
-class OversizedError(NotKeptError, InvalidArgumentError):
+NotKeptError = NotStoredError
+"""Former name of `NotStoredError`."""
+
+
+class OversizedError(NotStoredError, InvalidArgumentError):
     """A message exceeds the store's maximum size."""
 
-    def __init__(self, count: int, confirm: store_pb2.Confirm) -> None:
-        super().__init__(count, confirm)
+    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
+        super().__init__(count, confirm, message_address)
         self.violations = (FieldViolation("messages", confirm.reason),)
 
 
-def not_kept(count: int, confirm: store_pb2.Confirm) -> NotKeptError:
-    """Return the error for messages that were not stored, given the outcome of the first."""
-    return OversizedError(count, confirm) if confirm.too_large else NotKeptError(count, confirm)
-
-
-class ClosedError(ClientError):
-    """A publisher or consumer was used before it was started or after it was closed."""
+def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = "") -> NotStoredError:
+    """Return the error for messages that were not stored, given the outcome and address of the first."""
+    return (OversizedError if confirm.too_large else NotStoredError)(count, confirm, message_address)
 
 
 class SettledError(ClientError):

@@ -20,7 +20,7 @@ class LifecycleClient(ServiceClient):
         """
         found: list[pb.DetachedData] = []
         offset = 0
-        with service_errors():
+        with service_errors(self._channel):
             while True:
                 page = await self._stub().ListDetached(pb.ListDetachedRequest(offset=offset), timeout=TIMEOUT)
                 found += page.detached
@@ -42,7 +42,7 @@ class LifecycleClient(ServiceClient):
             ServiceError: the source does not exist, or the target cannot take it.
         """
         request = pb.ReattachRequest(source=source, target=target, swap=swap)
-        with service_errors():
+        with service_errors(self._channel):
             return await self._stub().Reattach(request, timeout=TIMEOUT)
 
     async def purge(self, source: str) -> pb.DetachedData:
@@ -57,7 +57,7 @@ class LifecycleClient(ServiceClient):
         Raises:
             ServiceError: the source does not exist, or the call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().PurgeDetached(pb.PurgeDetachedRequest(source=source), timeout=TIMEOUT)).data
 
     def _stub(self) -> LifecycleServiceStub:

@@ -4,10 +4,11 @@ import asyncio
 from random import Random
 
 import grpc
-import structlog
 from grpc.aio import AioRpcError
 
-from forebay.runtime import Backoff, BackoffSettings, Clock, ServiceError, from_rpc_error
+from forebay.client.failures import explain
+from forebay.library_log import LibraryLogger
+from forebay.runtime import Backoff, BackoffSettings, ClientChannel, Clock, ServiceError
 from forebay.runtime.cancellation import is_cancelled
 
 RETRYABLE_CODES = frozenset(
@@ -15,7 +16,7 @@ RETRYABLE_CODES = frozenset(
 )
 """Status codes of a service that is unavailable, full or shutting down."""
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class StreamRetry:
@@ -29,6 +30,8 @@ class StreamRetry:
         self._backoff = Backoff(backoff, clock, Random())  # noqa: S311 spreads clients
         self._failing_since = 0.0
         self._waited = True
+        self._channel: ClientChannel | None = None
+        """The channel whose `problem` this stream has set."""
 
     @property
     def failures(self) -> int:
@@ -38,15 +41,17 @@ class StreamRetry:
     def heard(self) -> None:
         """Reset the backoff after a response."""
         self._backoff.reset()
+        if self._channel is not None:
+            self._channel.problem, self._channel = "", None
 
-    async def wait_after(self, error: AioRpcError, *, led: bool = False) -> None:
+    async def wait_after(self, error: AioRpcError, channel: ClientChannel | None = None, *, led: bool = False) -> None:
         """Wait before the next attempt, or raise `ServiceError` if the error is final or the timeout has passed.
 
         After a redirect there is no wait, unless the previous attempt was redirected too.
         """
         if is_cancelled():  # as with `cancellable`
             raise asyncio.CancelledError from error
-        failure = from_rpc_error(error)
+        failure = explain(error, channel)
         if error.code() not in RETRYABLE_CODES and not is_transport_error(error.code(), failure):
             raise failure from error
         if led and self._waited:
@@ -57,9 +62,12 @@ class StreamRetry:
         if not self.failures:
             self._failing_since = now
         delay = max(self._backoff.fail(), failure.retry_after or 0.0)
+        if channel is not None:
+            channel.problem, self._channel = str(failure), channel
         if now + delay - self._failing_since > self._timeout:
             raise failure from error
-        log.warning(f"{self._operation} will be retried", seconds=round(delay, 1), problem=failure.message)
+        if self.failures.bit_count() == 1:  # ever more rarely during one outage
+            log.warning(f"{self._operation} will be retried", seconds=round(delay, 1), problem=str(failure))
         await self._clock.sleep(delay)
 
 

@@ -1,16 +1,16 @@
 """Base class of the gRPC clients."""
 
-from pathlib import Path
 from typing import ClassVar, Self
 
 from forebay.client.channels import open_channel
 from forebay.runtime import ClientChannel
+from forebay.runtime.arguments import Directory
 from forebay.runtime.closing import Closing
 from forebay.runtime.grpclimits import MESSAGE_LIMIT
 
 
 class ServiceClient(Closing):
-    """A client that owns one gRPC channel. Create it in a running event loop, and use it with `async with`."""
+    """A client that owns one gRPC channel. It may be created before the event loop runs."""
 
     message_limit: ClassVar[int] = MESSAGE_LIMIT
     """Maximum size of a gRPC message in bytes, in either direction."""
@@ -20,7 +20,7 @@ class ServiceClient(Closing):
         self._channel = channel
 
     @classmethod
-    def connect(cls, address: str, tls: Path | None = None) -> Self:
+    def connect(cls, address: str, tls: Directory | None = None) -> Self:
         """Create a client. It connects on first use.
 
         Args:

@@ -24,5 +24,5 @@ class ShovelClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return await ShovelServiceStub(self._channel.get()).GetShovel(pb.GetShovelRequest(), timeout=TIMEOUT)

@@ -7,7 +7,7 @@ from forebay.pb.store.v1 import store_pb2
 
 
 @dataclass
-class Tally:
+class OfferCounts:
     """Number of offered articles by verdict."""
 
     offered: int = 0
@@ -38,7 +38,7 @@ _FIELDS = {
 
 
 @dataclass
-class PublishTally:
+class PublishCounts:
     """Number of published messages by outcome."""
 
     confirmed: int = 0
@@ -60,3 +60,9 @@ _OUTCOMES = {
     store_pb2.OUTCOME_REFUSED: "refused",
     store_pb2.OUTCOME_DUPLICATE: "duplicate",
 }
+
+
+Tally = OfferCounts
+"""Former name of `OfferCounts`."""
+PublishTally = PublishCounts
+"""Former name of `PublishCounts`."""

@@ -3,7 +3,9 @@
 from dataclasses import dataclass
 from random import Random
 
+from forebay.runtime.arguments import as_seconds, check_fields
 from forebay.runtime.clock import Clock
+from forebay.runtime.errors import ArgumentError
 
 
 @dataclass(frozen=True)
@@ -16,6 +18,11 @@ class BackoffSettings:
     """Maximum delay in seconds."""
     jitter: float = 0.25
     """Maximum fraction (0 to 1) removed from a delay at random, so that clients do not retry in step."""
+
+    def __post_init__(self) -> None:
+        check_fields(self, as_seconds, "first", "longest")
+        if not 0 <= self.jitter <= 1:
+            raise ArgumentError("jitter", f"is {self.jitter}: use 0 to 1")
 
 
 class Backoff:

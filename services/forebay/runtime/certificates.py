@@ -1,17 +1,21 @@
 """Loads and reloads TLS certificates from a directory laid out like a mounted cert-manager Secret."""
 
+import ssl
+from base64 import b64decode
 from datetime import datetime
 from pathlib import Path
 from threading import Lock
 from typing import NamedTuple
 
-import structlog
-
+from forebay.library_log import LibraryLogger
 from forebay.runtime.errors import CertificateError
 
 CHAIN, KEY, AUTHORITIES = "tls.crt", "tls.key", "ca.crt"
+KEY_MISMATCH = {"KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"}
+"""OpenSSL's reasons for a key that belongs to another certificate."""
+DER_SEQUENCE, DER_UTC_TIME = 0x30, 0x17
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class Certificates(NamedTuple):
@@ -34,26 +38,58 @@ def load(directory: Path) -> Certificates:
 
     Raises `CertificateError` if one is missing or not valid PEM, or if the key does not match the certificate.
     """
-    # Imported here, because every client imports this module, with or without TLS.
-    from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
-
+    files = chain, key, authorities = _read(directory)
     try:
-        chain, key, authorities = ((directory / name).read_bytes() for name in (CHAIN, KEY, AUTHORITIES))
+        _validate(directory, authorities)
+        expires = _expiry(chain)
+    except (ValueError, IndexError, OSError) as error:
+        if getattr(error, "reason", "") in KEY_MISMATCH:
+            problem = f"{KEY} does not match {CHAIN}; both must come from the same Secret"
+        else:
+            problem = f"invalid PEM file, or the key is encrypted: {error}"
+        raise CertificateError(f"{directory}: {problem}") from error
+    # OpenSSL reads the files itself, so it may have validated newer ones.
+    return Certificates(chain, key, authorities, expires) if _read(directory) == files else load(directory)
+
+
+def _read(directory: Path) -> list[bytes]:
+    try:
+        return [(directory / name).read_bytes() for name in (CHAIN, KEY, AUTHORITIES)]
     except OSError as error:
         raise CertificateError(
             f"{error.filename}: {error.strerror}; the directory must contain {CHAIN}, {KEY} and {AUTHORITIES}"
         ) from error
-    try:
-        certificate = x509.load_pem_x509_certificate(chain)
-        private_key = load_pem_private_key(key, None)
-        x509.load_pem_x509_certificates(authorities)
-    except (ValueError, TypeError) as error:
-        raise CertificateError(f"{directory}: invalid PEM file, or the key is encrypted: {error}") from error
-    form = Encoding.DER, PublicFormat.SubjectPublicKeyInfo
-    if private_key.public_key().public_bytes(*form) != certificate.public_key().public_bytes(*form):
-        raise CertificateError(f"{directory}: {KEY} does not match {CHAIN}; both must come from the same Secret")
-    return Certificates(chain, key, authorities, certificate.not_valid_after_utc)
+
+
+def _validate(directory: Path, authorities: bytes) -> None:
+    """Parse the files with the standard library, so that clients need no other cryptography package."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")  # This context never connects; gRPC applies its own policy.
+    context.load_cert_chain(directory / CHAIN, directory / KEY, password="")
+    context.load_verify_locations(cadata=authorities.decode("ascii", "ignore"))
+
+
+def _expiry(chain: bytes) -> datetime:
+    """Return `notAfter` of the first certificate (RFC 5280, section 4.1)."""
+    encoded = chain.partition(b"-----BEGIN CERTIFICATE-----")[2].partition(b"-----END")[0]
+    fields = _der_values(_der_values(_der_values(b64decode(encoded))[0][1])[0][1])
+    validity = [content for tag, content in fields if tag == DER_SEQUENCE][2]  # after the algorithm and the issuer
+    tag, time = _der_values(validity)[1]
+    century = "" if tag != DER_UTC_TIME else "19" if time >= b"50" else "20"
+    return datetime.strptime(century + time.decode(), "%Y%m%d%H%M%S%z")
+
+
+def _der_values(data: bytes) -> list[tuple[int, bytes]]:
+    """Split DER data into the tags and contents of its values."""
+    values = []
+    while data:
+        start, length = 2, data[1]
+        if length > 0x7F:
+            start += length & 0x7F
+            length = int.from_bytes(data[2:start])
+        values.append((data[0], data[start : start + length]))
+        data = data[start + length :]
+    return values
 
 
 class CertificateDirectory:

@@ -2,13 +2,17 @@
 
 import asyncio
 import json
-from collections.abc import Sequence
+import os
+from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import grpc
 
 from forebay.runtime.certificates import CertificateDirectory
+from forebay.runtime.errors import ClientError, ClosedError
 from forebay.runtime.grpclimits import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
+from forebay.runtime.process_checks import check_native_threads, check_not_forked
 from forebay.runtime.tls import channel_credentials
 
 MAX_DNS_CACHE_SECONDS = 30.0
@@ -26,7 +30,7 @@ class ChannelSettings:
     keepalive: float = 30.0
     """Seconds of silence during a call before a keepalive ping. Servers require at least 20."""
     retire: float = 30.0
-    """Seconds that calls on a replaced channel are given to finish."""
+    """Seconds that calls are given to finish after `renew`. New certificates end no call."""
     server_name: str = ""
     """Name to verify in the server's certificate. Defaults to the target's host; set it for an IP target."""
     longest_backoff: float = 120.0
@@ -36,6 +40,8 @@ class ChannelSettings:
     """
     keepalive_timeout: float = 10.0
     """Seconds to wait for the reply to a ping before closing the connection."""
+    idle_timeout: float = 1800.0
+    """Seconds without any call after which the connections are closed; equal to gRPC's default."""
 
     def options(self) -> list[tuple[str, int | str]]:
         """Return the gRPC channel options. Round-robin balancing spreads calls over a headless Service's pods."""
@@ -46,6 +52,7 @@ class ChannelSettings:
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_reconnect_backoff_ms", int(self.longest_backoff * 1000)),
             ("grpc.dns_min_time_between_resolutions_ms", int(min(self.longest_backoff, MAX_DNS_CACHE_SECONDS) * 1000)),
+            ("grpc.client_idle_timeout_ms", int(self.idle_timeout * 1000)),
             ("grpc.max_receive_message_length", self.receive_limit),
             ("grpc.max_send_message_length", self.send_limit),
             *keepalive_options(max(self.keepalive, MIN_PING_SECONDS), self.keepalive_timeout),
@@ -57,7 +64,7 @@ class ClientChannel:
     """A channel to one target that is recreated when its certificates change.
 
     gRPC clients cannot reload certificates (https://github.com/grpc/grpc/issues/41779). Call `get` before every call or
-    stream instead of keeping the channel.
+    stream instead of keeping the channel. The first `get` creates it, so no event loop is needed before that.
     """
 
     def __init__(
@@ -69,20 +76,32 @@ class ClientChannel:
     ) -> None:
         """`target` is a gRPC target such as `dns:///host:port`. Without certificates (`folder`), TLS is off."""
         self.target = target
+        self.secure = folder is not None
+        self.problem = ""
+        """Why calls currently make no progress, as far as the channel's users know."""
         self._directory = folder
         self._settings = settings or ChannelSettings()
         self._interceptors = list(interceptors)
-        self._retiring: set[asyncio.Task[None]] = set()
+        self._retiring: dict[asyncio.Task[None], grpc.aio.Channel] = {}
         self._certificates = folder.current if folder else None
-        self._channel = self._create()
+        self._channel: grpc.aio.Channel | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._pid = 0
+        self._closed = False
 
     def get(self) -> grpc.aio.Channel:
-        """Return the channel for the next call."""
+        """Return the channel for the next call. Raises `ClientError` if it cannot work here, or is closed."""
+        if self._closed:
+            raise ClosedError(f"the client of {self.target.removeprefix('dns:///')} is closed: create another")
+        if (loop := asyncio.get_running_loop()) is not self._loop:
+            self._move_to(loop)
         if self._directory is not None:
             self._directory.refresh()
             if self._directory.current is not self._certificates:
                 self._certificates = self._directory.current
-                self.renew()
+                self._retire(self._close_when_idle)
+        if self._channel is None:
+            self._channel = self._create()
         return self._channel
 
     def renew(self) -> None:
@@ -90,10 +109,36 @@ class ClientChannel:
 
         Requires a running event loop.
         """
-        task = asyncio.get_running_loop().create_task(self._channel.close(self._settings.retire))
-        self._retiring.add(task)
-        task.add_done_callback(self._retiring.discard)
-        self._channel = self._create()
+        self._retire(lambda channel: channel.close(self._settings.retire))
+
+    def _move_to(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Bind to a loop. A module-level client outlives each loop of `asyncio.run`, and each loop of a test run."""
+        check_native_threads()
+        if self._loop is not None:
+            check_not_forked(self._pid)
+            if self._loop.is_running():
+                raise ClientError(
+                    "this client is in use on another event loop: create one client per loop, "
+                    "or share a blocking client from forebay.client.sync between threads"
+                )
+        self._retiring = {}
+        self._retire(lambda channel: channel.close())
+        self._loop, self._pid = loop, os.getpid()
+
+    def _retire(self, close: Callable[[grpc.aio.Channel], Coroutine[Any, Any, None]]) -> None:
+        channel, self._channel = self._channel, None
+        if channel is not None:
+            retiring = self._retiring
+            task = asyncio.get_running_loop().create_task(close(channel))
+            retiring[task] = channel
+            task.add_done_callback(retiring.pop)
+
+    async def _close_when_idle(self, channel: grpc.aio.Channel) -> None:
+        """Let the calls run for as long as they like. gRPC reports IDLE `idle_timeout` after the last has ended."""
+        await asyncio.sleep(self._settings.retire)
+        while channel.get_state() is not grpc.ChannelConnectivity.IDLE:  # noqa: ASYNC110 gRPC has no event for it
+            await asyncio.sleep(self._settings.retire)
+        await channel.close()
 
     def _create(self) -> grpc.aio.Channel:
         options = self._settings.options()
@@ -104,7 +149,11 @@ class ClientChannel:
 
     async def close(self) -> None:
         """Cancel all calls and close the connections immediately."""
-        for task in self._retiring:
+        self._closed = True
+        retiring = dict(self._retiring)
+        for task in retiring:
             task.cancel()
-        await asyncio.gather(*self._retiring, return_exceptions=True)
-        await self._channel.close()
+        await asyncio.gather(*retiring, return_exceptions=True)
+        for channel in (*retiring.values(), self._channel):
+            if channel is not None:
+                await channel.close()

@@ -3,6 +3,7 @@
 ForebayError
 ├── ServiceError                    a failed gRPC call: status code, reason and details
 │   ├── InvalidArgumentError        INVALID_ARGUMENT, with field violations
+│   │   └── ArgumentError           a client refused the argument itself
 │   ├── UnauthenticatedError        UNAUTHENTICATED
 │   ├── PermissionDeniedError       PERMISSION_DENIED
 │   ├── NotFoundError               NOT_FOUND, with the resource
@@ -15,6 +16,7 @@ ForebayError
 │   ├── UnimplementedError          UNIMPLEMENTED
 │   └── InternalError               INTERNAL, with an error id to look up in the log
 ├── ClientError                     an error that a client library raises itself
+│   └── ClosedError                 a client was used after it was closed
 ├── FieldError                      a resource field is unusable in this environment
 ├── SettingsError                   the service cannot start with its settings
 │   ├── AddressError                an address is invalid or cannot be bound
@@ -27,7 +29,7 @@ ForebayError
 """
 
 from collections.abc import Mapping, Sequence
-from typing import ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from grpc import StatusCode
 
@@ -49,11 +51,19 @@ class Resource(NamedTuple):
 
 
 class ForebayError(Exception):
-    """Base class of the errors that Forebay raises deliberately."""
+    """Base class of the errors that Forebay raises deliberately. They can be pickled."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # The default calls the constructor with the message, which most subclasses do not take.
+        return type(self).__new__, (type(self), *self.args), vars(self)
 
 
 class ClientError(ForebayError):
     """Base class of client-side errors."""
+
+
+class ClosedError(ClientError):
+    """A client, publisher or consumer was used before it was started or after it was closed."""
 
 
 class FieldError(ForebayError):
@@ -74,9 +84,11 @@ class ServiceError(ForebayError):
         violations: The invalid fields of the request.
         resource: The resource that the error refers to.
         facts: Machine-readable details, such as a limit.
+        address: The address of the service, if a client raised the error.
     """
 
     code: ClassVar[StatusCode] = StatusCode.UNKNOWN
+    address = ""
 
     def __init__(
         self,
@@ -96,11 +108,22 @@ class ServiceError(ForebayError):
         self.resource = resource
         self.facts = dict(facts or {})
 
+    def __str__(self) -> str:
+        text = super().__str__()
+        return text if self.address in text else f"{text} (service at {self.address})"
+
 
 class InvalidArgumentError(ServiceError):
     """The request is invalid regardless of the service's state. `violations` lists the fields."""
 
     code = StatusCode.INVALID_ARGUMENT
+
+
+class ArgumentError(InvalidArgumentError, ValueError):
+    """An argument or setting of a client is out of range. Nothing was sent."""
+
+    def __init__(self, name: str, problem: str) -> None:
+        super().__init__(f"{name} {problem}", violations=[FieldViolation(name, problem)])
 
 
 class UnauthenticatedError(ServiceError):

@@ -9,6 +9,7 @@ from typing import Any, Literal, TextIO, TypeAlias
 import structlog
 from structlog.typing import Processor
 
+from forebay.library_log import ENTRY
 from forebay.printable import printable_text
 from forebay.runtime.secret import MASK, Secret
 
@@ -68,7 +69,14 @@ def shared_processors() -> list[Processor]:
         structlog.stdlib.PositionalArgumentsFormatter(),
         structlog.processors.TimeStamper(fmt="iso", utc=True, key="time"),
         structlog.stdlib.ExtraAdder(),
+        unpack_library_entry,
     ]
+
+
+def unpack_library_entry(_logger: object, _method: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
+    """Give a record of a `LibraryLogger` the same event and fields as any other entry."""
+    event.update(event.pop(ENTRY, {}))
+    return event
 
 
 def output_processors(console: bool) -> list[Processor]:

@@ -12,7 +12,7 @@ from support.common.ports import free_port
 
 from .scriptedstore import ScriptedStore, serving
 
-QUICK = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05), patience=20)
+QUICK = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05), retry_timeout=20)
 
 
 def bodies(count):
@@ -91,7 +91,7 @@ async def test_the_start_tells_how_to_consume(store, scripted):
         await eventually(lambda: some.active)
     (start,) = scripted.starts
     expected = pb.ConsumeStart(queue="orders", consumer="me", prefetch=7, exclusive=True, priority=-2, credit=14)
-    expected.max_response_bytes = 65 << 20
+    expected.max_response_bytes, expected.credit_bytes = 65 << 20, 32 << 20
     assert start == expected
 
 
@@ -228,7 +228,7 @@ async def test_a_store_that_comes_later_is_found(scripted):
 
 
 async def test_patience_ends():
-    settings = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05), patience=0)
+    settings = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05), retry_timeout=0)
     async with Store.connect(f"127.0.0.1:{free_port()}") as store, store.consume("x", settings=settings) as orders:
         with pytest.raises(UnavailableError):
             await take(orders, 1)

@@ -22,7 +22,7 @@ from support.common.ports import free_port
 
 from .scripted import ScriptedOutfeed, listening
 
-QUICK = OfferSettings(batch_articles=10, backoff=BackoffSettings(0.01, 0.05), patience=20)
+QUICK = OfferSettings(batch_articles=10, backoff=BackoffSettings(0.01, 0.05), retry_timeout=20)
 
 
 def articles(count):
@@ -99,14 +99,14 @@ async def test_a_service_that_refuses_is_not_asked_again(client, service):
 async def test_patience_ends(client, service):
     service.faults = [(0, False, ResourceExhaustedError("full", retry_after=0.2))] * 10
     with pytest.raises(ResourceExhaustedError, match="full"):
-        await verdicts(client.offer(articles(10), OfferSettings(patience=0.5)))
+        await verdicts(client.offer(articles(10), OfferSettings(retry_timeout=0.5)))
     assert 1 < service.streams <= 3
 
 
 async def test_a_service_that_is_not_there_is_an_error():
     async with OutfeedClient.connect(f"127.0.0.1:{free_port()}") as client:
         with pytest.raises(UnavailableError):
-            await verdicts(client.offer(articles(1), OfferSettings(patience=0)))
+            await verdicts(client.offer(articles(1), OfferSettings(retry_timeout=0)))
 
 
 async def test_a_service_that_comes_later_is_found(service):
@@ -142,7 +142,7 @@ async def test_the_source_is_read_no_faster_than_verdicts_come(client, service):
             read.append(number)
             yield b"%1000d" % number
 
-    settings = OfferSettings(batch_articles=10, window_octets=50_000)
+    settings = OfferSettings(batch_articles=10, window_bytes=50_000)
     waiting = asyncio.ensure_future(verdicts(client.offer(source(), settings)))
     await eventually(lambda: len(read) >= 50)
     await asyncio.sleep(0.1)
@@ -209,7 +209,7 @@ async def test_retries_do_not_enlarge_the_window(service):
 
     service.Offer = full
     async with listening(service) as port, OutfeedClient.connect(f"127.0.0.1:{port}") as other:
-        offering = other.offer(articles(1000), replace(QUICK, window_octets=1))
+        offering = other.offer(articles(1000), replace(QUICK, window_bytes=1))
         waiting = asyncio.ensure_future(verdicts(offering))
         await eventually(lambda: service.streams > 3)
         await cancel_and_wait(waiting)
@@ -249,4 +249,4 @@ async def test_an_article_that_is_not_bytes_is_an_error(client):
 async def test_an_empty_offer_to_an_absent_service_is_unavailable():
     async with OutfeedClient.connect(f"127.0.0.1:{free_port()}") as client:
         with pytest.raises(UnavailableError):
-            await verdicts(client.offer([], replace(QUICK, patience=0.1)))
+            await verdicts(client.offer([], replace(QUICK, retry_timeout=0.1)))

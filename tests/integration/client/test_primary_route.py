@@ -13,7 +13,10 @@ from support.common.eventually import eventually
 from .scriptedstore import ScriptedStore, serving
 
 BACKOFF = BackoffSettings(0.01, 0.05)
-PUBLISH, CONSUME = PublishSettings(backoff=BACKOFF, patience=20), ConsumeSettings(backoff=BACKOFF, patience=20)
+PUBLISH, CONSUME = (
+    PublishSettings(backoff=BACKOFF, retry_timeout=20),
+    ConsumeSettings(backoff=BACKOFF, retry_timeout=20),
+)
 STOPS = UnavailableError("the store stops", retry_after=0.0)
 
 

@@ -5,7 +5,15 @@ import asyncio
 import grpc
 import pytest
 
-from forebay.client import ClosedError, NotKeptError, ProtocolError, PublishSettings, PublishTally, Store, make_message
+from forebay.client import (
+    ClosedError,
+    NotStoredError,
+    ProtocolError,
+    PublishSettings,
+    PublishTally,
+    Store,
+    make_message,
+)
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import BackoffSettings, InvalidArgumentError, UnavailableError
 from support.common.eventually import eventually
@@ -13,7 +21,7 @@ from support.common.ports import free_port
 
 from .scriptedstore import ScriptedStore, serving
 
-QUICK = PublishSettings(batch_messages=10, window_messages=50, backoff=BackoffSettings(0.01, 0.05), patience=20)
+QUICK = PublishSettings(batch_messages=10, window_messages=50, backoff=BackoffSettings(0.01, 0.05), retry_timeout=20)
 
 
 def messages(count, address="a"):
@@ -41,7 +49,7 @@ async def test_one_message_is_published_and_confirmed(store, scripted):
 
 
 async def test_a_caller_that_never_waits_does_not_hold_back_its_messages(store, scripted):
-    unlimited = PublishSettings(batch_messages=2, window_messages=1 << 30, window_octets=1 << 30)
+    unlimited = PublishSettings(batch_messages=2, window_messages=1 << 30, window_bytes=1 << 30)
     async with store.publisher(settings=unlimited) as publisher:
         await publisher.publish(make_message("a", b"connect"))
         for _ in range(200_000):
@@ -62,7 +70,7 @@ async def test_messages_that_are_published_at_once_share_requests(store, scripte
     ("address", "reason"), [("nowhere", "no queue is bound to its address"), ("full", "the queue full has 3 of 3")]
 )
 async def test_a_message_that_is_not_kept_is_an_error(store, address, reason):
-    with pytest.raises(NotKeptError, match=reason):
+    with pytest.raises(NotStoredError, match=reason):
         await store.publish(address, b"x")
     await store.publish("a", b"another")
 
@@ -85,7 +93,7 @@ async def test_leaving_waits_for_all_outcomes(store, scripted):
 
 
 async def test_leaving_tells_what_was_not_kept(store):
-    with pytest.raises(NotKeptError, match=r"message 1 was not stored \(and 2 more like it\)"):
+    with pytest.raises(NotStoredError, match=r"message 1 was not stored \(and 2 more like it\)"):
         async with store.publisher(settings=QUICK) as publisher:
             await publisher.send(messages(3, "full"))
 
@@ -162,7 +170,7 @@ async def test_after_a_failure_publish_begins_anew(store, scripted):
 
 
 async def test_patience_ends():
-    settings = PublishSettings(backoff=BackoffSettings(0.01, 0.05), patience=0)
+    settings = PublishSettings(backoff=BackoffSettings(0.01, 0.05), retry_timeout=0)
     async with Store.connect(f"127.0.0.1:{free_port()}") as store:
         with pytest.raises(UnavailableError):
             async with store.publisher(settings=settings) as publisher:

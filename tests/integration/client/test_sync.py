@@ -12,7 +12,7 @@ from forebay.client import (
     ClosedError,
     DeadlineExceededError,
     NotFoundError,
-    NotKeptError,
+    NotStoredError,
     Outcome,
     SettledError,
     make_message,
@@ -106,7 +106,7 @@ async def test_a_lost_acknowledgement_is_reported_to_every_thread(server, store)
 
 
 def test_errors_are_those_of_the_asyncio_client(store):
-    with pytest.raises(NotKeptError, match="no queue is bound"):
+    with pytest.raises(NotStoredError, match="no queue is bound"):
         store.publish("elsewhere", b"")
     with store.consume("absent") as consumer, pytest.raises(NotFoundError):
         consumer.receive()

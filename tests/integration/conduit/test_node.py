@@ -180,7 +180,7 @@ class Stalled:
 async def stalled(stack):
     conduits = (ConduitSettings(window_samples=8),)
     reader = await stack.enter_async_context(Node(settings(queue_samples=4, conduits=conduits)))
-    writer = await stack.enter_async_context(Node(settings(place(reader), conduits=conduits, spill_octets=40)))
+    writer = await stack.enter_async_context(Node(settings(place(reader), conduits=conduits, spill_bytes=40)))
     subscription = reader.subscribe(URI)
     await matched(writer)
     return Stalled(reader, writer, subscription)
@@ -221,7 +221,7 @@ async def test_writer_lays_aside_in_order_and_within_its_limit(stalled):
     publisher = stalled.writer.publisher(URI, congestion=Congestion.SPILL)
     assert await publisher.write(samples) == 60
     assert publisher.aside > 0
-    with pytest.raises(SpillFullError, match="spill_octets is 40"):
+    with pytest.raises(SpillFullError, match="spill_bytes is 40"):
         await publisher.write(numbered(1))
     assert await collect(stalled.subscription, 60) == samples
     assert publisher.aside == 0

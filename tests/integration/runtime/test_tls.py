@@ -20,7 +20,6 @@ from forebay.runtime import (
 )
 from forebay.runtime.document import encode
 from support.common.authority import Authority
-from support.common.eventually import eventually
 
 from .echo import connected, hosted
 
@@ -184,7 +183,6 @@ async def test_calls_in_progress_outlive_a_clients_renewal(authority, host, tmp_
         await chat.write(b"two")
         assert await chat.read() == b"two"
         await chat.done_writing()
-        await eventually(lambda: not client.channel._retiring)
 
 
 async def test_plain_text_beyond_loopback_is_refused(service):

@@ -11,7 +11,6 @@ from hashlib import blake2b
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-import structlog
 import zenoh
 
 from forebay.client.bridge.key_mapper import KeyMapper
@@ -19,6 +18,7 @@ from forebay.client.bridge.zenoh_session import ZenohSession
 from forebay.client.conduit import Node
 from forebay.conduit.core.errors import SampleTooLargeError, WindowFullError
 from forebay.conduit.core.uri.pattern import Pattern
+from forebay.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -38,7 +38,7 @@ LOG_INTERVAL = 60.0
 """Minimum seconds between two warnings about dropped samples."""
 CHECK_INTERVAL = 1.0
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 @dataclass

@@ -8,11 +8,11 @@ from contextlib import suppress
 from random import Random
 from typing import TYPE_CHECKING
 
-import structlog
 import zenoh
 from zenoh.handlers import FifoChannel
 
 from forebay.client.bridge.errors import BridgeSettingError
+from forebay.library_log import LibraryLogger
 from forebay.runtime.backoff import Backoff, BackoffSettings
 from forebay.runtime.clock import SystemClock
 
@@ -29,7 +29,7 @@ MAX_BATCH = 256
 POLL_INTERVAL = 5.0
 RETRY = BackoffSettings(first=0.5, longest=15.0)
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class ZenohSession:

@@ -9,6 +9,7 @@ ConduitError
 
 from __future__ import annotations
 
+from forebay.aliases import renamed
 from forebay.conduit.core.errors import ConduitError
 
 
@@ -26,7 +27,7 @@ class ExpiredError(ConduitError):
     def __init__(self, written: int, expired: int) -> None:
         super().__init__(
             f"{expired} samples expired while the window was full, after {written} were sent: publish "
-            "more slowly, or raise the deadline or window_octets"
+            "more slowly, or raise the deadline or window_bytes"
         )
         self.written = written
         self.expired = expired
@@ -35,7 +36,8 @@ class ExpiredError(ConduitError):
 class SpillFullError(ConduitError):
     """The publisher's in-memory spill buffer is full. No sample of the write was accepted."""
 
-    def __init__(self, octets: int, limit: int) -> None:
+    @renamed(octets="size")
+    def __init__(self, size: int, limit: int) -> None:
         super().__init__(
-            f"the spill buffer holds {octets} bytes and spill_octets is {limit}: retry later or raise spill_octets"
+            f"the spill buffer holds {size} bytes and spill_bytes is {limit}: retry later or raise spill_bytes"
         )

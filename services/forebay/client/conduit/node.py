@@ -308,7 +308,7 @@ class Node:
             deadline=deadline,
             history=history,
         )
-        publisher = Publisher(number, self, congestion, self.settings.spill_octets, deadline)
+        publisher = Publisher(number, self, congestion, self.settings.spill_bytes, deadline)
         self._publishers[number] = publisher
         self.advance()
         return publisher

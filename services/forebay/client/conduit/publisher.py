@@ -7,6 +7,7 @@ from collections import deque
 from math import inf
 from typing import TYPE_CHECKING, Protocol
 
+from forebay.aliases import renamed
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
 
 if TYPE_CHECKING:
@@ -48,8 +49,9 @@ class Writer(Protocol):
 class Publisher:
     """Writes the samples of one resource. Create it with `Node.publisher`."""
 
+    @renamed(spill_octets="spill_bytes")
     def __init__(
-        self, number: int, writer: Writer, congestion: Congestion, spill_octets: int, deadline: float = inf
+        self, number: int, writer: Writer, congestion: Congestion, spill_bytes: int, deadline: float = inf
     ) -> None:
         self.number = number
         self.dropped = 0
@@ -61,7 +63,7 @@ class Publisher:
         self._writer = writer
         self._congestion = congestion
         self._deadline = deadline
-        self._limit = spill_octets
+        self._limit = spill_bytes
         self._spilled: deque[bytes] = deque()
         self._spilled_bytes = 0
         self._writes = 0

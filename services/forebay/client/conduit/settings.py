@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address
 from typing import TYPE_CHECKING
 
+from forebay.aliases import renamed
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.errors import SettingError
 from forebay.conduit.transport.endpoints import parse_endpoint
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 
+@renamed(spill_octets="spill_bytes", socket_octets="socket_bytes")
 @dataclass(frozen=True)
 class ConduitNodeSettings:
     """Addresses, peers and limits of an embedded node. Times are in seconds.
@@ -45,7 +47,7 @@ class ConduitNodeSettings:
     """This node's ID, 1 to 16 bytes. If empty, a random ID is used."""
     conduits: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
     """Settings of the multicast conduits, by number."""
-    unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_octets=65536))
+    unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_bytes=65536))
     """Settings of each peer's unicast conduit."""
     largest_sample: int = 4 << 20
     """Maximum size in bytes of a fragmented sample; 0 disables fragmentation. Only Forebay peers support it."""
@@ -58,14 +60,18 @@ class ConduitNodeSettings:
     """
     queue_samples: int = 16384
     """Maximum unread samples per subscription. Beyond it, senders get backpressure."""
-    spill_octets: int = 16 << 20
+    spill_bytes: int = 16 << 20
     """Size in bytes of each publisher's in-memory spill buffer, with `Congestion.SPILL`."""
-    socket_octets: int = 4 << 20
+    socket_bytes: int = 4 << 20
     """Requested UDP receive buffer size in bytes. The kernel may grant less."""
     resume_period: float = 60.0
     """Time after a lease has expired for which a session with a Forebay peer can resume without loss; 0 disables it."""
     discovery_timeout: float = 5.0
     """Maximum time after opening for which writes wait until the node knows the subscriptions of `peers` or `group`."""
+
+    if TYPE_CHECKING:
+        spill_octets: int = field(default=0, kw_only=True)
+        socket_octets: int = field(default=0, kw_only=True)
 
     def __post_init__(self) -> None:
         for setting, text in (("listen", self.listen), ("group", self.group), ("streams", self.streams)):
@@ -81,7 +87,7 @@ class ConduitNodeSettings:
         for name in ("largest_sample", "resume_period", "discovery_timeout"):
             if getattr(self, name) < 0:
                 raise SettingError(f"{name} is {getattr(self, name)}: must not be negative")
-        for name in ("resolve_interval", "queue_samples", "spill_octets", "socket_octets"):
+        for name in ("resolve_interval", "queue_samples", "spill_bytes", "socket_bytes"):
             if getattr(self, name) <= 0:
                 raise SettingError(f"{name} is {getattr(self, name)}: must be greater than 0")
 
@@ -94,7 +100,7 @@ class ConduitNodeSettings:
             interface=self.interface,
             streams=parse_endpoint(self.streams, "streams") if self.streams else None,
             max_streams=self.max_peers,
-            socket_octets=self.socket_octets,
+            socket_bytes=self.socket_bytes,
             peers=tuple(parse_endpoint(peer, "peers") for peer in self.peers),
             resolve_interval=self.resolve_interval,
         )

@@ -8,9 +8,8 @@ from collections.abc import Callable
 from inspect import isawaitable, iscoroutinefunction
 from typing import TYPE_CHECKING, Self
 
-import structlog
-
 from forebay.conduit.transport.notifier import Notifier
+from forebay.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from forebay.conduit.core.subscribers import Delivery
@@ -22,7 +21,7 @@ Callback = Callable[["Delivery"], object]
 GUARD_POLL_INTERVAL = 0.002
 """Seconds between checks whether the writes of a guard fit."""
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class Subscription:

@@ -11,7 +11,8 @@ from typing import Any, Self
 
 from google.protobuf.duration_pb2 import Duration
 
-from forebay.client.channels import service_errors
+from forebay.aliases import renamed
+from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, AttachmentStream, Redeclarable, UnaryDeclaration
 from forebay.client.conduitservice.publisher import Publisher
 from forebay.client.conduitservice.query_responder import Answer, QueryResponder
@@ -30,10 +31,11 @@ class Attachment:
     Methods raise `ClosedError` outside the `async with` block.
     """
 
-    def __init__(self, stub: ConduitServiceStub, program: str, patience: float = math.inf) -> None:
-        """`patience` is the number of seconds to keep trying to reattach."""
+    @renamed(patience="retry_timeout")
+    def __init__(self, stub: ConduitServiceStub, program: str, retry_timeout: float = math.inf) -> None:
+        """`retry_timeout` is the number of seconds to keep trying to reattach."""
         self._stub = stub
-        self._stream = AttachmentStream(stub, program, patience)
+        self._stream = AttachmentStream(stub, program, retry_timeout)
         self._handles = count(1)
         self._rids: dict[int, int] = {}
         """Current selection and binding IDs, by the ID first returned to the application."""
@@ -295,13 +297,13 @@ class Attachment:
         declarations = self._stream.declarations
         if number not in declarations:
             raise NotFoundError(f"the client has no declaration {number}: declare it first", reason="NOT_DECLARED")
-        with service_errors():
+        with service_errors(channel_of(self._stub)):
             await self._stream.undeclare(declarations.pop(number))
 
     async def _declare(self, declared: Redeclarable) -> int:
         """Declare something for the life of the attachment and return the application's handle for it."""
         stream, client = self._stream, b""
-        with service_errors():
+        with service_errors(channel_of(self._stub)):
             while not client or client != stream.client:
                 client = await stream.attached()
                 await declared.declare(self._stub, client)
@@ -330,7 +332,7 @@ class Attachment:
         declarations = self._stream.declarations
         for handle in [handle for handle, other in declarations.items() if other is each]:
             del declarations[handle]
-            with suppress(ServiceError, asyncio.CancelledError), service_errors():
+            with suppress(ServiceError, asyncio.CancelledError), service_errors(channel_of(self._stub)):
                 await self._stream.undeclare(each)
 
     def _resource(self, resource: int | str) -> dict[str, Any]:

@@ -7,12 +7,12 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, Generic, Protocol, TypeVar
 
 import grpc
-import structlog
 from grpc.aio import AioRpcError
 
-from forebay.client.channels import service_errors
+from forebay.client.channels import channel_of, service_errors
 from forebay.client.errors import ClosedError
 from forebay.client.retrying import RETRYABLE_CODES, StreamRetry, is_transport_error
+from forebay.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import BackoffSettings, ServiceError, SystemClock, from_rpc_error
@@ -34,7 +34,7 @@ StreamLostCallback = Callable[[bytes, AioRpcError], None]
 TIMEOUT = 60.0
 """Timeout of a declaration in seconds. It is long because the node waits for peers, which may be unreachable."""
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class Redeclarable(Protocol):
@@ -67,8 +67,8 @@ class Redeclarable(Protocol):
 class AttachmentStream:
     """Keeps one program attached to a node."""
 
-    def __init__(self, stub: ConduitServiceStub, program: str, patience: float = math.inf) -> None:
-        """`patience` is the number of seconds to keep trying to reattach."""
+    def __init__(self, stub: ConduitServiceStub, program: str, retry_timeout: float = math.inf) -> None:
+        """`retry_timeout` is the number of seconds to keep trying to reattach."""
         self.declarations: dict[int, Redeclarable] = {}
         """Declarations in their original order, by the handle that the application knows."""
         self.client = b""
@@ -78,7 +78,7 @@ class AttachmentStream:
         """Number of successful attaches."""
         self._stub = stub
         self._program = program
-        self._retrying = StreamRetry("attaching", BACKOFF, patience, SystemClock())
+        self._retrying = StreamRetry("attaching", BACKOFF, retry_timeout, SystemClock())
         self._call: Any = None
         self._cause: AioRpcError | None = None
         """The error for which the call was cancelled."""
@@ -90,7 +90,7 @@ class AttachmentStream:
 
     async def begin(self) -> None:
         """Attach and stay attached. Raises `ServiceError` if the service is unavailable."""
-        with service_errors():
+        with service_errors(channel_of(self._stub)):
             await self._attach()
         self._attached.set()
         self._running = asyncio.get_running_loop().create_task(self._run(), name="conduit: attached")
@@ -182,7 +182,8 @@ class AttachmentStream:
         """Reattach with backoff. Raises `ServiceError` on a permanent error or timeout."""
         while not self._attached.is_set():
             await self._retrying.wait_after(
-                error if error.code() in RETRYABLE_CODES or not is_lost(error) else failed(str(error.details()))
+                error if error.code() in RETRYABLE_CODES or not is_lost(error) else failed(str(error.details())),
+                channel_of(self._stub),
             )
             try:
                 await self._attach()

@@ -3,24 +3,28 @@
 import math
 from collections.abc import AsyncIterator
 from datetime import timedelta
+from typing import cast
 
 from google.protobuf.duration_pb2 import Duration
 
-from forebay.client.channels import service_errors
+from forebay.client.channels import CurrentStub, service_errors
 from forebay.client.conduitservice.attachment import Attachment
 from forebay.client.conduitservice.consumer import Consumer
 from forebay.client.serviceclient import ServiceClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
+from forebay.runtime.arguments import Seconds, as_integer, as_seconds
 from forebay.runtime.grpclimits import LARGE_MESSAGE_LIMIT
 
 TIMEOUT = 30.0
 """Timeout of unary calls in seconds. Streams have none."""
 PAGE = 1000
+MAX_QUERY_SECONDS = 300
+MAX_PREFETCH = 65_536
 
 
 class ConduitClient(ServiceClient):
-    """A gRPC client of a conduit node. Create it within a running event loop.
+    """A gRPC client of a conduit node.
 
     To run a node inside your program instead, use `forebay.client.conduit.Node`.
 
@@ -34,17 +38,20 @@ class ConduitClient(ServiceClient):
 
     message_limit = LARGE_MESSAGE_LIMIT
 
-    def attach(self, program: str = "", *, patience: float = math.inf) -> Attachment:
+    def attach(
+        self, program: str = "", *, retry_timeout: Seconds = math.inf, patience: float | None = None
+    ) -> Attachment:
         """Create an attachment, which is needed to publish, subscribe and answer queries.
 
         Args:
             program: A display name for this client.
-            patience: Seconds to keep trying to reattach after the connection is lost; 0 disables reattaching.
+            retry_timeout: Seconds to keep trying to reattach after the connection is lost; 0 disables reattaching.
 
         Returns:
             The attachment, for use with `async with`. Its declarations are withdrawn when it closes.
         """
-        return Attachment(self._stub(), program, patience)
+        seconds = retry_timeout if patience is None else patience  # its former name
+        return Attachment(self._stub(), program, as_seconds("retry_timeout", seconds))
 
     async def node(self) -> pb.GetNodeResponse:
         """Get the node's status.
@@ -55,7 +62,7 @@ class ConduitClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return await self._stub().GetNode(pb.GetNodeRequest(), timeout=TIMEOUT)
 
     async def watch_peers(self) -> AsyncIterator[list[pb.PeerEvent]]:
@@ -69,7 +76,7 @@ class ConduitClient(ServiceClient):
         """
         call = self._stub().WatchPeers(pb.WatchPeersRequest())
         try:
-            with service_errors():
+            with service_errors(self._channel):
                 async for response in call:
                     yield list(response.events)
         finally:
@@ -93,7 +100,7 @@ class ConduitClient(ServiceClient):
         """
         request = pb.ListDeclarationsRequest(prefix=prefix, peer_id=peer_id, kind=kind, page_size=PAGE)
         while True:
-            with service_errors():
+            with service_errors(self._channel):
                 response = await self._stub().ListDeclarations(request, timeout=TIMEOUT)
             for declaration in response.declarations:
                 yield declaration
@@ -101,7 +108,9 @@ class ConduitClient(ServiceClient):
                 return
             request.page_token = response.next_page_token
 
-    async def query(self, uri: str, payload: bytes = b"", *, deadline: float = 10.0) -> AsyncIterator[pb.QueryResponse]:
+    async def query(
+        self, uri: str, payload: bytes = b"", *, deadline: Seconds = 10.0
+    ) -> AsyncIterator[pb.QueryResponse]:
         """Send a query to all peers.
 
         Args:
@@ -116,10 +125,10 @@ class ConduitClient(ServiceClient):
             ServiceError: An argument is invalid, no peer supports queries, or too many queries are open.
         """
         length = Duration()
-        length.FromTimedelta(timedelta(seconds=deadline))
+        length.FromTimedelta(timedelta(seconds=as_seconds("deadline", deadline, high=MAX_QUERY_SECONDS)))
         call = self._stub().Query(pb.QueryRequest(uri=uri, payload=payload, deadline=length))
         try:
-            with service_errors():
+            with service_errors(self._channel):
                 async for response in call:
                     yield response
         finally:
@@ -145,7 +154,7 @@ class ConduitClient(ServiceClient):
             request.address = address
         else:
             request.peer_id = peer_id
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().CloseSession(request, timeout=TIMEOUT)).peer_id
 
     async def create_subscription(
@@ -171,7 +180,7 @@ class ConduitClient(ServiceClient):
         request = pb.CreateSubscriptionRequest(
             name=name, uri=uri, max_samples=max_samples, max_bytes=max_bytes, overflow=overflow
         )
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().CreateSubscription(request, timeout=TIMEOUT)).subscription
 
     async def subscription(self, name: str) -> pb.SubscriptionStatus:
@@ -188,7 +197,7 @@ class ConduitClient(ServiceClient):
             ServiceError: The call failed.
         """
         request = pb.GetSubscriptionRequest(name=name)
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().GetSubscription(request, timeout=TIMEOUT)).subscription
 
     async def subscriptions(self) -> list[pb.SubscriptionStatus]:
@@ -201,7 +210,7 @@ class ConduitClient(ServiceClient):
             ServiceError: The call failed.
         """
         request = pb.ListSubscriptionsRequest()
-        with service_errors():
+        with service_errors(self._channel):
             return list((await self._stub().ListSubscriptions(request, timeout=TIMEOUT)).subscriptions)
 
     async def delete_subscription(self, name: str) -> int:
@@ -218,10 +227,10 @@ class ConduitClient(ServiceClient):
             ServiceError: The call failed.
         """
         request = pb.DeleteSubscriptionRequest(name=name)
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().DeleteSubscription(request, timeout=TIMEOUT)).samples
 
-    def consume(self, name: str, *, prefetch: int = 0, timeout: float = math.inf) -> Consumer:
+    def consume(self, name: str, *, prefetch: int = 0, timeout: Seconds = math.inf) -> Consumer:
         """Create the consumer of a durable subscription. A subscription has one at a time.
 
         Args:
@@ -232,7 +241,9 @@ class ConduitClient(ServiceClient):
         Returns:
             The consumer, for use with `async with`.
         """
-        return Consumer(self._stub(), name, prefetch, timeout)
+        return Consumer(
+            self._stub(), name, as_integer("prefetch", prefetch, 0, MAX_PREFETCH), as_seconds("timeout", timeout)
+        )
 
     def _stub(self) -> ConduitServiceStub:
-        return ConduitServiceStub(self._channel.get())
+        return cast("ConduitServiceStub", CurrentStub(self._channel, ConduitServiceStub))

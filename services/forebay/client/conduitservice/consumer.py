@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Self, TypeVar
 
 from grpc.aio import AioRpcError
 
-from forebay.client.channels import service_errors
+from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import BACKOFF, TIMEOUT
 from forebay.client.errors import ClosedError
 from forebay.client.retrying import StreamRetry
@@ -67,10 +67,11 @@ class Consumer:
         """Position of the last sample received."""
         self._waiting: deque[DurableDelivery] = deque()
         self._reading: asyncio.Task[None] | None = None
+        self._stopped = False
 
     async def __aenter__(self) -> Self:
         """Open the stream. Raises `ServiceError` if the subscription does not exist or has a consumer."""
-        with service_errors():
+        with service_errors(channel_of(self._stub)):
             await self._receive()
         self._open = True
         return self
@@ -94,13 +95,21 @@ class Consumer:
             await self._fill()
         except ClosedError:
             raise StopAsyncIteration from None
+        if self._stopped:
+            raise StopAsyncIteration
         return self._waiting.popleft()
+
+    def stop(self) -> None:
+        """End the iteration, from the event loop's thread. `ack` keeps working until the consumer is closed."""
+        self._stopped = True
+        if self._reading:
+            self._reading.cancel()
 
     async def read(self) -> list[DurableDelivery]:
         """Wait for deliveries. Cancelling this call loses none.
 
         Returns:
-            All deliveries that have arrived, at least one.
+            All deliveries that have arrived, at least one; none after `stop`.
 
         Raises:
             NotFoundError: The subscription was deleted.
@@ -108,6 +117,8 @@ class Consumer:
             ClosedError: The consumer is closed.
         """
         await self._fill()
+        if self._stopped:
+            return []
         deliveries = list(self._waiting)
         self._waiting.clear()
         return deliveries
@@ -134,13 +145,13 @@ class Consumer:
         await self._retry("acknowledging", lambda: self._stub.Acknowledge(request, timeout=TIMEOUT))
 
     async def _fill(self) -> None:
-        while self._open and not self._waiting:
+        while self._open and not self._stopped and not self._waiting:
             # A task of its own, because cancelling a read would end the stream.
             if self._reading is None:
                 self._reading = asyncio.ensure_future(self._retry("consuming", self._receive))
             reading = self._reading
             await asyncio.wait([reading])
-            if self._open and reading is self._reading:
+            if self._open and not self._stopped and reading is self._reading:
                 self._reading = None
                 reading.result()
         if not self._open:
@@ -155,7 +166,7 @@ class Consumer:
                 retry = retry or StreamRetry(operation, BACKOFF, self._timeout, SystemClock())
                 # The node may not have noticed yet that this consumer's previous stream has ended.
                 own = from_rpc_error(error).reason == "CONSUMER_ATTACHED"
-                await retry.wait_after(failed(str(error.details())) if own else error)
+                await retry.wait_after(failed(str(error.details())) if own else error, channel_of(self._stub))
 
     async def _receive(self) -> None:
         """Read one response, opening the stream if necessary. Raises `AioRpcError`."""

@@ -5,19 +5,19 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
-import structlog
 from grpc.aio import AioRpcError
 
 from forebay.client.channels import service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.conduit.core.errors import SamplesLostError
+from forebay.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
 from forebay.runtime.cancellation import failed, raise_if_interrupted
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class PublishResult(NamedTuple):

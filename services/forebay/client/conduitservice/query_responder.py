@@ -5,10 +5,10 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Any
 
-import structlog
 from grpc.aio import AioRpcError
 
 from forebay.client.conduitservice.attachment_stream import StreamLostCallback, is_lost
+from forebay.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
@@ -17,7 +17,7 @@ from forebay.runtime.cancellation import failed, raise_if_interrupted
 Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
 """A coroutine function that returns the replies to a query, as pairs of URI and payload."""
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class QueryResponder:

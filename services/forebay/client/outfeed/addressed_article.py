@@ -23,3 +23,6 @@ class AddressedArticle(bytes):
         if not article.peers or isinstance(peers, str):
             raise ValueError("peers must be a list of at least one Peerfeed name")
         return article
+
+    def __getnewargs__(self) -> tuple[bytes, tuple[str, ...]]:  # type: ignore[override]
+        return bytes(self), self.peers

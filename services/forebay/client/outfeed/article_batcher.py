@@ -2,21 +2,38 @@
 
 import asyncio
 from collections.abc import AsyncIterable, Iterable, Sequence
+from typing import TypeVar
 
 from forebay.client.errors import ArticleTooLargeError
 from forebay.client.settings import OfferSettings
 
 Articles = Iterable[bytes] | AsyncIterable[bytes]
+A = TypeVar("A")
 
 READ_AHEAD = 2
 """Number of batches to read ahead."""
+MAX_BATCH_BYTES = 8 << 20
+"""Keeps a request within gRPC's limit, whatever `OfferSettings.batch_bytes` is."""
+
+
+def check_articles(articles: A) -> A:
+    """Return `articles`. Raises `TypeError` for a single article, whose bytes would be taken for articles."""
+    if isinstance(articles, bytes | bytearray | memoryview | str):
+        raise TypeError("articles is a single article: put it into a list")
+    return articles
+
+
+def _as_article(article: object) -> bytes:
+    if not isinstance(article, bytearray | memoryview):
+        raise TypeError(f"an article is of type {type(article).__name__}: use bytes, with CRLF line endings")
+    return bytes(article)
 
 
 class ArticleBatcher:
     """A bounded buffer: `fill` reads the source while `take` removes batches."""
 
     def __init__(self, articles: Articles, settings: OfferSettings) -> None:
-        self._articles = articles
+        self._articles = check_articles(articles)
         self._settings = settings
         self._ready: list[bytes] = []
         self._count = 0
@@ -46,14 +63,16 @@ class ArticleBatcher:
     def _add(self, article: bytes) -> bool:
         """Buffer an article, and return whether the buffer is now full."""
         settings, ready = self._settings, self._ready
-        if len(article) > settings.article_octets:
-            raise ArticleTooLargeError(self._count, len(article), settings.article_octets)
+        if not isinstance(article, bytes):
+            article = _as_article(article)
+        if len(article) > settings.article_bytes:
+            raise ArticleTooLargeError(self._count, len(article), settings.article_bytes)
         if not ready:
             self._not_empty.set()
         ready.append(article)
         self._count += 1
         self._size += len(article)
-        full = self._size >= READ_AHEAD * settings.batch_octets or len(ready) >= READ_AHEAD * settings.batch_articles
+        full = self._size >= READ_AHEAD * settings.batch_bytes or len(ready) >= READ_AHEAD * settings.batch_articles
         if full:
             self._not_full.clear()
         return full
@@ -65,7 +84,7 @@ class ArticleBatcher:
             await self._not_empty.wait()
         count, size = 0, 0
         for article in self._ready[: self._settings.batch_articles]:
-            if count and size + len(article) > self._settings.batch_octets:
+            if count and size + len(article) > min(self._settings.batch_bytes, MAX_BATCH_BYTES):
                 break
             count, size = count + 1, size + len(article)
         batch, self._ready = self._ready[:count], self._ready[count:]

@@ -12,6 +12,7 @@ from forebay.client.serviceclient import ServiceClient
 from forebay.client.settings import OfferSettings
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
+from forebay.runtime.arguments import Seconds, as_seconds
 
 TIMEOUT = 30.0
 """Deadline in seconds for unary calls. Streams have none."""
@@ -21,7 +22,7 @@ PAGE = 1000
 class OutfeedClient(ServiceClient):
     """Offers articles to an outfeed, and inspects and controls its peers.
 
-    Create it inside a running event loop:
+    Example:
 
         async with OutfeedClient.connect("127.0.0.1:7119") as client:
             async for verdict in client.offer(articles):
@@ -39,7 +40,7 @@ class OutfeedClient(ServiceClient):
         Returns:
             An async iterable of verdicts, in article order. Errors are raised during iteration.
         """
-        return OfferStream(self._stub, articles, settings)
+        return OfferStream(self._stub, articles, settings, channel=self._channel)
 
     async def explain(self, article: bytes) -> pb.ExplainResponse:
         """Report which peers would receive an article, and why the others would not. Nothing is stored or sent.
@@ -53,7 +54,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             request = pb.ExplainRequest(article=pb.Article(content=article))
             return await self._stub().Explain(request, timeout=TIMEOUT)
 
@@ -69,7 +70,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: The article is not stored (NOT_FOUND), or the call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return await self._stub().Explain(pb.ExplainRequest(message_id=message_id), timeout=TIMEOUT)
 
     explain_kept = explain_stored
@@ -87,7 +88,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: A peer does not exist (NOT_FOUND), or the call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             response = await self._stub().ListRefusals(pb.ListRefusalsRequest(peers=names), timeout=TIMEOUT)
         return list(response.peers)
 
@@ -103,11 +104,11 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: A peer does not exist (NOT_FOUND), or the call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             response = await self._stub().ListPeers(pb.ListPeersRequest(peers=names), timeout=TIMEOUT)
         return list(response.peers)
 
-    async def watch(self, *names: str, interval: float = 1.0) -> AsyncIterator[pb.WatchPeersResponse]:
+    async def watch(self, *names: str, interval: Seconds = 1.0) -> AsyncIterator[pb.WatchPeersResponse]:
         """Stream the status of peers.
 
         Args:
@@ -120,10 +121,10 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: A peer does not exist (NOT_FOUND), the interval is invalid, or the service stopped.
         """
-        request = pb.WatchPeersRequest(peers=names, interval=_duration(interval))
+        request = pb.WatchPeersRequest(peers=names, interval=_duration(as_seconds("interval", interval, 0.1, 3600)))
         call = self._stub().WatchPeers(request)
         try:
-            with service_errors():
+            with service_errors(self._channel):
                 async for response in call:
                     yield response
         finally:
@@ -141,7 +142,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: The peer does not exist (NOT_FOUND), or the call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().Pause(pb.PauseRequest(peer=peer), timeout=TIMEOUT)).peer
 
     async def resume(self, peer: str) -> pb.PeerStatus:
@@ -157,7 +158,7 @@ class OutfeedClient(ServiceClient):
             ServiceError: The peer does not exist (NOT_FOUND), is paused by `spec.pause` (FAILED_PRECONDITION), or the
                 call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().Resume(pb.ResumeRequest(peer=peer), timeout=TIMEOUT)).peer
 
     async def flush(self, peer: str) -> int:
@@ -172,7 +173,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().Flush(pb.FlushRequest(peer=peer), timeout=TIMEOUT)).entries
 
     async def dead_letters(self, peer: str, *message_ids: str, reason: str = "") -> AsyncIterator[pb.DeadLetter]:
@@ -191,7 +192,7 @@ class OutfeedClient(ServiceClient):
         """
         request = pb.ListDeadLettersRequest(peer=peer, page_size=PAGE, message_ids=message_ids, reason=reason)
         while True:
-            with service_errors():
+            with service_errors(self._channel):
                 response = await self._stub().ListDeadLetters(request, timeout=TIMEOUT)
             for letter in response.dead_letters:
                 yield letter
@@ -214,7 +215,7 @@ class OutfeedClient(ServiceClient):
             ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
         """
         request = pb.ReplayDeadLettersRequest(peer=peer, message_ids=message_ids, reason=reason)
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().ReplayDeadLetters(request, timeout=TIMEOUT)).entries
 
     def _stub(self) -> OutfeedServiceStub:

@@ -12,10 +12,10 @@ from forebay.client.outfeed.article_batcher import ArticleBatcher, Articles
 from forebay.client.outfeed.offer_window import Batch, OfferWindow
 from forebay.client.retrying import StreamRetry
 from forebay.client.settings import OfferSettings
-from forebay.client.tally import Tally
+from forebay.client.tally import OfferCounts
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
-from forebay.runtime import Clock, SystemClock
+from forebay.runtime import ClientChannel, Clock, SystemClock
 
 QUIET_SECONDS = 60.0
 """Time after which an idle call counts as connected. The service sends nothing on it, but failures show sooner."""
@@ -42,18 +42,21 @@ class OfferStream:
         articles: Articles,
         settings: OfferSettings | None = None,
         clock: Clock | None = None,
+        channel: ClientChannel | None = None,
     ) -> None:
         """Use `OutfeedClient.offer` instead. `stub` is called for each connection attempt."""
-        self.tally = Tally()
+        self.counts = OfferCounts()
         """Article counts so far."""
+        self.tally = self.counts  # its former name
         self._stub = stub
+        self._channel = channel
         self._settings = settings or OfferSettings()
         self._batcher = ArticleBatcher(articles, self._settings)
         self._window = OfferWindow()
         self._window_open = asyncio.Event()
         self._sent_all = False
         self._clock = clock or SystemClock()
-        self._retrying = StreamRetry("offering", self._settings.backoff, self._settings.patience, self._clock)
+        self._retrying = StreamRetry("offering", self._settings.backoff, self._settings.retry_timeout, self._clock)
 
     async def __aiter__(self) -> AsyncIterator[pb.Verdict]:
         """Yield runs of verdicts. Articles are numbered from 0 in source order."""
@@ -65,7 +68,7 @@ class OfferStream:
                         yield verdict
                     break
                 except AioRpcError as error:
-                    await self._retrying.wait_after(error)
+                    await self._retrying.wait_after(error, self._channel)
             await reading
         finally:
             reading.cancel()
@@ -97,7 +100,7 @@ class OfferStream:
             # No await between taking a batch and adding it to the window: a disconnect can cancel at any await.
             while articles := await self._next_articles():
                 batch = self._window.add(articles)
-                self.tally.offered = self._window.next
+                self.counts.offered = self._window.next
                 await call.write(_request(batch))
             self._sent_all = True
             await call.done_writing()
@@ -117,14 +120,14 @@ class OfferStream:
                 self._retrying.heard()
 
     async def _wait_for_window(self) -> None:
-        while self._window.size_bytes > self._settings.window_octets:
+        while self._window.size_bytes > self._settings.window_bytes:
             self._window_open.clear()
             await self._window_open.wait()
 
     def _settle(self, verdict: pb.Verdict) -> None:
         self._window.settle(verdict)
         self._window_open.set()
-        self.tally.count(verdict)
+        self.counts.count(verdict)
         self._retrying.heard()
 
 

@@ -16,6 +16,7 @@ from forebay.router.endpoint.errors import (
     OutcomeUnknownError,
     OverflowingError,
     RegistrationError,
+    SendBufferFullError,
     ThreadEndedError,
     ThreadError,
 )
@@ -52,6 +53,7 @@ __all__ = [
     "QueueLimits",
     "RegistrationError",
     "RouterClient",
+    "SendBufferFullError",
     "ServiceError",
     "Severity",
     "Thread",

@@ -1,14 +1,14 @@
 """`Process`: hosts threads, and attaches them to a router over gRPC."""
 
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Self
 
 from forebay.client.channels import open_channel
 from forebay.client.router.stream import RouterStream
 from forebay.router.endpoint.host import BaseProcess
 from forebay.router.endpoint.settings import ProcessSettings
-from forebay.runtime import Clock, SystemClock
+from forebay.runtime import AddressError, Clock, SystemClock
+from forebay.runtime.arguments import Directory
 
 
 class Process(BaseProcess):
@@ -28,7 +28,7 @@ class Process(BaseProcess):
     """
 
     def __init__(
-        self, name: str, routers: Sequence[str], tls: Path | None, settings: ProcessSettings, clock: Clock
+        self, name: str, routers: Sequence[str], tls: Directory | None, settings: ProcessSettings, clock: Clock
     ) -> None:
         """See `connect`."""
         super().__init__(name, settings, clock)
@@ -45,10 +45,10 @@ class Process(BaseProcess):
         router: str | Sequence[str],
         name: str,
         *,
-        tls: Path | None = None,
+        tls: Directory | None = None,
         settings: ProcessSettings | None = None,
     ) -> Self:
-        """Create a process, for use with `async with` inside a running event loop.
+        """Create a process, for use with `async with`.
 
         Args:
             router: `host:port` or `unix:/path`, or several routers of one domain to try in turn.
@@ -65,4 +65,6 @@ class Process(BaseProcess):
             CertificateError: The TLS files are missing or invalid.
         """
         routers = [router] if isinstance(router, str) else router
+        if not routers:
+            raise AddressError(f"router is {router!r}: give at least one address")
         return cls(name, routers, tls, settings or ProcessSettings(), SystemClock())

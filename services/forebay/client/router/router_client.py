@@ -16,7 +16,7 @@ PAGE_SIZE = 1000
 class RouterClient(ServiceClient):
     """Inspects a router and clears its alarms. To send messages, use `Process`.
 
-    Create it inside a running event loop:
+    Example:
 
         async with RouterClient.connect("127.0.0.1:7720") as client:
             async for thread in client.threads():
@@ -32,7 +32,7 @@ class RouterClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
-        with service_errors():
+        with service_errors(self._channel):
             return await self._stub().GetRouter(pb.GetRouterRequest(), timeout=TIMEOUT)
 
     async def threads(self, prefix: str = "") -> AsyncIterator[pb.ThreadStatus]:
@@ -49,7 +49,7 @@ class RouterClient(ServiceClient):
         """
         request = pb.ListThreadsRequest(prefix=prefix, page_size=PAGE_SIZE)
         while True:
-            with service_errors():
+            with service_errors(self._channel):
                 response = await self._stub().ListThreads(request, timeout=TIMEOUT)
             for thread in response.threads:
                 yield thread
@@ -68,7 +68,7 @@ class RouterClient(ServiceClient):
         """
         alarms: list[pb.Alarm] = []
         while True:
-            with service_errors():
+            with service_errors(self._channel):
                 response = await self._stub().ListAlarms(pb.ListAlarmsRequest(offset=len(alarms)), timeout=TIMEOUT)
             alarms += response.alarms
             if not response.more:
@@ -85,7 +85,7 @@ class RouterClient(ServiceClient):
         """
         call = self._stub().WatchAlarms(pb.WatchAlarmsRequest())
         try:
-            with service_errors():
+            with service_errors(self._channel):
                 async for response in call:
                     for alarm in response.alarms:
                         yield alarm
@@ -106,7 +106,7 @@ class RouterClient(ServiceClient):
             ServiceError: The alarm is not active (`NotFoundError`), or the call failed.
         """
         request = pb.ClearAlarmRequest(name=name, origin=origin)
-        with service_errors():
+        with service_errors(self._channel):
             return (await self._stub().ClearAlarm(request, timeout=TIMEOUT)).alarm
 
     async def trace(self, address: str = "") -> AsyncIterator[pb.TraceResponse]:
@@ -123,7 +123,7 @@ class RouterClient(ServiceClient):
         """
         call = self._stub().Trace(pb.TraceRequest(address=address, max_response_bytes=MESSAGE_LIMIT))
         try:
-            with service_errors():
+            with service_errors(self._channel):
                 async for response in call:
                     yield response
         finally:

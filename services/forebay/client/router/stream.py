@@ -6,10 +6,10 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 import grpc
-import structlog
 from grpc.aio import AioRpcError
 
 from forebay.client.retrying import StreamRetry
+from forebay.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.router.core.liveness import HeartbeatTerms, transfer_seconds
@@ -27,7 +27,7 @@ This exceeds most round trips: alone, a receipt costs as much as a message, but 
 LEAVE_SECONDS = 5.0
 """Time to wait for the router to close the stream after the process has left."""
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class RouterStream:
@@ -54,7 +54,7 @@ class RouterStream:
         process.outgoing.wake_later = self._wake_later
         self._receipt_timer: asyncio.TimerHandle | None = None
         clock = process.clock
-        self._initial_retry = StreamRetry("attaching", settings.backoff, settings.patience, clock)
+        self._initial_retry = StreamRetry("attaching", settings.backoff, settings.retry_timeout, clock)
         self._reconnect_retry = StreamRetry("attaching", settings.backoff, math.inf, clock)
 
     async def run(self) -> None:
@@ -69,7 +69,7 @@ class RouterStream:
                 # Try the next router immediately, and back off only when all have failed.
                 if self._attempt % len(self._channels) and error.code() is grpc.StatusCode.UNAVAILABLE:
                     continue
-                await (self._reconnect_retry if self.attachments else self._initial_retry).wait_after(error)
+                await (self._reconnect_retry if self.attachments else self._initial_retry).wait_after(error, channel)
 
     async def _attach(self, stub: RouterServiceStub) -> None:
         """Run one stream until it ends."""

@@ -1,20 +1,36 @@
 """The client for the store service."""
 
+import math
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from pathlib import Path
+from dataclasses import replace
 from typing import Any, Self, TypeVar
+from weakref import WeakSet
 
 from grpc.aio import AioRpcError
 
-from forebay.client.channels import open_channel, service_errors
+from forebay.client.channels import open_channel
 from forebay.client.errors import ProtocolError
+from forebay.client.failures import explain
 from forebay.client.settings import ConsumeSettings, PublishSettings
-from forebay.client.store.consumer import Consumer
+from forebay.client.store.consumer import Consumer, finish_settlements
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
 from forebay.client.store.publisher import MESSAGES, Publisher
+from forebay.client.store.worker import Handler, Worker
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel, protowire
+from forebay.runtime.arguments import (
+    MAX_UINT32,
+    MAX_UINT64,
+    Body,
+    Directory,
+    Seconds,
+    as_bytes,
+    as_integer,
+    as_name,
+    as_seconds,
+    as_tls_directory,
+)
 from forebay.runtime.closing import Closing
 from forebay.runtime.grpclimits import LARGE_MESSAGE_LIMIT
 
@@ -25,15 +41,18 @@ TIMEOUT = 30.0
 MAX_REDIRECTS = 3
 """Maximum number of times that a call is redirected to another pod."""
 DEFAULT_PREFETCH = 256
+MAX_PREFETCH = 65_535
+MAX_GET_COUNT = 1000
+MAX_TTL_SECONDS = 2**53 // 1000
 BROWSE_PAGE_SIZE = 100
 
 
 def make_message(
     address: str,
-    body: bytes,
+    body: Body,
     *,
     headers: Mapping[str, str] | None = None,
-    ttl: float | None = None,
+    ttl: Seconds | None = None,
     priority: int = 0,
     transient: bool = False,
 ) -> pb.Message:
@@ -41,7 +60,7 @@ def make_message(
 
     Args:
         address: Routing address, e.g. `orders.eu.new`.
-        body: The payload.
+        body: The payload. Text is encoded as UTF-8.
         headers: Application headers, which the store does not interpret.
         ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
         priority: Priority; 0 is the lowest.
@@ -49,23 +68,43 @@ def make_message(
 
     Returns:
         The message.
+
+    Raises:
+        TypeError: An argument has the wrong type.
+        ArgumentError: The TTL or the priority is out of range.
     """
-    message = pb.Message(address=address, body=body)
+    try:
+        message = pb.Message(address=address, body=body)  # type: ignore[arg-type]
+    except TypeError:
+        if not isinstance(address, str):
+            raise TypeError(f"address is {address!r}: use a str, such as 'orders.eu.new'") from None
+        message = pb.Message(address=address, body=as_bytes("body", body))
     if headers:
-        message.headers.update(headers)
-    if ttl is not None:
-        message.ttl_ms = round(ttl * 1000)
+        _set_headers(message, headers)
+    if ttl is not None and (seconds := as_seconds("ttl", ttl)) != math.inf:
+        # 0 has a meaning of its own, so a short TTL must not be rounded to it.
+        message.ttl_ms = max(round(min(seconds, MAX_TTL_SECONDS) * 1000), int(seconds > 0))
     if priority:
-        message.priority = priority
+        message.priority = as_integer("priority", priority, 0, MAX_UINT32)
     if transient:
         message.transient = transient
     return message
 
 
+def _set_headers(message: pb.Message, headers: Mapping[str, str]) -> None:
+    for name, value in headers.items():
+        try:
+            message.headers[name] = value
+        except TypeError:
+            raise TypeError(
+                f"header {name!r} has a value of type {type(value).__name__}: names and values must be str"
+            ) from None
+
+
 class Store(Closing):
     """A store client: publishes and consumes messages, and inspects queues.
 
-    Every call can raise `ServiceError`. Create the client inside a running event loop:
+    Every call can raise `ServiceError`. The client may be created before the event loop runs, e.g. on import.
 
         async with Store.connect("127.0.0.1:7672") as store:
             await store.publish("orders.eu.new", b"one boat hook")
@@ -75,18 +114,38 @@ class Store(Closing):
                     order.ack()
     """
 
-    def __init__(self, route: PrimaryRoute) -> None:
+    def __init__(
+        self,
+        route: PrimaryRoute,
+        publish_settings: PublishSettings | None = None,
+        consume_settings: ConsumeSettings | None = None,
+    ) -> None:
         """Take ownership of `route`. Applications use `connect`."""
         self._route = route
+        self._publish_settings = publish_settings
+        self._consume_settings = consume_settings
         self._publisher: Publisher | None = None
+        self._consumers: WeakSet[Consumer] = WeakSet()
 
     @classmethod
-    def connect(cls, address: str, tls: Path | None = None) -> Self:
+    def connect(
+        cls,
+        address: str,
+        tls: Directory | None = None,
+        *,
+        retry_timeout: Seconds | None = None,
+        publish_settings: PublishSettings | None = None,
+        consume_settings: ConsumeSettings | None = None,
+    ) -> Self:
         """Create a client. It connects on first use.
 
         Args:
             address: `host:port` or `unix:/path`.
             tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+            retry_timeout: Seconds that publishing and consuming wait for an unavailable store. It replaces the
+                `retry_timeout` of the next two arguments, which is 300 by default.
+            publish_settings: Settings of `publish`, and the default of `publisher`.
+            consume_settings: The default settings of `consume` and `worker`.
 
         Returns:
             The client, which is an async context manager.
@@ -95,25 +154,36 @@ class Store(Closing):
             AddressError: The address is malformed.
             CertificateError: The TLS files are missing or invalid.
         """
+        directory = as_tls_directory(tls)
+        if retry_timeout is not None:
+            seconds = as_seconds("retry_timeout", retry_timeout)
+            publish_settings = replace(publish_settings or PublishSettings(), retry_timeout=seconds)
+            consume_settings = replace(consume_settings or ConsumeSettings(), retry_timeout=seconds)
 
         def connect(target: str) -> ClientChannel:
-            return open_channel(target, tls, LARGE_MESSAGE_LIMIT)
+            return open_channel(target, directory, LARGE_MESSAGE_LIMIT)
 
-        return cls(PrimaryRoute(connect(address), connect))
+        return cls(PrimaryRoute(connect(address), connect), publish_settings, consume_settings)
+
+    @property
+    def problem(self) -> str:
+        """Why calls are waiting, such as a refused connection or an alarm; empty if no reason is known."""
+        return self._route.channel.problem
 
     async def close(self) -> None:
         """Close all calls and connections. Messages that `publish` is still waiting for may or may not be stored."""
-        if self._publisher:
+        if self._publisher and self._publisher._is_usable():
             await self._publisher.close()
+        await finish_settlements(list(self._consumers))
         await self._route.close()
 
     async def publish(
         self,
         address: str,
-        body: bytes,
+        body: Body,
         *,
         headers: Mapping[str, str] | None = None,
-        ttl: float | None = None,
+        ttl: Seconds | None = None,
         priority: int = 0,
         transient: bool = False,
     ) -> None:
@@ -123,18 +193,19 @@ class Store(Closing):
 
         Args:
             address: Routing address, e.g. `orders.eu.new`.
-            body: The payload.
+            body: The payload. Text is encoded as UTF-8.
             headers: Application headers, which the store does not interpret.
             ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
             priority: Priority; 0 is the lowest.
             transient: If true, the message is lost when the store restarts.
 
         Raises:
-            NotKeptError: No queue is bound to the address, or the message was refused.
+            NotStoredError: No queue is bound to the address, or the message was refused.
             UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
         message = make_message(address, body, headers=headers, ttl=ttl, priority=priority, transient=transient)
-        if self._publisher is None or self._publisher.over:
+        if self._publisher is None or not self._publisher._is_usable():
+            self._route.endpoint()  # Raises at once if the client is closed or cannot work on this loop.
             self._publisher = self.publisher()
             self._publisher.start()
         await self._publisher.publish(message)
@@ -191,7 +262,31 @@ class Store(Closing):
         Returns:
             The publisher, to be used with `async with`.
         """
-        return Publisher(self._route, name, first, settings)
+        return Publisher(self._route, name, first, settings or self._publish_settings)
+
+    async def last_number(self, name: str) -> int:
+        """Return the highest sequence number that any queue has stored from a named publisher.
+
+        Args:
+            name: The publisher's name.
+
+        Returns:
+            The number, or 0 if no queue remembers the name. Lower numbers that were never confirmed may be missing.
+        """
+        request = pb.GetPublisherRequest(publisher=as_name("name", name))
+        return (await self._call(lambda stub: stub.GetPublisher(request, timeout=TIMEOUT))).last_number
+
+    async def resume_publisher(self, name: str, settings: PublishSettings | None = None) -> Publisher:
+        """Create a named publisher that continues after its `last_number`.
+
+        Args:
+            name: The publisher's name.
+            settings: Batch, window and retry settings.
+
+        Returns:
+            The publisher, to be used with `async with`. Its `next_number` says where to continue.
+        """
+        return self.publisher(name, await self.last_number(name) + 1, settings)
 
     def consume(
         self,
@@ -218,16 +313,47 @@ class Store(Closing):
         Returns:
             The consumer, to be iterated with `async for` inside `async with`.
         """
-        start = pb.ConsumeStart(
-            queue=queue,
-            consumer=consumer,
-            prefetch=prefetch,
-            exclusive=exclusive,
-            no_ack=no_ack,
-            priority=priority,
-            max_response_bytes=LARGE_MESSAGE_LIMIT,
-        )
-        return Consumer(self._route, start, settings)
+        start = _consume_start(queue, prefetch, consumer)
+        start.exclusive, start.no_ack = bool(exclusive), bool(no_ack)
+        start.priority = as_integer("priority", priority, -(2**31), 2**31 - 1)
+        return self._consumer(start, settings)
+
+    def worker(
+        self,
+        queue: str,
+        handler: Handler,
+        *,
+        concurrency: int = 1,
+        prefetch: int | None = None,
+        consumer: str = "",
+        shutdown_timeout: Seconds | None = None,
+        settings: ConsumeSettings | None = None,
+    ) -> Worker:
+        """Create a worker for a program that has its own event loop and signal handling. See also `run_worker`.
+
+        Args:
+            queue: Name of the queue.
+            handler: Called with each `Delivery`. A plain function runs in a thread, an async one on the event loop.
+            concurrency: Maximum number of handlers that run at a time, 1 to 65535.
+            prefetch: Maximum number of unsettled deliveries; at least `concurrency`, which is the default.
+            consumer: Display name of the consumer.
+            shutdown_timeout: Seconds that running handlers get to finish after a stop. None means no limit.
+            settings: Buffer and retry settings.
+
+        Returns:
+            The worker. Await its `run`, or run it in the background with `async with`.
+        """
+        concurrency = as_integer("concurrency", concurrency, 1, MAX_PREFETCH)
+        prefetch = concurrency if prefetch is None else as_integer("prefetch", prefetch, concurrency, MAX_PREFETCH)
+        timeout = None if shutdown_timeout is None else as_seconds("shutdown_timeout", shutdown_timeout)
+        start = _consume_start(queue, prefetch, consumer)
+        start.credit = prefetch
+        return Worker(self._consumer(start, settings), handler, concurrency, timeout)
+
+    def _consumer(self, start: pb.ConsumeStart, settings: ConsumeSettings | None) -> Consumer:
+        consumer = Consumer(self._route, start, settings or self._consume_settings)
+        self._consumers.add(consumer)
+        return consumer
 
     async def get(self, queue: str, count: int = 1) -> list[pb.Delivery]:
         """Remove messages from the head of a queue, without waiting. They are acknowledged automatically.
@@ -243,6 +369,7 @@ class Store(Closing):
             NotFoundError: The queue does not exist.
             FailedPreconditionError: The queue has an exclusive consumer.
         """
+        count = as_integer("count", count, 0, MAX_GET_COUNT)
         request = pb.GetRequest(queue=queue, count=count, max_response_bytes=LARGE_MESSAGE_LIMIT)
         response = await self._call(lambda stub: stub.Get(request, timeout=TIMEOUT))
         return list(response.deliveries)
@@ -260,6 +387,7 @@ class Store(Closing):
         Raises:
             NotFoundError: The queue does not exist.
         """
+        position = as_integer("position", position, 0, MAX_UINT64)
         request = pb.BrowseRequest(queue=queue, position=position, count=BROWSE_PAGE_SIZE)
         while True:
             response = await self._call(lambda stub: stub.Browse(request, timeout=TIMEOUT))
@@ -393,14 +521,22 @@ class Store(Closing):
 
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
         """Make a unary call, following redirects from a mirror to the primary."""
-        with service_errors():
-            for _ in range(MAX_REDIRECTS):
-                endpoint = self._route.endpoint()
-                try:
-                    with cut_off():
-                        return await call(endpoint.stub)
-                except AioRpcError as error:
-                    if not await self._route.failed(error, endpoint):
-                        raise
-            with cut_off():
-                return await call(self._route.endpoint().stub)
+        redirects = 0
+        while True:
+            endpoint = self._route.endpoint()
+            try:
+                with cut_off():
+                    return await call(endpoint.stub)
+            except AioRpcError as error:
+                if redirects == MAX_REDIRECTS or not await self._route.failed(error, endpoint):
+                    raise explain(error, endpoint.channel) from error
+            redirects += 1
+
+
+def _consume_start(queue: str, prefetch: int, consumer: str) -> pb.ConsumeStart:
+    return pb.ConsumeStart(
+        queue=as_name("queue", queue),
+        consumer=as_name("consumer", consumer),
+        prefetch=as_integer("prefetch", prefetch, 1, MAX_PREFETCH),
+        max_response_bytes=LARGE_MESSAGE_LIMIT,
+    )

@@ -1,8 +1,10 @@
 """Consumes from a queue over a stream that reconnects automatically."""
 
 import asyncio
+import math
 from collections import deque
 from collections.abc import AsyncIterator, Coroutine, Iterable
+from contextlib import suppress
 from functools import partial
 from typing import Any, Self
 from weakref import WeakSet
@@ -24,13 +26,16 @@ Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
 
 CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to commit the settlements and end the stream."""
+BURST_REQUESTS = 64
+"""Number of settlements that can each be sent at once after a quiet period, before batching sets in."""
 
 
 class Consumer(Closing):
     """An async iterator over a queue's deliveries. Create it with `Store.consume` and use it with `async with`.
 
     After a lost connection it reconnects, and unsettled messages are redelivered. It buffers up to twice the prefetch
-    count. Leaving the context sends the pending settlements and requeues the other messages.
+    count, within `ConsumeSettings.prefetch_bytes`. Leaving the context sends the pending settlements and requeues the
+    other messages.
     """
 
     def __init__(
@@ -40,14 +45,17 @@ class Consumer(Closing):
         settings: ConsumeSettings | None = None,
         clock: Clock | None = None,
     ) -> None:
-        """`start` must have a prefetch above 0. The consumer manages credit itself."""
+        """`start` must have a prefetch above 0. The consumer manages credit itself.
+
+        If `start` has credit, only settlements restore it, and none after `stop`. They are then sent without delay.
+        """
         self.active: bool | None = None
         """False while another consumer is the queue's single active consumer; None until the store reports it."""
         self._route = route
         self._start = start
         self._settings = settings or ConsumeSettings()
         self._clock = clock or SystemClock()
-        self._retrying = StreamRetry("consuming", self._settings.backoff, self._settings.patience, self._clock)
+        self._retrying = StreamRetry("consuming", self._settings.backoff, self._settings.retry_timeout, self._clock)
         self._connected_at: float | None = None
         self._ready: deque[Delivery] = deque()
         self._ready_bytes = 0
@@ -70,6 +78,16 @@ class Consumer(Closing):
         """Deliveries that the current stream has put into `_ready`."""
         self._granted = 0
         """Number of those whose credit has been restored."""
+        self._ungranted_bytes = 0
+        """Byte credit that the current stream's deliveries have used, and that has not been restored."""
+        self._sent = asyncio.Event()
+        """Set when buffered settlements have been handed to gRPC or the stream ends."""
+        self._next_send = -math.inf
+        """Time from which the iterator may pause to send settlements."""
+        self._writing: asyncio.Future[None] | None = None
+        self._handlers_share_loop = True
+        """False if the application runs on other threads, where it cannot hold up the stream."""
+        self._stopped = False
         self._settlements = SettlementBuffer(1, self._due.set, self._due.set, self._miss)
         self._ending = False
         self._running: asyncio.Task[None] | None = None
@@ -87,7 +105,7 @@ class Consumer(Closing):
         return self
 
     async def __aiter__(self) -> AsyncIterator[Delivery]:
-        """Iterate until the consumer is closed.
+        """Iterate until the consumer is stopped or closed.
 
         Yields:
             Each delivery as it arrives.
@@ -101,28 +119,41 @@ class Consumer(Closing):
                 async for delivery in self:
                     yield delivery
             return
-        ready = self._ready
+        ready, now = self._ready, self._clock.monotonic
         while await self._wait_for_deliveries():
-            while ready:
+            yield ready.popleft()
+            while ready and not self._stopped and (now() < self._next_send or not self._settlements.buffered):
                 yield ready.popleft()
 
     async def read(self) -> list[Delivery]:
         """Wait for deliveries, within `async with`. Cancelling this call loses none.
 
         Returns:
-            All deliveries that have arrived, at least one.
+            All deliveries that have arrived, at least one; none after `stop`.
 
         Raises:
             ServiceError: The queue does not exist, exclusive access conflicts, or the store stayed unavailable.
             ClientError: The consumer is not open, or the store ended the stream unexpectedly.
         """
         if self._running is None or not await self._wait_for_deliveries():
+            if self._stopped:
+                return []
             raise ClosedError("the consumer is not open: use it within `async with`")
         deliveries = list(self._ready)
         self._ready.clear()
         self._make_room()
         self._restore_credit()
         return deliveries
+
+    def stop(self) -> None:
+        """End the iteration, but keep settling until the consumer is closed. Any thread or signal handler may call it.
+
+        With `no_ack`, the iteration first returns the messages that the store has already sent.
+        """
+        self._stopped = True
+        self._settlements.restores_credit = False
+        if self._running is not None and not self._running.done():
+            self._running.get_loop().call_soon_threadsafe(self._available.set)
 
     def unread(self, delivery: Delivery) -> None:
         """Put a delivery back into the buffer, so that closing requeues it without using up its delivery limit.
@@ -136,9 +167,14 @@ class Consumer(Closing):
 
     def _restore_credit(self) -> None:
         """Grant credit for all deliveries of the current stream. Call it when the application has taken them."""
-        if self._granted < self._received and not self._settlements.lost:
+        if self._settlements.lost:
+            return
+        if self._granted < self._received and not self._start.credit:
             self._settlements.grant(self._received - self._granted)
             self._granted = self._received
+        if self._ungranted_bytes:
+            self._settlements.grant_bytes(self._ungranted_bytes, self._settings.prefetch_bytes // 4)
+            self._ungranted_bytes = 0
 
     def _make_room(self) -> None:
         self._ready_bytes = 0
@@ -152,22 +188,48 @@ class Consumer(Closing):
             await self._has_room.wait()
 
     async def _wait_for_deliveries(self) -> bool:
-        """Wait for deliveries. Return False once the consumer has ended."""
+        """Wait for deliveries. Return False once the consumer has stopped or ended."""
         assert self._running is not None  # noqa: S101 - ensured by `__aiter__`
-        while not self._ready:
-            if self._running.done():
+        while not self._stopped or self._start.no_ack:
+            if self._ready:
+                if not self._settlements.buffered or not await self._send_if_due():
+                    return True
+            elif self._running.done():
                 if not self._running.cancelled():
                     self._running.result()
-                return False
-            self._make_room()
-            self._restore_credit()
-            self._available.clear()
-            self._wanted.set()
-            try:
-                await self._available.wait()
-            finally:
-                self._wanted.clear()
+                break
+            else:
+                if self._stopped:
+                    self._end_stream()
+                await self._wait_for_response()
+        return False
+
+    async def _wait_for_response(self) -> None:
+        self._make_room()
+        self._restore_credit()
+        self._available.clear()
+        self._wanted.set()
+        try:
+            await self._available.wait()
+        finally:
+            self._wanted.clear()
+
+    async def _send_if_due(self) -> bool:
+        """Send the buffered settlements now, since the next handler may block the loop. Return whether it waited."""
+        if self._writing is None or self._writing.done() or self._ending or not self._handlers_share_loop:
+            return False
+        if self._clock.monotonic() < self._next_send:
+            return False
+        self._sent.clear()
+        self._due.set()
+        await self._sent.wait()
         return True
+
+    def _note_request(self) -> None:
+        """Charge a request to a token bucket, so that `_send_if_due` does not break up the batches of fast handlers."""
+        now, interval = self._clock.monotonic(), self._settings.settle_seconds
+        self._next_send = min(max(self._next_send, now - BURST_REQUESTS * interval), now) + interval
+        self._sent.set()
 
     def flush(self) -> Coroutine[Any, Any, bool]:
         """Wait until all settlements so far are durable, so that only requeued messages can be delivered again.
@@ -208,14 +270,23 @@ class Consumer(Closing):
         if not running.done() and not self._settlements.lost:
             try:
                 async with asyncio.timeout(CLOSE_SECONDS):
-                    self._ending = True
-                    self._make_room()
-                    self._due.set()
+                    self._end_stream()
                     await asyncio.wait([running])
             except TimeoutError:
                 pass
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
+
+    async def _wait_until_answered(self) -> None:
+        self._due.set()
+        while self._settlements.unanswered:
+            self._durable.clear()
+            await self._durable.wait()
+
+    def _end_stream(self) -> None:
+        self._ending = True
+        self._make_room()
+        self._due.set()
 
     def _ended(self, running: "asyncio.Task[None]") -> None:
         self._settlements.mark_lost()
@@ -239,7 +310,7 @@ class Consumer(Closing):
                 if self._ending:
                     return
                 redirect = await self._route.failed(error, endpoint)
-                await self._retrying.wait_after(error, led=redirect is Redirect.PRIMARY)
+                await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
                 if from_rpc_error(error).reason == "ACK_TIMEOUT":
                     # A stuck application must not take the messages away from other consumers again.
                     await self._wanted.wait()
@@ -254,14 +325,16 @@ class Consumer(Closing):
     async def _stream(self, stub: StoreServiceStub) -> None:
         """Run one Consume stream until it ends."""
         call: Call = stub.Consume()
-        batch_size = max(1, min(self._start.prefetch // 4, 256))
+        batch_size = 1 if self._start.credit else max(1, min(self._start.prefetch // 4, 256))
         current_task = partial(asyncio.current_task, asyncio.get_running_loop())
         self._settlements = settlements = SettlementBuffer(
             batch_size, self._send_soon, self._due.set, self._miss, current_task
         )
-        self._received = self._granted = 0
+        settlements.restores_credit = bool(self._start.credit) and not self._stopped
+        self._received = self._granted = self._ungranted_bytes = 0
         self._connected_at = None
-        writing = asyncio.ensure_future(self._write(call, settlements))
+        self._writing = writing = asyncio.ensure_future(self._write(call, settlements))
+        writing.add_done_callback(lambda _: self._sent.set())
         try:
             async for response in call:
                 self._handle_response(response, settlements)
@@ -280,12 +353,15 @@ class Consumer(Closing):
     async def _write(self, call: Any, settlements: SettlementBuffer) -> None:
         start = pb.ConsumeStart()
         start.CopyFrom(self._start)
-        start.credit = 2 * start.prefetch
+        start.credit = 0 if self._stopped else start.credit or 2 * start.prefetch
+        if self._settings.prefetch_bytes:
+            start.credit_bytes = self._settings.prefetch_bytes
         await call.write(pb.ConsumeRequest(start=start))
         while not self._ending:
             await self._due.wait()
             self._due.clear()
             if not self._ending and (request := settlements.take()):
+                self._note_request()
                 await call.write(request)
         last = settlements.take() or pb.ConsumeRequest()
         if not start.no_ack:
@@ -305,9 +381,18 @@ class Consumer(Closing):
             self._durable.set()
         if response.deliveries and (self._start.no_ack or not self._ending):
             self._received += len(response.deliveries)
+            self._ungranted_bytes += response.credit_bytes
             to_settle = None if self._start.no_ack else settlements
             self._ready += [Delivery(delivery, to_settle) for delivery in response.deliveries]
             self._available.set()
+
+
+async def finish_settlements(consumers: Iterable[Consumer]) -> None:
+    """Give consumers that are still open a moment to send their settlements, before their connection is closed."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(CLOSE_SECONDS):
+            for consumer in consumers:
+                await consumer._wait_until_answered()
 
 
 Consumption = Consumer

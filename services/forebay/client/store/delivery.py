@@ -1,10 +1,14 @@
 """Deliveries from a queue, and the buffer that batches their settlements."""
 
+import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from weakref import WeakSet
 
 from forebay.client.errors import SettledError
+from forebay.library_log import LibraryLogger
 from forebay.pb.store.v1 import store_pb2 as pb
+
+log = LibraryLogger(__name__)
 
 
 class SettlementBuffer:
@@ -30,13 +34,18 @@ class SettlementBuffer:
         self._tasks: WeakSet[object] = WeakSet()
         """The tasks that have settled since everything was last durable."""
         self._last_task: object = None
+        self._warned = False
         self._deferred: set[int] = set()
         """Rejected deliveries whose dead letters are waiting in the store."""
         self._acked: list[int] = []
         self._requeued: list[int] = []
         self._rejected: list[int] = []
-        self._buffered = 0
+        self.buffered = 0
+        """Number of settlements that are not in a request yet."""
+        self.restores_credit = False
+        """Whether each settlement grants credit for one more delivery."""
         self._credit = 0
+        self._credit_bytes = 0
         self.submitted = 0
         """Number of deliveries that the application has settled."""
         self.durable = 0
@@ -82,6 +91,9 @@ class SettlementBuffer:
             self._forget_tasks()
 
     def _report_missed(self) -> None:
+        if not self._warned:
+            self._warned = True
+            log.warning("the consumer was closed or disconnected before its acknowledgements were confirmed")
         self._on_missed(list(self._tasks))
         self._forget_tasks()
 
@@ -96,10 +108,11 @@ class SettlementBuffer:
             self._tasks.add(task)
         if self.lost:
             self._report_missed()
-        self._buffered += 1
-        if self._buffered == 1:
+        self.buffered += 1
+        self._credit += self.restores_credit
+        if self.buffered == 1:
             self._on_first()
-        if self._buffered == self._batch_size:
+        if self.buffered == self._batch_size:
             self._on_batch()
 
     def grant(self, credit: int) -> None:
@@ -108,11 +121,17 @@ class SettlementBuffer:
         if self._credit >= self._batch_size:
             self._on_batch()
 
+    def grant_bytes(self, size: int, send_at: int) -> None:
+        """Buffer credit in bytes, which needs a request of its own once it adds up to `send_at`."""
+        self._credit_bytes += size
+        if self._credit_bytes >= send_at:
+            self._on_batch()
+
     def take(self) -> pb.ConsumeRequest | None:
         """Return a request with everything buffered, or None if there is nothing to send."""
-        if not self._buffered and not self._credit:
+        if not self.buffered and not self._credit and not self._credit_bytes:
             return None
-        request = pb.ConsumeRequest(credit=self._credit)
+        request = pb.ConsumeRequest(credit=self._credit, credit_bytes=self._credit_bytes)
         for numbers, disposition in (
             (self._acked, pb.DISPOSITION_ACK),
             (self._requeued, pb.DISPOSITION_REQUEUE),
@@ -121,7 +140,7 @@ class SettlementBuffer:
             for first, count in consecutive_runs(numbers):
                 request.settlements.add(first=first, count=count, disposition=disposition)
             numbers.clear()
-        self._buffered = self._credit = 0
+        self.buffered = self._credit = self._credit_bytes = 0
         return request
 
 
@@ -157,6 +176,13 @@ class Delivery:
         self._delivery = delivery
         self._settlements = settlements
 
+    def __repr__(self) -> str:
+        # Bodies and headers may hold secrets, and this ends up in logs.
+        return (
+            f"<{type(self).__name__} address={self.address!r} position={self.position} "
+            f"deliveries={self.deliveries} bytes={len(self.body)} settled={self.settled}>"
+        )
+
     @property
     def raw(self) -> pb.Delivery:
         """The underlying protobuf delivery."""
@@ -164,13 +190,28 @@ class Delivery:
 
     @property
     def message(self) -> pb.Message:
-        """The published message, with its address and headers."""
+        """The published message, with its priority and dead-letter history."""
         return self._delivery.message
 
     @property
     def body(self) -> bytes:
         """The payload."""
         return self._delivery.message.body
+
+    @property
+    def address(self) -> str:
+        """The address that the message was published to."""
+        return self._delivery.message.address
+
+    @property
+    def headers(self) -> dict[str, str]:
+        """A copy of the message's headers."""
+        return dict(self._delivery.message.headers)
+
+    @property
+    def settled(self) -> bool:
+        """Whether the message has been acknowledged, requeued or rejected."""
+        return self._settlements is None
 
     @property
     def deliveries(self) -> int:
@@ -213,3 +254,40 @@ class Delivery:
                 f"delivery {self._delivery.number} is already settled: settle each delivery exactly once"
             )
         return settlements
+
+
+class ThreadSafeDelivery(Delivery):
+    """A `Delivery` that any thread may settle."""
+
+    __slots__ = ("_loop", "_unsettled")
+
+    def __init__(self, delivery: Delivery, loop: asyncio.AbstractEventLoop) -> None:
+        """`loop` runs the consumer that received `delivery`."""
+        super().__init__(delivery.raw, None)
+        self._loop = loop
+        self._unsettled = [delivery]
+        """Holds the delivery until it is settled. `pop` is atomic, so only one thread can settle it."""
+
+    @property
+    def settled(self) -> bool:
+        """Whether the message has been acknowledged, requeued or rejected."""
+        return not self._unsettled
+
+    def ack(self) -> None:
+        """Acknowledge the message. See `Delivery.ack`."""
+        self._settle(Delivery.ack)
+
+    def requeue(self) -> None:
+        """Return the message to its queue. See `Delivery.requeue`."""
+        self._settle(Delivery.requeue)
+
+    def reject(self) -> None:
+        """Dead-letter the message. See `Delivery.reject`."""
+        self._settle(Delivery.reject)
+
+    def _settle(self, action: Callable[[Delivery], None]) -> None:
+        try:
+            delivery = self._unsettled.pop()
+        except IndexError:
+            raise SettledError(f"delivery {self.raw.number} is already settled: settle it exactly once") from None
+        self._loop.call_soon_threadsafe(action, delivery)

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from enum import IntEnum
+from functools import lru_cache
 from typing import NamedTuple
 
 import grpc
@@ -26,6 +27,7 @@ class Endpoint(NamedTuple):
     stub: StoreServiceStub
     address: str
     """The address from a redirect; empty for the bootstrap address."""
+    channel: ClientChannel | None = None
 
 
 class Redirect(IntEnum):
@@ -48,10 +50,17 @@ class PrimaryRoute:
         self._primary: ClientChannel | None = None
         self._address = ""
         self._closed = False
+        self._stub = lru_cache(maxsize=1)(_stub)
 
     def endpoint(self) -> Endpoint:
         """Return the endpoint for the next call. Make it inside `cut_off`: another failure may close the channel."""
-        return Endpoint(_stub((self._primary or self._bootstrap).get()), self._address)
+        channel = self.channel
+        return Endpoint(self._stub(channel.get()), self._address, channel)
+
+    @property
+    def channel(self) -> ClientChannel:
+        """The channel that the next call will use."""
+        return self._primary or self._bootstrap
 
     async def failed(self, error: AioRpcError, endpoint: Endpoint) -> Redirect:
         """Update the route after a failed call, and return where to retry. Raises `ClosedError` after `close`."""

@@ -4,24 +4,27 @@ import asyncio
 import heapq
 from bisect import bisect_right
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import accumulate, count
 from secrets import token_hex
 from types import TracebackType
 from typing import Any, NamedTuple, Self, TypeVar
 
 import grpc
-import structlog
+from google.protobuf.message import DecodeError
 from grpc.aio import AioRpcError
 
-from forebay.client.errors import ClosedError, OversizedError, ProtocolError, not_kept
+from forebay.client.errors import ClosedError, OversizedError, ProtocolError, not_stored
 from forebay.client.retrying import StreamRetry
 from forebay.client.settings import PublishSettings
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
-from forebay.client.tally import PublishTally
+from forebay.client.tally import PublishCounts
+from forebay.library_log import LibraryLogger
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock, protowire
+from forebay.runtime.arguments import MAX_UINT64, as_integer, as_name
+from forebay.runtime.cancellation import is_cancelled
 
 M = TypeVar("M")
 Call = grpc.aio.StreamStreamCall[Any, pb.PublishResponse]
@@ -29,7 +32,7 @@ Call = grpc.aio.StreamStreamCall[Any, pb.PublishResponse]
 CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to end the stream."""
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 STORED_OUTCOMES = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
@@ -48,6 +51,7 @@ class ConfirmWaiters:
         """Number of messages that were not stored and whose outcome no waiter claimed."""
         self._first: pb.Confirm | None = None
         """The confirm of the first such message."""
+        self._first_address = ""
 
     def wait_for_outcome(self, number: int) -> Waiter:
         """Return a future for a message's confirm. The caller is responsible for handling a failure."""
@@ -62,8 +66,8 @@ class ConfirmWaiters:
         heapq.heappush(self._waiting, (number, next(self._order), claims, waiter))
         return waiter
 
-    def confirm(self, confirm: pb.Confirm) -> None:
-        """Resolve the waiters for a confirmed range."""
+    def confirm(self, confirm: pb.Confirm, address: str = "") -> None:
+        """Resolve the waiters for a confirmed range. `address` is that of its first message, if it was not stored."""
         claimed = 0
         while self._waiting and self._waiting[0][0] < confirm.first + confirm.count:
             _, _, claims, waiter = heapq.heappop(self._waiting)
@@ -72,7 +76,8 @@ class ConfirmWaiters:
                 waiter.set_result(confirm if claims else None)
         if confirm.outcome not in STORED_OUTCOMES and claimed < confirm.count:
             self._failed += confirm.count - claimed
-            self._first = self._first or confirm
+            if self._first is None:
+                self._first, self._first_address = confirm, address
 
     def fail(self, error: Exception) -> None:
         """Fail all waiters."""
@@ -82,16 +87,18 @@ class ConfirmWaiters:
         self._waiting.clear()
 
     def raise_if_failed(self) -> None:
-        """Raise `NotKeptError` if any unclaimed message has failed since the last call."""
+        """Raise `NotStoredError` if any unclaimed message has failed since the last call."""
         failed, first = self._failed, self._first
         self._failed, self._first = 0, None
         if first is not None:
-            raise not_kept(failed, first)
+            raise not_stored(failed, first, self._first_address)
 
 
 MESSAGES = pb.PublishRequest.DESCRIPTOR.fields_by_name["messages"].number
 MAX_MESSAGE_BYTES = 64 << 20
 """The highest `messages.maxSize` of any store. Sending more could break the stream that other messages share."""
+MAX_BATCH_BYTES = 16 << 20
+"""Keeps a request within gRPC's limit, whatever `PublishSettings.batch_bytes` is."""
 
 
 class Request(NamedTuple):
@@ -142,7 +149,7 @@ class PublishWindow:
     @property
     def full(self) -> bool:
         """Whether the window has reached a limit."""
-        return len(self) >= self._settings.window_messages or self.size_bytes >= self._settings.window_octets
+        return len(self) >= self._settings.window_messages or self.size_bytes >= self._settings.window_bytes
 
     @property
     def ready(self) -> bool:
@@ -180,11 +187,21 @@ class PublishWindow:
 
     def _build_request(self) -> Request:
         totals = list(accumulate(map(len, self._waiting[: self._settings.batch_messages])))
-        count = max(1, bisect_right(totals, self._settings.batch_octets))
+        count = max(1, bisect_right(totals, min(self._settings.batch_bytes, MAX_BATCH_BYTES)))
         request = Request(self._next_unbatched, self._waiting[:count], totals[count - 1])
         del self._waiting[:count]
         self._next_unbatched += count
         return request
+
+    def oldest_address(self) -> str:
+        """Return the address of the first message without an outcome; empty if it is unknown."""
+        if not self._requests:
+            return ""
+        request = self._requests[0]
+        try:
+            return pb.Message.FromString(request.contents[self.settled - request.first]).address
+        except DecodeError:
+            return ""
 
     def settle(self, confirm: pb.Confirm) -> None:
         """Release confirmed messages. Raises `ProtocolError` for an unknown outcome or an out-of-order confirm."""
@@ -228,19 +245,20 @@ class Publisher:
         clock: Clock | None = None,
     ) -> None:
         """See `Store.publisher` for the arguments."""
-        self.name = name or token_hex(8)
-        self.tally = PublishTally()
+        self.name = as_name("name", name) or token_hex(8)
+        self.counts = PublishCounts()
         """Counts of the outcomes received so far."""
+        self.tally = self.counts  # its former name
         self.blocked = ""
         """The reason why the store currently blocks publishing; empty if it does not."""
         self._route = route
         self._settings = settings or PublishSettings()
-        self._window = PublishWindow(self._settings, first)
+        self._window = PublishWindow(self._settings, as_integer("first", first, 0, MAX_UINT64))
         self._yielded_at = first
         """Number of the last message after which `send` let the stream run."""
         self._confirmations = ConfirmWaiters()
         self._retrying = StreamRetry(
-            "publishing", self._settings.backoff, self._settings.patience, clock or SystemClock()
+            "publishing", self._settings.backoff, self._settings.retry_timeout, clock or SystemClock()
         )
         self._has_work = asyncio.Event()
         self._has_capacity = asyncio.Event()
@@ -266,12 +284,21 @@ class Publisher:
         """Whether the publisher has failed or is closed."""
         return self._ending or (self._running is not None and self._running.done())
 
+    @property
+    def next_number(self) -> int:
+        """The sequence number that the next message will get."""
+        return self._window.next
+
+    def _is_usable(self) -> bool:
+        """Return whether the publisher is running on the caller's event loop."""
+        return not self.over and self._running is not None and self._running.get_loop() is asyncio.get_running_loop()
+
     def start(self) -> None:
         """Start the stream. `async with` calls this."""
         self._running = asyncio.get_running_loop().create_task(self._run(), name="publisher")
         self._running.add_done_callback(self._ended)
 
-    async def send(self, messages: Sequence[pb.Message]) -> int:
+    async def send(self, messages: Iterable[pb.Message]) -> int:
         """Queue messages for sending, waiting only while the unconfirmed window is full.
 
         They are batched automatically. Use `settled` or `flush` to wait for their outcomes. If the call is cancelled,
@@ -284,11 +311,15 @@ class Publisher:
             The sequence number of the last message.
 
         Raises:
-            NotKeptError: A message exceeds 64 MiB, which no store accepts. Earlier messages are sent, later ones are
+            NotStoredError: A message exceeds 64 MiB, which no store accepts. Earlier messages are sent, later ones are
                 not, and the publisher stays usable.
             ServiceError: The stream failed permanently.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
+        if not isinstance(messages, list):
+            if isinstance(messages, pb.Message):
+                raise TypeError("messages is a single message: put it into a list, or call `publish`")
+            messages = list(messages)
         return await self._send(messages, self._window.add)
 
     async def send_serialised(self, contents: Sequence[bytes]) -> int:
@@ -301,7 +332,7 @@ class Publisher:
             The sequence number of the last message.
 
         Raises:
-            NotKeptError: A message exceeds 64 MiB.
+            NotStoredError: A message exceeds 64 MiB.
             ServiceError: The stream failed permanently, e.g. because a message is malformed.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
@@ -330,7 +361,7 @@ class Publisher:
             `OUTCOME_CONFIRMED` or `OUTCOME_DUPLICATE`.
 
         Raises:
-            NotKeptError: The message was unrouted or refused.
+            NotStoredError: The message was unrouted or refused.
             ServiceError: The stream failed permanently.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
@@ -340,7 +371,7 @@ class Publisher:
         confirm = await waiter
         assert confirm is not None  # noqa: S101 - guaranteed by `wait_for_outcome`
         if confirm.outcome not in STORED_OUTCOMES:
-            raise not_kept(1, confirm)
+            raise not_stored(1, confirm, message.address)
         return confirm.outcome
 
     async def settled(self, number: int) -> None:
@@ -361,7 +392,7 @@ class Publisher:
         """Wait until every message has an outcome.
 
         Raises:
-            NotKeptError: A message passed to `send` since the last flush was unrouted or refused.
+            NotStoredError: A message passed to `send` since the last flush was unrouted or refused.
             ServiceError: The stream failed permanently.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
@@ -374,7 +405,7 @@ class Publisher:
             return
         self._ending = True
         self._has_work.set()
-        if not self._window and not self._running.done():
+        if not self._window and not self._running.done() and not self._retrying.failures and not is_cancelled():
             await asyncio.wait([self._running], timeout=CLOSE_SECONDS)
         self._running.cancel()
         await asyncio.gather(self._running, return_exceptions=True)
@@ -408,7 +439,7 @@ class Publisher:
                 self._window.rewind()
                 self.blocked = ""  # A new stream reports a block, but not the lack of one.
                 redirect = await self._route.failed(error, endpoint)
-                await self._retrying.wait_after(error, led=redirect is Redirect.PRIMARY)
+                await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
 
     async def _stream(self, stub: StoreServiceStub) -> None:
         """Run one Publish stream until it ends."""
@@ -439,10 +470,12 @@ class Publisher:
         self._retrying.heard()
         if response.HasField("blocked"):
             self.blocked = response.blocked
+            self._route.channel.problem = f"publishing is blocked: {self.blocked}" if self.blocked else ""
             log.warning("publishing is blocked" if self.blocked else "publishing resumed", reason=self.blocked)
         for confirm in response.confirms:
+            address = "" if confirm.outcome in STORED_OUTCOMES else self._window.oldest_address()
             self._window.settle(confirm)
-            self.tally.count(confirm)
-            self._confirmations.confirm(confirm)
+            self.counts.count(confirm)
+            self._confirmations.confirm(confirm, address)
         if not self._window.full:
             self._has_capacity.set()

@@ -1,21 +1,26 @@
 """Runs an asyncio client on a background thread, and lets any other thread wait for its calls."""
 
 import asyncio
+import math
 import os
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import CancelledError
-from pathlib import Path
 from typing import Generic, Self, TypeVar
 
+from forebay.client.channels import parse_target
 from forebay.client.errors import ClientError, ClosedError
 from forebay.runtime import DeadlineExceededError
+from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
 from forebay.runtime.closing import Closing
+from forebay.runtime.process_checks import check_native_threads, check_not_forked
 
 C = TypeVar("C", bound=Closing)
 T = TypeVar("T")
 
 DEFAULT_TIMEOUT = 30.0
+TIMEOUT_REMEDY = "check that the service is running, or raise the client's timeout"
 PAGE_ITEMS = 100
 CHUNK_ITEMS = 1024
 CHUNK_BYTES = 8 * 1024**2
@@ -30,24 +35,26 @@ class BackgroundLoop:
         self._pid = 0
 
     def get(self) -> asyncio.AbstractEventLoop:
-        """Return the loop. Raises `ClientError` in a process that was forked after the loop started."""
+        """Return the loop. Raises `ClientError` under gevent, or in a process that was forked after it started."""
         if self._loop is None:
+            check_native_threads()
             with self._lock:
                 if self._loop is None:
                     loop, self._pid = asyncio.new_event_loop(), os.getpid()
                     threading.Thread(target=loop.run_forever, name="forebay-client", daemon=True).start()
                     self._loop = loop
-        if self._pid != os.getpid():
-            raise ClientError(
-                "this process was forked after a Forebay client made a call, and gRPC does not survive that: "
-                "make the first call after the fork, or start processes with the spawn method"
-            )
+        check_not_forked(self._pid)
         return self._loop
 
-    def run(self, call: Callable[[], Awaitable[T]], timeout: float | None) -> T:
-        """Await `call()` on the loop and return its result. Raises `DeadlineExceededError` after `timeout` seconds."""
+    def run(self, call: Callable[[], Awaitable[T]], timeout: float | None, context: Callable[[], str] = str) -> T:
+        """Await `call()` on the loop and return its result.
+
+        Raises `DeadlineExceededError` after `timeout` seconds, with the text from `context`.
+        """
         loop = self.get()
-        future = asyncio.run_coroutine_threadsafe(_with_timeout(call, timeout), loop)
+        if asyncio._get_running_loop() is loop:
+            raise ClientError("a blocking client was called from its own event loop: use the asyncio client here")
+        future = asyncio.run_coroutine_threadsafe(_with_timeout(call, timeout, context), loop)
         try:
             return future.result()
         except CancelledError:
@@ -59,35 +66,41 @@ class BackgroundLoop:
 LOOP = BackgroundLoop()
 
 
-async def _with_timeout(call: Callable[[], Awaitable[T]], seconds: float | None) -> T:
+async def _with_timeout(call: Callable[[], Awaitable[T]], seconds: float | None, context: Callable[[], str]) -> T:
     try:
-        async with asyncio.timeout(seconds):
+        async with asyncio.timeout(None if seconds == math.inf else seconds):
             return await call()
     except TimeoutError:
         raise DeadlineExceededError(
-            f"no result within {seconds:g} s, so the call may or may not take effect: "
-            "check that the service is running, or raise the client's timeout"
+            f"no result within {seconds:g} s, so the call may or may not take effect: {context() or TIMEOUT_REMEDY}"
         ) from None
 
 
-class SyncClient(Generic[C]):
-    """Base class of the blocking clients. It creates the asyncio client on the first call."""
+class SyncClient(ABC, Generic[C]):
+    """Base class of the blocking clients. It creates the asyncio client on the first call, and can be pickled."""
 
-    _connect: Callable[[str, Path | None], C]
-
-    def __init__(self, address: str, tls: Path | None = None, *, timeout: float | None = DEFAULT_TIMEOUT) -> None:
+    def __init__(
+        self, address: str, tls: Directory | None = None, *, timeout: Seconds | None = DEFAULT_TIMEOUT
+    ) -> None:
         """Create a client. It starts no thread or connection until its first call, so it may be created before a fork.
 
         Args:
             address: `host:port` or `unix:/path`.
             tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
             timeout: Seconds after which a call raises `DeadlineExceededError`. None means no limit of its own.
+
+        Raises:
+            AddressError: The address is malformed.
         """
+        parse_target(address)
         self._address = address
-        self._tls = Path(tls) if tls else None
-        self._timeout = timeout
+        self._tls = as_tls_directory(tls)
+        self._timeout = None if timeout is None else as_seconds("timeout", timeout)
         self._client: C | None = None
         self._closed = False
+
+    def __getstate__(self) -> dict[str, object]:
+        return vars(self) | {"_client": None}
 
     def __enter__(self) -> Self:
         return self
@@ -102,14 +115,29 @@ class SyncClient(Generic[C]):
             LOOP.run(self._client.close, None)
 
     def _call(self, call: Callable[[C], Awaitable[T]]) -> T:
-        return LOOP.run(lambda: call(self._connected()), self._timeout)
+        return self._run(lambda: call(self._connected()))
+
+    def _run(self, call: Callable[[], Awaitable[T]]) -> T:
+        return LOOP.run(call, self._timeout, self._describe_timeout)
+
+    def _describe_timeout(self) -> str:
+        problem = (self._problem(self._client) if self._client else "") or TIMEOUT_REMEDY
+        return problem if self._address in problem else f"{problem} (service at {self._address})"
+
+    @abstractmethod
+    def _connect(self) -> C:
+        """Create the asyncio client."""
+
+    @abstractmethod
+    def _problem(self, client: C) -> str:
+        """Return why the client's calls are waiting, if that is known."""
 
     def _connected(self) -> C:
         # Only the loop's thread runs this, so it needs no lock.
         if self._closed:
             raise ClosedError("the client is closed: create another")
         if self._client is None:
-            self._client = self._connect(self._address, self._tls)
+            self._client = self._connect()
         return self._client
 
     def _iterate(self, start: Callable[[C], AsyncIterator[T]]) -> Iterator[T]:

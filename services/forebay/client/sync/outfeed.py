@@ -4,7 +4,9 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from forebay.client.errors import ArticleTooLargeError
+from forebay.client.outfeed.article_batcher import check_articles
 from forebay.client.outfeed.client import OutfeedClient
+from forebay.client.settings import OfferSettings
 from forebay.client.sync.background import SyncClient, chunks
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
@@ -18,15 +20,20 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
             [verdict] = outfeed.offer([article])
     """
 
-    _connect = staticmethod(OutfeedClient.connect)
+    def _connect(self) -> OutfeedClient:
+        return OutfeedClient.connect(self._address, self._tls)
 
-    def offer(self, articles: Iterable[bytes]) -> list[pb.Verdict]:
+    def _problem(self, client: OutfeedClient) -> str:
+        return client._channel.problem
+
+    def offer(self, articles: Iterable[bytes], settings: OfferSettings | None = None) -> list[pb.Verdict]:
         """Offer articles and wait for their verdicts. The timeout applies to each chunk of up to 1,024 articles.
 
         After an error, offer all of them again: the service deduplicates by message ID.
 
         Args:
             articles: RFC 5536 articles, with CRLF line endings and no dot-stuffing.
+            settings: Batch sizes and retry behavior.
 
         Returns:
             Runs of verdicts, in order. Articles are numbered from 0.
@@ -36,8 +43,8 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
         """
         verdicts: list[pb.Verdict] = []
         first = 0
-        for chunk in chunks(articles, len):
-            verdicts += self._call(partial(_offer, chunk, first))
+        for chunk in chunks(check_articles(articles), len):
+            verdicts += self._call(partial(_offer, chunk, first, settings))
             first += len(chunk)
         return verdicts
 
@@ -66,9 +73,11 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
         return self._call(lambda client: client.replay(peer, *message_ids, reason=reason))
 
 
-async def _offer(articles: list[bytes], first: int, client: OutfeedClient) -> list[pb.Verdict]:
+async def _offer(
+    articles: list[bytes], first: int, settings: OfferSettings | None, client: OutfeedClient
+) -> list[pb.Verdict]:
     try:
-        verdicts = [verdict async for verdict in client.offer(articles)]
+        verdicts = [verdict async for verdict in client.offer(articles, settings)]
     except ArticleTooLargeError as error:
         raise ArticleTooLargeError(first + error.number, error.size, error.limit) from None
     for verdict in verdicts:

@@ -1,64 +1,53 @@
 """The blocking client for the store service."""
 
 import asyncio
+import atexit
+import math
 import threading
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Self
 
-from forebay.client.errors import SettledError
+from forebay.client.errors import ClientError
+from forebay.client.settings import ConsumeSettings, PublishSettings
 from forebay.client.store.client import DEFAULT_PREFETCH, Store
 from forebay.client.store.consumer import Consumer
-from forebay.client.store.delivery import Delivery
+from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.publisher import Publisher
-from forebay.client.sync.background import LOOP, SyncClient, chunks
+from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient, chunks
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
+
+_OPEN_CONSUMERS: set["SyncConsumer"] = set()
 
 
-class SyncDelivery(Delivery):
+class SyncDelivery(ThreadSafeDelivery):
     """A `Delivery` that any thread may settle."""
 
-    __slots__ = ("_unsettled",)
+    __slots__ = ()
 
     def __init__(self, delivery: Delivery) -> None:
-        super().__init__(delivery.raw, None)
-        self._unsettled = [delivery]
-        """Holds the delivery until it is settled. `pop` is atomic, so only one thread can settle it."""
-
-    def ack(self) -> None:
-        """Acknowledge the message. See `Delivery.ack`."""
-        self._settle(Delivery.ack)
-
-    def requeue(self) -> None:
-        """Return the message to its queue. See `Delivery.requeue`."""
-        self._settle(Delivery.requeue)
-
-    def reject(self) -> None:
-        """Dead-letter the message. See `Delivery.reject`."""
-        self._settle(Delivery.reject)
-
-    def _settle(self, action: Callable[[Delivery], None]) -> None:
-        try:
-            delivery = self._unsettled.pop()
-        except IndexError:
-            raise SettledError(f"delivery {self.raw.number} is already settled: settle it exactly once") from None
-        LOOP.get().call_soon_threadsafe(action, delivery)
+        super().__init__(delivery, LOOP.get())
 
 
 class SyncConsumer:
     """A blocking `Consumer`. Create it with `SyncStore.consume`, and use it with `with`.
 
-    Threads that share it each receive different messages. Closing it, from any thread, ends their iteration.
+    Threads that share it each receive different messages. `stop` ends their iteration, and lets them settle the
+    messages that they hold.
     """
 
     def __init__(self, consumer: Consumer, timeout: float | None) -> None:
         """Take ownership of a started consumer."""
         self._consumer = consumer
+        consumer._handlers_share_loop = False
         self._timeout = timeout
         self._deliveries: AsyncIterator[Delivery] = aiter(consumer)
         self._receiving = asyncio.Lock()
         self._failed_flushes = 0
         self._thread = threading.local()
+        _OPEN_CONSUMERS.add(self)
 
     def __enter__(self) -> Self:
         return self
@@ -69,24 +58,25 @@ class SyncConsumer:
     def __iter__(self) -> Iterator[SyncDelivery]:
         return iter(self.receive, None)
 
-    def receive(self, timeout: float | None = None) -> SyncDelivery | None:
+    def receive(self, timeout: Seconds | None = None) -> SyncDelivery | None:
         """Wait for the next delivery.
 
         Args:
             timeout: Seconds to wait. None means no limit.
 
         Returns:
-            The delivery, or None after the timeout or once the consumer is closed.
+            The delivery, or None after the timeout or once the consumer is stopped or closed.
 
         Raises:
             ServiceError: The queue does not exist, exclusive access conflicts, or the store stayed unavailable.
         """
-        delivery = LOOP.run(partial(self._receive, timeout), None)
+        seconds = None if timeout is None else as_seconds("timeout", timeout, -math.inf)
+        delivery = LOOP.run(partial(self._receive, seconds), None)
         return SyncDelivery(delivery) if delivery else None
 
     async def _receive(self, seconds: float | None) -> Delivery | None:
         try:
-            async with asyncio.timeout(seconds), self._receiving:
+            async with asyncio.timeout(None if seconds == math.inf else seconds), self._receiving:
                 try:
                     return await anext(self._deliveries, None)
                 except BaseException:
@@ -95,6 +85,10 @@ class SyncConsumer:
                     raise
         except TimeoutError:
             return None
+
+    def stop(self) -> None:
+        """End the iteration, but keep settling until `close`. Any thread or signal handler may call it."""
+        self._consumer.stop()
 
     def flush(self) -> bool:
         """Wait until all settlements so far are durable.
@@ -113,8 +107,17 @@ class SyncConsumer:
         return self._failed_flushes
 
     def close(self) -> None:
-        """Send the pending settlements, and requeue the unsettled messages."""
+        """Send the pending settlements, and requeue the unsettled messages. Later settlements have no effect."""
+        _OPEN_CONSUMERS.discard(self)
         LOOP.run(self._consumer.close, None)
+
+
+@atexit.register
+def _close_consumers() -> None:
+    """Send the last acknowledgements of a program that never closed its consumers."""
+    with suppress(ClientError):  # A forked process cannot, and they are not its own.
+        for consumer in list(_OPEN_CONSUMERS):
+            consumer.close()
 
 
 class SyncStore(SyncClient[Store]):
@@ -129,15 +132,53 @@ class SyncStore(SyncClient[Store]):
                     order.ack()
     """
 
-    _connect = staticmethod(Store.connect)
+    def __init__(
+        self,
+        address: str,
+        tls: Directory | None = None,
+        *,
+        timeout: Seconds | None = DEFAULT_TIMEOUT,
+        retry_timeout: Seconds | None = None,
+        publish_settings: PublishSettings | None = None,
+        consume_settings: ConsumeSettings | None = None,
+    ) -> None:
+        """Create a client. It starts no thread or connection until its first call, so it may be created before a fork.
+
+        Args:
+            address: `host:port` or `unix:/path`.
+            tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+            timeout: Seconds after which a call raises `DeadlineExceededError`. None means no limit of its own.
+            retry_timeout: Seconds that publishing and consuming wait for an unavailable store. See `Store.connect`.
+            publish_settings: Settings of `publish`, and the default of `publish_many`.
+            consume_settings: The default settings of `consume`.
+
+        Raises:
+            AddressError: The address is malformed.
+        """
+        super().__init__(address, tls, timeout=timeout)
+        self._retry_timeout = None if retry_timeout is None else as_seconds("retry_timeout", retry_timeout)
+        self._publish_settings = publish_settings
+        self._consume_settings = consume_settings
+
+    def _connect(self) -> Store:
+        return Store.connect(
+            self._address,
+            self._tls,
+            retry_timeout=self._retry_timeout,
+            publish_settings=self._publish_settings,
+            consume_settings=self._consume_settings,
+        )
+
+    def _problem(self, client: Store) -> str:
+        return client.problem
 
     def publish(
         self,
         address: str,
-        body: bytes,
+        body: Body,
         *,
         headers: Mapping[str, str] | None = None,
-        ttl: float | None = None,
+        ttl: Seconds | None = None,
         priority: int = 0,
         transient: bool = False,
     ) -> None:
@@ -146,26 +187,33 @@ class SyncStore(SyncClient[Store]):
             lambda store: store.publish(address, body, headers=headers, ttl=ttl, priority=priority, transient=transient)
         )
 
-    def publish_many(self, messages: Iterable[pb.Message], name: str = "", first: int = 1) -> None:
+    def publish_many(
+        self, messages: Iterable[pb.Message], name: str = "", first: int = 1, settings: PublishSettings | None = None
+    ) -> None:
         """Publish messages in order, and wait until all are stored. The timeout applies to each chunk of up to 1,024.
 
         Args:
             messages: Messages from `make_message`.
             name: Publisher name. Repeating a failed call with the same name, `first` and messages adds no duplicates.
-            first: Sequence number of the first message.
+            first: Sequence number of the first message. To resume, pass `last_number(name) + 1`.
+            settings: Batch, window and retry settings.
 
         Raises:
-            NotKeptError: A message was unrouted or refused. The others are stored, unless it exceeds 64 MiB: that
+            NotStoredError: A message was unrouted or refused. The others are stored, unless it exceeds 64 MiB: that
                 ends the call at once.
         """
-        publisher = self._call(lambda store: store.publisher(name, first).__aenter__())
+        publisher = self._call(lambda store: store.publisher(name, first, settings).__aenter__())
         try:
             # Each is serialised as it is produced, because a generator may reuse one message object.
             for chunk in chunks(map(pb.Message.SerializeToString, messages), len):
-                LOOP.run(partial(Publisher.send_serialised, publisher, chunk), self._timeout)
-            LOOP.run(publisher.flush, self._timeout)
+                self._run(partial(Publisher.send_serialised, publisher, chunk))
+            self._run(publisher.flush)
         finally:
             LOOP.run(publisher.close, None)
+
+    def last_number(self, name: str) -> int:
+        """Return the highest number that is stored from a named publisher, or 0. See `Store.last_number`."""
+        return self._call(lambda store: store.last_number(name))
 
     def consume(
         self,
@@ -175,11 +223,14 @@ class SyncStore(SyncClient[Store]):
         consumer: str = "",
         exclusive: bool = False,
         priority: int = 0,
+        settings: ConsumeSettings | None = None,
     ) -> SyncConsumer:
         """Start consuming from a queue. See `Store.consume`."""
 
         async def start(store: Store) -> SyncConsumer:
-            stream = store.consume(queue, prefetch=prefetch, consumer=consumer, exclusive=exclusive, priority=priority)
+            stream = store.consume(
+                queue, prefetch=prefetch, consumer=consumer, exclusive=exclusive, priority=priority, settings=settings
+            )
             return SyncConsumer(await stream.__aenter__(), self._timeout)
 
         return self._call(start)

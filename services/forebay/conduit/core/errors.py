@@ -15,7 +15,11 @@ ConduitError
 
 
 class ConduitError(Exception):
-    """Base class of all errors of a conduit node."""
+    """Base class of all errors of a conduit node. They can be pickled."""
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # The default calls the constructor with the message, which most subclasses do not take.
+        return type(self).__new__, (type(self), *self.args), vars(self)
 
 
 class SettingError(ConduitError, ValueError):

@@ -173,7 +173,7 @@ class PublisherManager:
             for writer in self._writers(publisher):
                 size = publisher.encoder.size(nbytes, writer.conduit.numbers.nbytes)
                 # A sample larger than the window is fragmented and needs an empty window to start.
-                needed[writer].append(min(size, writer.conduit.settings.window_octets))
+                needed[writer].append(min(size, writer.conduit.settings.window_bytes))
         return all(writer.has_room(len(sizes), sum(sizes)) for writer, sizes in needed.items())
 
     def housekeep(self, now: float) -> None:

@@ -30,7 +30,7 @@ class NodeSettings:
     session: SessionSettings
     multicast: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
     """The multicast conduits, by number. They reach all subscribers, with or without a multicast group."""
-    unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_octets=65536))
+    unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_bytes=65536))
     """Settings of each peer's unicast conduit."""
     unicast_by_peer: Mapping[bytes, ConduitSettings] = field(default_factory=dict)
     """Overrides of `unicast`, by peer ID."""

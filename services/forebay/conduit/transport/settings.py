@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+
+from forebay.aliases import renamed
 
 if TYPE_CHECKING:
     from forebay.conduit.transport.endpoints import Endpoint
 
 
+@renamed(socket_octets="socket_bytes")
 @dataclass(frozen=True)
 class TransportSettings:
     """The addresses that a node listens on and the peers that it scouts."""
@@ -23,12 +26,15 @@ class TransportSettings:
     """TCP endpoint to listen on. If None, the node can still open outgoing connections."""
     max_streams: int = 256
     """Maximum TCP connections. Further ones are closed."""
-    socket_octets: int = 4 << 20
+    socket_bytes: int = 4 << 20
     """Requested UDP receive buffer size in bytes. The kernel may grant less."""
     peers: tuple[Endpoint, ...] = ()
     """Endpoints to scout by unicast. Host names are resolved periodically, to all of their addresses."""
     resolve_interval: float = 30.0
     """Seconds between DNS lookups, and the timeout of each."""
+
+    if TYPE_CHECKING:
+        socket_octets: int = field(default=0, kw_only=True)
 
     @property
     def group_address(self) -> tuple[str, int] | None:

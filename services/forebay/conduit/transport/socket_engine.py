@@ -59,10 +59,10 @@ class SocketEngine:
         endpoint, group = settings.listen, settings.group
         try:
             interface = settings.interface if group else None
-            self._udp = open_unicast(endpoint.host, endpoint.port, settings.socket_octets, interface)
+            self._udp = open_unicast(endpoint.host, endpoint.port, settings.socket_bytes, interface)
             self._watch(self._udp)
             if group:
-                self._watch(open_group(group.host, group.port, settings.socket_octets, settings.interface))
+                self._watch(open_group(group.host, group.port, settings.socket_bytes, settings.interface))
             if settings.streams:
                 await self._streams.listen(settings.streams)
         except BaseException:

@@ -1,5 +1,7 @@
 """Validation errors for names and messages."""
 
+from typing import Any
+
 from forebay.runtime.errors import ForebayError
 
 
@@ -20,6 +22,10 @@ class FieldTypeError(CoreError):
         )
         self.field = field
         self.value = value
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # A value of an unsupported type may not be picklable either.
+        return *super().__reduce__()[:2], vars(self) | {"value": repr(self.value)}
 
 
 class MessageTooLargeError(CoreError):

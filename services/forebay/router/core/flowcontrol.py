@@ -5,22 +5,33 @@ When the queue falls below its low watermark, the owner sends xon to all waiting
 A waiting sender repeats ntf-xon, so a lost signal only delays it.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from forebay.aliases import renamed
+from forebay.runtime.arguments import as_seconds, check_fields
 
 
+@renamed(longest_repeat="max_probe_interval")
 @dataclass(frozen=True)
 class FlowSettings:
     """Flow control timers, in seconds."""
 
     repeat: float = 0.05
     """Delay before a paused sender first repeats ntf-xon. The delay then doubles."""
-    longest_repeat: float = 1.0
+    max_probe_interval: float = 1.0
     """Maximum delay between repeats."""
     block_limit: float = 30.0
     """Time without progress after which a paused sender resumes anyway and raises an alarm.
 
     This breaks the deadlock of two threads that have filled each other's queues.
     """
+
+    if TYPE_CHECKING:
+        longest_repeat: float = field(default=0, kw_only=True)
+
+    def __post_init__(self) -> None:
+        check_fields(self, as_seconds, "repeat", "max_probe_interval", "block_limit")
 
 
 @dataclass(slots=True)
@@ -73,7 +84,7 @@ class Throttle:
         found = []
         for blocker, block in self._blocks.items():
             if block.due <= now:
-                block.interval = min(block.interval * 2, self._settings.longest_repeat)
+                block.interval = min(block.interval * 2, self._settings.max_probe_interval)
                 block.due = now + block.interval
                 found.append(blocker)
         return found

@@ -2,14 +2,17 @@
 
 from collections import deque
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import takewhile
+from typing import TYPE_CHECKING
 
+from forebay.aliases import renamed
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.confirmations import Confirmations
 from forebay.router.core.flags import CONFIRM, MULTICAST, RETRANSMITTED, SENT_ONCE
 from forebay.router.core.message import Fields, check_header, check_size, encode, encode_correlated, plain_prefix
 from forebay.router.core.skal import CONTROL_TTL
+from forebay.runtime.arguments import as_integer, as_seconds, check_fields
 
 PARCEL_MESSAGES = 1024
 PARCEL_BYTES = 256 * 1024
@@ -18,23 +21,32 @@ ALONE_BYTES = 1 << 20
 """A larger message gets its own parcel, so that neighbours cannot push it over the recipient's receive limit."""
 
 
+@renamed(window_octets="window_bytes", longest_repeat="max_probe_interval")
 @dataclass(frozen=True)
 class OutboxSettings:
     """The send window and retransmission timers for one recipient."""
 
     window_messages: int = 16_384
     """Unacknowledged messages at which the sender pauses."""
-    window_octets: int = 8 * 1024 * 1024
+    window_bytes: int = 8 * 1024 * 1024
     """Unacknowledged bytes at which the sender pauses."""
     repeat: float = 3.0
     """Seconds without a receipt before the recipient is asked what it is missing. The timeout then doubles."""
-    longest_repeat: float = 60.0
+    max_probe_interval: float = 60.0
     """Maximum seconds between those questions."""
+
+    if TYPE_CHECKING:
+        window_octets: int = field(default=0, kw_only=True)
+        longest_repeat: float = field(default=0, kw_only=True)
+
+    def __post_init__(self) -> None:
+        check_fields(self, as_integer, "window_messages", "window_bytes", low=1)
+        check_fields(self, as_seconds, "repeat", "max_probe_interval")
 
     def is_full(self, messages: int, nbytes: int, *, was_full: bool) -> bool:
         """Return whether a window is full. It stays full until half of it is free."""
         part = 2 if was_full else 1
-        return messages * part >= self.window_messages or nbytes * part >= self.window_octets
+        return messages * part >= self.window_messages or nbytes * part >= self.window_bytes
 
 
 class Chunk:
@@ -80,7 +92,7 @@ class Outbox:
         self._group = group
         self._settings = settings
         self._max_messages = max(1, min(PARCEL_MESSAGES, settings.window_messages // 4))
-        self._max_bytes = max(1, min(PARCEL_BYTES, settings.window_octets // 4))
+        self._max_bytes = max(1, min(PARCEL_BYTES, settings.window_bytes // 4))
         self._first_open = 1
         """Sequence number of the first message that is not in a chunk yet."""
         self._parts: list[bytes] = []
@@ -251,7 +263,7 @@ class Outbox:
         oldest = next(iter(self._unresolved.values()), None)
         if oldest is None or oldest.sent is None or now - max(oldest.sent, self._probed) < self._timeout:
             return None
-        self._timeout = min(self._timeout * 2, self._settings.longest_repeat)
+        self._timeout = min(self._timeout * 2, self._settings.max_probe_interval)
         self._probed = now
         *_, last = takewhile(lambda chunk: chunk.sent is not None, self._unresolved.values())
         return self._probe(last.first + last.count, oldest.ttl, 0)

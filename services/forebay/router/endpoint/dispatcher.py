@@ -4,9 +4,9 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from typing import Any, Protocol
 
-import structlog
 from google.protobuf.message import DecodeError
 
+from forebay.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import split
 from forebay.router.core.events import Crashed, Failure
@@ -28,7 +28,7 @@ from forebay.router.endpoint.thread import Thread, ThreadHost
 
 MAX_RECEIPT_COUNT = 2**32 - 1
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class DispatchHost(ThreadHost, Protocol):

@@ -1,5 +1,6 @@
 """Errors of threads and their messages. Errors returned by a router are `ServiceError`s."""
 
+from forebay.aliases import renamed
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.events import Dropped, OutcomeUnknown, Undelivered
 from forebay.runtime.errors import ClientError
@@ -48,13 +49,18 @@ def delivery_error(event: Undelivered) -> ThreadError:
     return DroppedError(event) if isinstance(event, Dropped) else OutcomeUnknownError(event)
 
 
-class OverflowingError(ThreadError):
+class SendBufferFullError(ThreadError):
     """Too many bytes to one recipient are unacknowledged, because the sender does not await `Thread.drain`.
 
     The message was not sent.
     """
 
-    def __init__(self, recipient: str, octets: int, limit: int) -> None:
+    @renamed(octets="size")
+    def __init__(self, recipient: str, size: int, limit: int) -> None:
         super().__init__(
-            f"{octets} bytes sent to {recipient} are unacknowledged (limit {limit}): await `drain` between sends"
+            f"{size} bytes sent to {recipient} are unacknowledged (limit {limit}): await `drain` between sends"
         )
+
+
+OverflowingError = SendBufferFullError
+"""Former name of `SendBufferFullError`."""

@@ -5,6 +5,7 @@ import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from functools import partial
 from inspect import isawaitable
 from typing import Any, TypeAlias, TypeVar
@@ -115,8 +116,9 @@ class BlockingThread:
         body: bytes = b"",
         fields: Fields | None = None,
         *,
-        within: float = 30.0,
+        timeout: float | timedelta = 30.0,
         balanced: bool = False,
+        within: float | None = None,  # former name of `timeout`
     ) -> Message:
         """Send a request and block until its reply arrives.
 
@@ -125,7 +127,7 @@ class BlockingThread:
             name: Message name.
             body: Payload.
             fields: Typed values by name.
-            within: Timeout in seconds.
+            timeout: Seconds to wait for the reply.
             balanced: `recipient` is a group, whose least busy member gets the request.
 
         Returns:
@@ -136,7 +138,9 @@ class BlockingThread:
             NoReplyError: The timeout expired.
         """
         self.flush()
-        return self._wait(self._thread.request(recipient, name, body, fields, within=within, balanced=balanced))
+        return self._wait(
+            self._thread.request(recipient, name, body, fields, timeout=timeout, within=within, balanced=balanced)
+        )
 
     def send_confirmed(
         self, recipient: str, name: str, body: bytes = b"", fields: Fields | None = None, *, balanced: bool = False

@@ -7,8 +7,7 @@ from inspect import iscoroutinefunction
 from types import TracebackType
 from typing import Any, Protocol, Self, cast
 
-import structlog
-
+from forebay.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import DEFAULT_DOMAIN, check_name, split
 from forebay.router.core.events import Failure
@@ -32,7 +31,7 @@ _UNHANDLED = Failure(DROP_SHUTDOWN, "the thread ended before it handled this mes
 _INTERRUPTED = Failure(OUTCOME_UNKNOWN, "the thread ended while it was handling this message")
 _REFUSED = Failure(DROP_SHUTDOWN, "the router no longer accepts the sending thread")
 
-log = structlog.stdlib.get_logger(__name__)
+log = LibraryLogger(__name__)
 
 
 class Transport(Protocol):
@@ -72,7 +71,7 @@ class BaseProcess:
         self.epoch = 0
         """Incremented on every change of `threads`."""
         self.filters = GroupFilters()
-        self.outgoing = RequestBuffer(settings.request_octets)
+        self.outgoing = RequestBuffer(settings.request_bytes)
         self.outboxes = OutboxRegistry(self.outgoing, settings.outbox)
         """The unacknowledged messages of all threads."""
         self.incoming = FreightDispatcher(self)
@@ -89,7 +88,7 @@ class BaseProcess:
         """Attach to a router.
 
         Raises:
-            ServiceError: No router accepted the process within `ProcessSettings.patience`.
+            ServiceError: No router accepted the process within `ProcessSettings.retry_timeout`.
         """
         running = self.spawn(self._attach())
         attached = asyncio.ensure_future(self._stream.attached.wait())
@@ -132,9 +131,9 @@ class BaseProcess:
 
     async def _end(self) -> None:
         """End all threads, and leave."""
-        await self._supervisor.stop(self.settings.farewell)
+        await self._supervisor.stop(self.settings.shutdown_timeout)
         try:
-            async with asyncio.timeout(self.settings.farewell):
+            async with asyncio.timeout(self.settings.shutdown_timeout):
                 await self.flush()
         except TimeoutError:
             log.warning(

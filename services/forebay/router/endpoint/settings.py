@@ -1,15 +1,19 @@
 """Settings of a `Process` and its threads."""
 
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
+from forebay.aliases import renamed
 from forebay.router.core.flowcontrol import FlowSettings
 from forebay.router.core.outbox import OutboxSettings
 from forebay.router.core.threadqueue import QueueLimits
 from forebay.runtime import BackoffSettings
+from forebay.runtime.arguments import as_integer, as_seconds, check_fields
 
 MEBIBYTE = 1024 * 1024
 
 
+@renamed(most_octets="max_bytes", request_octets="request_bytes", patience="retry_timeout", farewell="shutdown_timeout")
 @dataclass(frozen=True)
 class ProcessSettings:
     """Settings of a process. All times are in seconds."""
@@ -20,24 +24,30 @@ class ProcessSettings:
     """Flow control timers."""
     outbox: OutboxSettings = field(default_factory=OutboxSettings)
     """Send window and retransmission timers, per recipient."""
-    most_octets: int = 64 * MEBIBYTE
-    """Maximum bytes that may be unsent or unacknowledged per recipient; `send` raises `OverflowingError` beyond that.
+    max_bytes: int = 64 * MEBIBYTE
+    """Maximum unsent or unacknowledged bytes per recipient; `send` raises `SendBufferFullError` beyond that.
 
     A sender that awaits `drain` never reaches this limit.
     """
-    request_octets: int = MEBIBYTE
+    request_bytes: int = MEBIBYTE
     """Target size in bytes of one gRPC request. A single message may exceed it."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.1, 2.0))
     """Delays between connection attempts. The router may ask for longer ones."""
-    patience: float = 30.0
+    retry_timeout: float = 30.0
     """Timeout for the first connection. After that, the process reconnects indefinitely."""
-    farewell: float = 10.0
+    shutdown_timeout: float = 10.0
     """Shutdown timeout, applied first to running handlers and then to outstanding receipts."""
     idle: float = 60.0
     """Time after which the state of an idle recipient is discarded."""
     prefetch: int = 64
     """Maximum unhandled messages that a thread gives to one member of a load-balanced group."""
 
+    if TYPE_CHECKING:
+        most_octets: int = field(default=0, kw_only=True)
+        request_octets: int = field(default=0, kw_only=True)
+        patience: float = field(default=0, kw_only=True)
+        farewell: float = field(default=0, kw_only=True)
+
     def __post_init__(self) -> None:
-        if self.prefetch < 1:
-            raise ValueError(f"prefetch is {self.prefetch}: use at least 1")
+        check_fields(self, as_integer, "max_bytes", "request_bytes", "prefetch", low=1)
+        check_fields(self, as_seconds, "retry_timeout", "shutdown_timeout", "idle")

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Container
+from datetime import timedelta
 from functools import partial
 from typing import Protocol
 
@@ -33,12 +34,13 @@ from forebay.router.core.skal import (
 )
 from forebay.router.core.threadqueue import QueueLimits, ThreadQueue
 from forebay.router.endpoint.balancer import Balancer
-from forebay.router.endpoint.errors import NoReplyError, OverflowingError, ThreadEndedError, delivery_error
+from forebay.router.endpoint.errors import NoReplyError, SendBufferFullError, ThreadEndedError, delivery_error
 from forebay.router.endpoint.flow_gate import FlowGate, SendWindow
 from forebay.router.endpoint.request_buffer import RequestBuffer
 from forebay.router.endpoint.settings import ProcessSettings
 from forebay.router.endpoint.settlements import Settlements
 from forebay.runtime import Clock
+from forebay.runtime.arguments import as_seconds
 
 MAX_INCARNATIONS = 2**24
 """Incarnation numbers reserved for one thread's recipients."""
@@ -157,7 +159,7 @@ class Thread:
             FieldTypeError: A field has an unsupported type.
             MessageTooLargeError: The message exceeds `MAX_MESSAGE_BYTES` and has to pass a router.
             ThreadEndedError: This thread has ended.
-            OverflowingError: Too much was sent without awaiting `drain`.
+            SendBufferFullError: Too much was sent without awaiting `drain`.
         """
         if balanced:
             return self._balance(self._recipients.balancer(recipient, name), body, fields, flags, ttl, 0)
@@ -244,7 +246,7 @@ class Thread:
             FieldTypeError: A field has an unsupported type.
             MessageTooLargeError: The message exceeds `MAX_MESSAGE_BYTES`.
             ThreadEndedError: This thread has ended.
-            OverflowingError: Too much was sent without awaiting `drain`.
+            SendBufferFullError: Too much was sent without awaiting `drain`.
         """
         return self._post(self._recipients.group(group), name, body, fields, flags | MULTICAST, ttl, 0)
 
@@ -255,10 +257,11 @@ class Thread:
         body: bytes = b"",
         fields: Fields | None = None,
         *,
-        within: float = 30.0,
+        timeout: float | timedelta = 30.0,  # noqa: ASYNC109 the request has a timer of its own
         ttl: int = DEFAULT_TTL,
         balanced: bool = False,
         urgent: bool = False,
+        within: float | None = None,  # former name of `timeout`
     ) -> Message:
         """Send a message to a thread and wait for its reply. This also raises the errors of `send`.
 
@@ -267,7 +270,7 @@ class Thread:
             name: Message name.
             body: Payload.
             fields: Typed values by name.
-            within: Timeout in seconds.
+            timeout: Seconds to wait for the reply.
             ttl: Maximum number of routers that the message may pass.
             balanced: `recipient` is a group, whose least busy member gets the request.
             urgent: Have the request handled before non-urgent messages.
@@ -279,13 +282,14 @@ class Thread:
             DroppedError: The request was dropped. Raised as soon as that is known.
             NoReplyError: The timeout expired, or (`OutcomeUnknownError`) the recipient was lost before that.
         """
+        seconds = as_seconds("timeout", timeout) if within is None else within
         balancer = self._recipients.balancer(recipient, name) if balanced else None
         if balancer:
             message_id = balancer.incarnation, balancer.next
         else:
             message_id = self._recipients.next_message_id(self._recipients.find(recipient))
         # Register before sending, because a local recipient can drop the message synchronously.
-        number, reply = self._requests.begin(message_id, within)
+        number, reply = self._requests.begin(message_id, seconds)
         flags = NOTIFY_DROP | REQUEST | (URGENT if urgent else 0)
         try:
             if balancer:
@@ -295,7 +299,7 @@ class Thread:
             return await reply
         except TimeoutError:
             address = qualified(recipient, self._process.domain)
-            raise NoReplyError(f"{address} did not reply to {name} within {within:g} s") from None
+            raise NoReplyError(f"{address} did not reply to {name} within {seconds:g} s") from None
         finally:
             self._requests.end(number)
 
@@ -410,9 +414,9 @@ class Thread:
         return marker
 
     def _check_overflow(self, window: SendWindow) -> None:
-        limit = self._process.settings.most_octets
+        limit = self._process.settings.max_bytes
         if window.full and window.nbytes > limit:
-            raise OverflowingError(window.recipient, window.nbytes, limit)
+            raise SendBufferFullError(window.recipient, window.nbytes, limit)
 
     # Groups and alarms.
 
@@ -639,7 +643,7 @@ class PendingRequests:
         self._open: dict[int, tuple[Reply, MessageId, asyncio.TimerHandle]] = {}
         self._by_id: dict[MessageId, int] = {}
 
-    def begin(self, message_id: MessageId, within: float) -> tuple[int, Reply]:
+    def begin(self, message_id: MessageId, timeout: float) -> tuple[int, Reply]:
         """Register a request, and return its correlation number and a future for the reply.
 
         The future fails with `TimeoutError` after `within` seconds. The caller must call `end`.
@@ -647,7 +651,7 @@ class PendingRequests:
         self._last = number = self._last + 1
         loop = asyncio.get_running_loop()
         reply: Reply = loop.create_future()
-        self._open[number] = reply, message_id, loop.call_later(within, _expire, reply)
+        self._open[number] = reply, message_id, loop.call_later(timeout, _expire, reply)
         self._by_id[message_id] = number
         return number, reply
 
@@ -874,7 +878,7 @@ class OutboxRegistry:
             if not outbox.multicast:
                 if inquiry := outbox.inquiry(now):
                     self._outgoing.probe(inquiry)
-            elif outbox.confirmations.overdue(now, self._settings.longest_repeat):
+            elif outbox.confirmations.overdue(now, self._settings.max_probe_interval):
                 thread.report_unconfirmed(outbox, range(outbox.transmitted), "no router has confirmed the message")
         for balancer, _ in list(self.balancers.values()):
             balancer.tick(now)

@@ -3,7 +3,6 @@
 import asyncio
 
 import pytest
-from structlog.testing import capture_logs
 
 from forebay.conduit.clients.attachments import Quota
 from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
@@ -78,16 +77,15 @@ async def test_a_program_that_is_gone_or_fails_has_nothing_to_say(two, attach):
     await eventually(lambda: attachments.usage(Quota.RESOURCES) == 1)
 
 
-async def test_an_answer_that_is_too_large_is_told_and_the_query_ends(two, attach):
+async def test_an_answer_that_is_too_large_is_told_and_the_query_ends(two, attach, caplog):
     press, oven = two
 
     async def answer(query):
         return [("/large", bytes(8 << 20))]
 
     await (await attach(press)).answer("/large", answer)
-    with capture_logs() as logs:
-        assert await asked(oven, "/large") == ([], [])
-        await eventually(lambda: [each for each in logs if each["event"] == "an answer could not be sent"])
+    assert await asked(oven, "/large") == ([], [])
+    await eventually(lambda: "an answer could not be sent" in caplog.text)
 
 
 async def test_what_cannot_be_answered_is_refused(make_node, attach):

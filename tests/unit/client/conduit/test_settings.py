@@ -37,7 +37,7 @@ def test_other_places_are_refused(text):
         pytest.param({"group": "udp/10.0.0.1:1"}, "must be a multicast address in 224", id="no group"),
         pytest.param({"group": "udp/[ff02::1]:1"}, "must be IPv4 addresses", id="group of IPv6"),
         pytest.param({"peers": ("nowhere",)}, "peers is 'nowhere'", id="peers"),
-        pytest.param({"spill_octets": 0}, "spill_octets is 0: must be greater than 0", id="spill"),
+        pytest.param({"spill_bytes": 0}, "spill_bytes is 0: must be greater than 0", id="spill"),
         pytest.param({"queue_samples": 0}, "queue_samples is 0: must be greater than 0", id="queue"),
     ],
 )

@@ -39,7 +39,7 @@ class QuietService:
 
 
 async def test_a_stream_that_hears_first_of_the_end_tells_the_attachment_why():
-    attaching = AttachmentStream(QuietService(), "test", patience=0)
+    attaching = AttachmentStream(QuietService(), "test", retry_timeout=0)
     await attaching.begin()
     attaching.cut(b"me", ENDS)
     with pytest.raises(UnavailableError, match="the service is shutting down: attach again"):
@@ -48,7 +48,7 @@ async def test_a_stream_that_hears_first_of_the_end_tells_the_attachment_why():
 
 
 async def test_what_broke_for_an_earlier_client_cuts_nothing():
-    attaching = AttachmentStream(QuietService(), "test", patience=0)
+    attaching = AttachmentStream(QuietService(), "test", retry_timeout=0)
     await attaching.begin()
     attaching.cut(b"another", ENDS)
     assert await attaching.attached() == b"me"

@@ -6,7 +6,7 @@ from forebay.client import ArticleTooLargeError, OfferSettings
 from forebay.client.outfeed.article_batcher import ArticleBatcher
 from support.common.fakeclock import settle
 
-SMALL = OfferSettings(batch_articles=3, batch_octets=10, article_octets=50)
+SMALL = OfferSettings(batch_articles=3, batch_bytes=10, article_bytes=50)
 
 
 async def drained(articles, settings=SMALL):

@@ -19,7 +19,15 @@ def test_what_users_see_is_this():
         *("QueueLimits", "FlowSettings", "OutboxSettings", "Severity"),
         *("Event", "Dropped", "OutcomeUnknown", "Crashed"),
         *("MAX_MESSAGE_BYTES", "MessageTooLargeError", "OutcomeUnknownError"),
-        *("ThreadError", "RegistrationError", "ThreadEndedError", "DroppedError", "NoReplyError", "OverflowingError"),
+        *(
+            "ThreadError",
+            "RegistrationError",
+            "ThreadEndedError",
+            "DroppedError",
+            "NoReplyError",
+            "OverflowingError",
+            "SendBufferFullError",
+        ),
         *("BadNameError", "FieldTypeError"),
         *("AddressError", "CertificateError", "ServiceError", "UnavailableError"),
     }

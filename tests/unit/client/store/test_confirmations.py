@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from forebay.client import ClosedError, NotKeptError
+from forebay.client import ClosedError, NotStoredError
 from forebay.client.store.publisher import ConfirmWaiters
 from forebay.pb.store.v1 import store_pb2 as pb
 
@@ -36,14 +36,16 @@ async def test_what_nobody_took_care_of_and_is_not_kept_is_told_once(confirmatio
     confirmations.confirm(confirm(1, 5))
     confirmations.confirm(confirm(6, 2, pb.OUTCOME_REFUSED, "the queue jobs is full"))
     confirmations.confirm(confirm(8, 1, pb.OUTCOME_UNROUTED))
-    with pytest.raises(NotKeptError, match=r"message 6 was not stored \(and 2 more like it\): the queue jobs is full"):
+    with pytest.raises(
+        NotStoredError, match=r"message 6 was not stored \(and 2 more like it\): the queue jobs is full"
+    ):
         confirmations.raise_if_failed()
     confirmations.raise_if_failed()
 
 
 async def test_an_unrouted_message_is_told_with_the_remedy(confirmations):
     confirmations.confirm(confirm(1, 1, pb.OUTCOME_UNROUTED))
-    with pytest.raises(NotKeptError, match="no queue is bound to its address: bind one"):
+    with pytest.raises(NotStoredError, match="no queue is bound to its address: bind one"):
         confirmations.raise_if_failed()
 
 
@@ -56,7 +58,7 @@ async def test_what_somebody_took_care_of_is_not_told_again(confirmations):
     waiter = confirmations.wait_for_outcome(2)
     confirmations.confirm(confirm(1, 2, pb.OUTCOME_REFUSED, "full"))
     assert waiter.result().reason == "full"
-    with pytest.raises(NotKeptError) as caught:
+    with pytest.raises(NotStoredError) as caught:
         confirmations.raise_if_failed()
     assert caught.value.count == 1
 

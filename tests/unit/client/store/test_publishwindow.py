@@ -5,7 +5,7 @@ from forebay.client.store.client import make_message
 from forebay.client.store.publisher import PublishWindow
 from forebay.pb.store.v1 import store_pb2 as pb
 
-SETTINGS = PublishSettings(batch_messages=3, batch_octets=1000, window_messages=10, window_octets=5000)
+SETTINGS = PublishSettings(batch_messages=3, batch_bytes=1000, window_messages=10, window_bytes=5000)
 
 
 def messages(*bodies):

@@ -12,7 +12,7 @@ from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.messages import AckNack, Data, Synch
 from forebay.congestion import CongestionController
 
-SETTINGS = ConduitSettings(window_octets=400, window_samples=20, latency_budget=0.0, mtu=100)
+SETTINGS = ConduitSettings(window_bytes=400, window_samples=20, latency_budget=0.0, mtu=100)
 RELIABLE = SampleEncoder(1, reliable=True)
 UNRELIABLE = SampleEncoder(1, reliable=False)
 
@@ -287,7 +287,7 @@ def test_synchs_wait_for_the_measured_round_trip():
 
 
 def test_no_more_than_the_congestion_window_is_sent():
-    sender = Sender(settings=ConduitSettings(window_octets=100_000, mtu=1200))
+    sender = Sender(settings=ConduitSettings(window_bytes=100_000, mtu=1200))
     assert sender.write(50, size=1190) == 50
     assert 4 <= len(sender.take()) <= 11
     assert sender.take() == []
@@ -339,7 +339,7 @@ def test_numbers_wrap():
     ("settings", "size", "limit", "name"),
     [
         pytest.param(SETTINGS, 96, 100, "mtu", id="a datagram"),
-        pytest.param(replace(SETTINGS, window_octets=50), 48, 50, "window_octets", id="the window"),
+        pytest.param(replace(SETTINGS, window_bytes=50), 48, 50, "window_bytes", id="the window"),
     ],
 )
 def test_a_sample_beyond_a_limit_is_an_error_that_names_it(settings, size, limit, name):

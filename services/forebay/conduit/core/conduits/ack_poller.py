@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from forebay.congestion import CongestionController
 
 REQUESTS_PER_WINDOW = 4
-"""Number of acknowledgements requested while sending `window_octets`."""
+"""Number of acknowledgements requested while sending `window_bytes`."""
 MAX_REQUEST_DELAY = 0.010
 """Seconds for which a sent datagram may go without a request. It is well within the retransmission timeout."""
 ROUND_TRIPS = 1.5
@@ -48,7 +48,7 @@ class AckPoller:
         settings, rtt = self._settings, self._path.rtt
         # Not the smoothed time: it includes this wait whenever an acknowledgement was lost, and would escalate.
         first = max(settings.synch_interval, ROUND_TRIPS * rtt.minimum if rtt.measured else 0.0)
-        due = self._quiet_since + max(first, min(first * 2.0**self._doublings, settings.synch_longest))
+        due = self._quiet_since + max(first, min(first * 2.0**self._doublings, settings.max_synch_interval))
         return min(due, self._sent_at + settings.synch_interval) if self._unasked else due
 
     def sent(self, size: int, now: float, *, last: bool, limited: bool) -> bool:
@@ -61,7 +61,7 @@ class AckPoller:
         self._sent_at = now
         if (
             limited
-            or self._unasked * REQUESTS_PER_WINDOW >= settings.window_octets
+            or self._unasked * REQUESTS_PER_WINDOW >= settings.window_bytes
             or now - self._asked_at >= MAX_REQUEST_DELAY
             or (last and settings.synch_interval > MAX_REQUEST_DELAY)
         ):

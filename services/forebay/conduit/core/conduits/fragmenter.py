@@ -41,7 +41,7 @@ class Fragmenter:
         """Maximum payload size of a fragmented sample; 0 if fragmentation is unavailable."""
         self.end = end
         """Sequence number after the last fragment so far."""
-        self._limit, self._name = min((settings.mtu - marker, "mtu"), (settings.window_octets, "window_octets"))
+        self._limit, self._name = min((settings.mtu - marker, "mtu"), (settings.window_bytes, "window_bytes"))
         self._numbers = numbers
         self._own_limit = own_limit
         self._peer_limits: dict[int, int] = {}

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
+from forebay.aliases import renamed
 from forebay.conduit.core.errors import SettingError
 
 HEADER_BYTES = 12
@@ -16,16 +18,17 @@ GROWN_WINDOW_OCTETS = 4 << 20
 GROWN_WINDOW_SAMPLES = 1 << 16
 
 
+@renamed(window_octets="window_bytes", max_window_octets="max_window_bytes", synch_longest="max_synch_interval")
 @dataclass(frozen=True)
 class ConduitSettings:
     """Send and receive settings of one conduit. Times are in seconds."""
 
-    window_octets: int = DEFAULT_WINDOW_OCTETS
+    window_bytes: int = DEFAULT_WINDOW_OCTETS
     """Maximum unacknowledged bytes, including sample headers. In a growing window, only unsent bytes count."""
     window_samples: int = DEFAULT_WINDOW_SAMPLES
     """Maximum unacknowledged samples of a fixed window. Must be less than half the sequence number range."""
     drain_to: float = 0.0
-    """Fraction of `window_octets` that a full window must drain to before it accepts samples again; 0 means empty."""
+    """Fraction of `window_bytes` that a full window must drain to before it accepts samples again; 0 means empty."""
     latency_budget: float = 0.010
     """Maximum time that a sample waits to share a datagram; 0 never waits, and infinity waits for a flush."""
     mtu: int = 1472
@@ -38,7 +41,7 @@ class ConduitSettings:
     """
     synch_interval: float = 0.010
     """Minimum delay before a SYNCH when sent samples are not acknowledged. It rises with the round-trip time."""
-    synch_longest: float = 1.0
+    max_synch_interval: float = 1.0
     """Maximum SYNCH interval after backoff."""
     round_trip: float = 0.001
     """Minimum time between repeated requests for a sample, and their answers. The measured round trip may be longer."""
@@ -47,19 +50,24 @@ class ConduitSettings:
 
     From the default upwards, the buffer holds the whole window of a peer with selective acknowledgements.
     """
-    max_window_octets: int | None = None
+    max_window_bytes: int | None = None
     """Size to which the window may grow towards a peer with selective acknowledgements.
 
-    If None, it is 4 MiB, unless `window_octets` or `window_samples` is below its default: then the window is fixed.
+    If None, it is 4 MiB, unless `window_bytes` or `window_samples` is below its default: then the window is fixed.
     """
+
+    if TYPE_CHECKING:
+        window_octets: int = field(default=0, kw_only=True)
+        max_window_octets: int | None = field(default=0, kw_only=True)
+        synch_longest: float = field(default=0, kw_only=True)
 
     @property
     def growth_limit(self) -> int:
         """Size in bytes to which the window may grow."""
-        if self.max_window_octets is not None:
-            return self.max_window_octets
-        small = self.window_octets < DEFAULT_WINDOW_OCTETS or self.window_samples < DEFAULT_WINDOW_SAMPLES
-        return self.window_octets if small else max(self.window_octets, GROWN_WINDOW_OCTETS)
+        if self.max_window_bytes is not None:
+            return self.max_window_bytes
+        small = self.window_bytes < DEFAULT_WINDOW_OCTETS or self.window_samples < DEFAULT_WINDOW_SAMPLES
+        return self.window_bytes if small else max(self.window_bytes, GROWN_WINDOW_OCTETS)
 
     def __post_init__(self) -> None:
         half = 1 << (self.number_bits - 1)
@@ -75,11 +83,11 @@ class ConduitSettings:
                 f"reorder_samples is {self.reorder_samples}: must be between 0 and {half - 1} with "
                 f"{self.number_bits}-bit sequence numbers"
             )
-        if self.window_octets < 1:
-            raise SettingError(f"window_octets is {self.window_octets}: must be at least 1")
-        if self.growth_limit < self.window_octets:
+        if self.window_bytes < 1:
+            raise SettingError(f"window_bytes is {self.window_bytes}: must be at least 1")
+        if self.growth_limit < self.window_bytes:
             raise SettingError(
-                f"max_window_octets is {self.max_window_octets}: must be at least window_octets ({self.window_octets})"
+                f"max_window_bytes is {self.max_window_bytes}: must be at least window_bytes ({self.window_bytes})"
             )
         if self.mtu <= HEADER_BYTES:
             raise SettingError(f"mtu is {self.mtu}: must be greater than {HEADER_BYTES} bytes")

@@ -461,6 +461,6 @@ class TransmitConduit:
 
 def _new_window(settings: ConduitSettings, numbers: SequenceSpace, first: int, *, selective: bool) -> TransmitWindow:
     samples, grow_to = min(settings.window_samples, numbers.half - 1), 0
-    if selective and settings.growth_limit > settings.window_octets:
+    if selective and settings.growth_limit > settings.window_bytes:
         samples, grow_to = max(samples, min(GROWN_WINDOW_SAMPLES, numbers.half * 3 // 4)), settings.growth_limit
-    return TransmitWindow(settings.window_octets, samples, first, settings.drain_to, grow_to)
+    return TransmitWindow(settings.window_bytes, samples, first, settings.drain_to, grow_to)

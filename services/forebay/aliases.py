@@ -1,0 +1,41 @@
+"""Keeps the former names of arguments and dataclass fields working."""
+
+from collections.abc import Callable
+from dataclasses import is_dataclass
+from functools import wraps
+from operator import attrgetter
+from typing import Any, TypeVar
+
+T = TypeVar("T", bound=Callable[..., Any])
+
+
+def renamed(**names: str) -> Callable[[T], T]:
+    """Accept former keywords in a function or dataclass, given as `former="current"`.
+
+    A dataclass also gets a read-only attribute for each. It can declare them to type checkers as keyword-only fields
+    under `if TYPE_CHECKING`.
+    """
+
+    def decorate(target: Any) -> Any:
+        if not is_dataclass(target):
+            return _accepting(target, names, overrides=False)
+        # `dataclasses.replace` passes every current field, besides the former name that its caller gave.
+        target.__init__ = _accepting(target.__init__, names, overrides=True)  # type: ignore[method-assign, misc]
+        for former, current in names.items():
+            setattr(target, former, property(attrgetter(current), doc=f"Former name of `{current}`."))
+        return target
+
+    return decorate
+
+
+def _accepting(function: Callable[..., Any], names: dict[str, str], *, overrides: bool) -> Callable[..., Any]:
+    @wraps(function)
+    def call(*arguments: Any, **keywords: Any) -> Any:
+        for former in names.keys() & keywords.keys():
+            if names[former] in keywords and not overrides:
+                raise TypeError(f"{former} is the former name of {names[former]}: give only {names[former]}")
+            keywords[names[former]] = keywords.pop(former)
+        return function(*arguments, **keywords)
+
+    vars(call)["former_names"] = names
+    return call

@@ -1,0 +1,151 @@
+"""Runs a handler on the messages of a queue, and settles them according to its outcome."""
+
+import asyncio
+import inspect
+from collections.abc import Callable
+from functools import partial
+from types import TracebackType
+from typing import Self
+
+from forebay.client.errors import ClosedError
+from forebay.client.store.consumer import Consumer
+from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
+from forebay.client.store.handler_threads import HandlerThreads
+from forebay.library_log import LibraryLogger
+from forebay.runtime.cancellation import is_cancelled
+
+Handler = Callable[[Delivery], object]
+"""A plain or async function that processes one delivery."""
+
+QUICK_RETRIES = 10
+SLOW_RETRY_SECONDS = 1.0
+"""Pause before requeuing a message that has failed more often than `QUICK_RETRIES`, so that it cannot spin."""
+
+log = LibraryLogger(__name__)
+
+
+class Worker:
+    """Runs a handler on a queue. Create it with `Store.worker`.
+
+    A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has settled it.
+    `async with` runs the worker in the background, and stops it gracefully on exit.
+    """
+
+    def __init__(self, consumer: Consumer, handler: Handler, concurrency: int, shutdown_timeout: float | None) -> None:
+        """Take ownership of a consumer that has not been started."""
+        if not callable(handler) or inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+            raise TypeError(f"handler is {handler!r}: use a plain or async function that takes a delivery")
+        self._consumer = consumer
+        self._handler = handler
+        self._threads = None if is_async(handler) else HandlerThreads()
+        self._concurrency = concurrency
+        self._shutdown_timeout = shutdown_timeout
+        self._jobs: set[asyncio.Task[None]] = set()
+        self._wakeup = asyncio.Event()
+        """Set when a job ends or the worker is stopped."""
+        self._stopped = False
+        self._exit: BaseException | None = None
+        """A `SystemExit` or the like from a handler."""
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._background: asyncio.Task[None]
+
+    async def __aenter__(self) -> Self:
+        self._background = asyncio.get_running_loop().create_task(self._run_logged(), name="worker")
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self.stop()
+        await self._background
+
+    async def run(self) -> None:
+        """Handle messages until `stop`. Cancelling this call cancels async handlers, and requeues all jobs in hand.
+
+        Raises:
+            ServiceError: The queue does not exist, access is denied, or the store stayed unavailable. The jobs in
+                hand are finished first.
+        """
+        if self._loop is not None:
+            raise ClosedError("a worker runs only once: create another")
+        self._loop = asyncio.get_running_loop()
+        async with self._consumer:
+            try:
+                await self._dispatch()
+            finally:
+                await self._finish_jobs()
+        if self._exit is not None:
+            raise self._exit
+
+    def stop(self) -> None:
+        """Take no more messages, and let `run` return once the jobs in hand are done. Any thread may call it."""
+        self._stopped = True
+        self._consumer.stop()
+        if self._loop is not None and not self._loop.is_closed():
+            self._loop.call_soon_threadsafe(self._wakeup.set)
+
+    async def _run_logged(self) -> None:
+        try:
+            await self.run()
+        except Exception as error:
+            # Nobody awaits this task until the program ends.
+            log.error("the worker has failed", problem=str(error))
+            raise
+
+    async def _dispatch(self) -> None:
+        async for delivery in self._consumer:
+            job = asyncio.ensure_future(self._run_job(delivery))
+            self._jobs.add(job)
+            job.add_done_callback(self._job_ended)
+            # If the handler never awaits, this runs it to its end, and its acknowledgement leaves before the next.
+            await asyncio.sleep(0)
+            while len(self._jobs) >= self._concurrency and not self._stopped:
+                self._wakeup.clear()
+                await self._wakeup.wait()
+
+    def _job_ended(self, job: "asyncio.Task[None]") -> None:
+        self._jobs.discard(job)
+        self._wakeup.set()
+
+    async def _finish_jobs(self) -> None:
+        self.stop()
+        try:
+            if self._jobs and not is_cancelled():
+                await asyncio.wait(self._jobs, timeout=self._shutdown_timeout)
+        finally:
+            if self._threads:
+                self._threads.close()
+            if self._jobs:
+                log.warning("stopping before all jobs have finished; they return to the queue", jobs=len(self._jobs))
+                for job in self._jobs:
+                    job.cancel()
+                await asyncio.wait(self._jobs)
+
+    async def _run_job(self, delivery: Delivery) -> None:
+        job = ThreadSafeDelivery(delivery, asyncio.get_running_loop()) if self._threads else delivery
+        settle = job.ack
+        try:
+            result = await self._threads.run(partial(self._handler, job)) if self._threads else self._handler(job)
+            if inspect.isawaitable(result):
+                await result
+        except (Exception, asyncio.CancelledError):
+            if is_cancelled():
+                raise
+            log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
+            settle = job.requeue
+            if job.deliveries >= QUICK_RETRIES and not job.settled:
+                await asyncio.sleep(SLOW_RETRY_SECONDS)
+        except BaseException as error:
+            if self._stopped and not self._threads:
+                raise  # A second signal has interrupted a handler that blocks the loop.
+            self._exit, settle = error, job.requeue
+            self.stop()
+        if not job.settled:
+            settle()
+            if self._threads:
+                await asyncio.sleep(0)  # The settlement is a callback on the loop, which must run before `close`.
+
+
+def is_async(handler: Handler) -> bool:
+    """Return whether a function, or an object's `__call__`, is a coroutine function."""
+    return inspect.iscoroutinefunction(handler) or inspect.iscoroutinefunction(type(handler).__call__)

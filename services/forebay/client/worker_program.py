@@ -1,0 +1,112 @@
+"""Runs a worker as a program's main job, until a signal stops it."""
+
+import asyncio
+import signal
+import threading
+from collections.abc import Iterator
+from concurrent.futures import wait
+from contextlib import contextmanager
+
+from forebay.client.errors import ClientError
+from forebay.client.settings import ConsumeSettings
+from forebay.client.store.client import Store
+from forebay.client.store.worker import Handler, Worker, is_async
+from forebay.client.sync.background import LOOP
+from forebay.runtime.arguments import Directory, Seconds
+from forebay.runtime.process_checks import check_native_threads
+
+SIGNALS = (signal.SIGINT, signal.SIGTERM)
+SIGNAL_POLL_SECONDS = 0.5
+"""Python handles signals on the main thread, whose wait does not end if another thread receives one."""
+
+
+def run_worker(
+    address: str,
+    queue: str,
+    handler: Handler,
+    *,
+    concurrency: int = 1,
+    prefetch: int | None = None,
+    tls: Directory | None = None,
+    consumer: str = "",
+    shutdown_timeout: Seconds | None = None,
+    retry_timeout: Seconds | None = None,
+    settings: ConsumeSettings | None = None,
+) -> None:
+    """Run a handler on a queue until SIGTERM or Ctrl-C. Call it from the main thread, outside any event loop.
+
+    A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has settled it.
+    After a signal, the jobs in hand are finished, the other messages return to the queue, and the call returns.
+
+    Args:
+        address: The store's `host:port` or `unix:/path`.
+        queue: Name of the queue.
+        handler: Called with each `Delivery`. A plain function runs in a thread, an async one on an event loop.
+        concurrency: Maximum number of handlers that run at a time, 1 to 65535.
+        prefetch: Maximum number of unsettled deliveries; at least `concurrency`, which is the default.
+        tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+        consumer: Display name of the consumer.
+        shutdown_timeout: Seconds that running handlers get to finish after a signal. None means no limit.
+        retry_timeout: Seconds to wait for an unavailable store. Default: that of `settings`, or 300.
+        settings: Buffer and retry settings.
+
+    Raises:
+        ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
+        SystemExit: A second signal arrived before the jobs had finished. They return to the queue.
+    """
+    _check_context()
+    store = Store.connect(address, tls, retry_timeout=retry_timeout, consume_settings=settings)
+    worker = store.worker(
+        queue, handler, concurrency=concurrency, prefetch=prefetch, consumer=consumer, shutdown_timeout=shutdown_timeout
+    )
+    with _stopped_by_signals(worker):
+        error = asyncio.run(_run(store, worker)) if is_async(handler) else _run_in_background(store, worker)
+    if error is not None:
+        raise error
+
+
+def _check_context() -> None:
+    check_native_threads()
+    if threading.current_thread() is not threading.main_thread() or asyncio._get_running_loop() is not None:
+        raise ClientError(
+            "run_worker handles signals, so it needs the main thread and no running event loop: use Store.worker here"
+        )
+
+
+async def _run(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt | None:
+    """Return an exit request instead of raising it, which would end the shared background loop."""
+    try:
+        async with store:
+            await worker.run()
+    except (SystemExit, KeyboardInterrupt) as error:
+        return error
+    return None
+
+
+def _run_in_background(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt | None:
+    """Use the loop of the blocking clients, which a plain handler is likely to call too."""
+    future = asyncio.run_coroutine_threadsafe(_run(store, worker), LOOP.get())
+    try:
+        while not future.done():
+            wait([future], SIGNAL_POLL_SECONDS)
+        return future.result()
+    finally:
+        future.cancel()
+
+
+@contextmanager
+def _stopped_by_signals(worker: Worker) -> Iterator[None]:
+    def on_first(_number: int, _frame: object) -> None:
+        for number in SIGNALS:
+            signal.signal(number, on_second)
+        worker.stop()
+
+    def on_second(number: int, _frame: object) -> None:
+        raise SystemExit(128 + number)
+
+    previous = {number: signal.signal(number, on_first) for number in SIGNALS}
+    try:
+        yield
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler or signal.SIG_DFL)

@@ -1,0 +1,83 @@
+"""Converts and checks the arguments of the clients, so that a mistake is refused where it is made."""
+
+import math
+import operator
+import os
+from collections.abc import Callable
+from datetime import timedelta
+from numbers import Real
+from pathlib import Path
+from typing import Any
+
+from forebay.runtime.errors import ArgumentError
+
+Seconds = float | timedelta
+"""A duration: a number of seconds, or a `timedelta`."""
+Directory = str | os.PathLike[str]
+Body = bytes | bytearray | memoryview | str
+"""A payload. Text is encoded as UTF-8."""
+
+MAX_UINT32 = 2**32 - 1
+MAX_UINT64 = 2**64 - 1
+MAX_NAME_LENGTH = 255
+
+
+def as_seconds(name: str, value: Seconds, low: float = 0, high: float = math.inf) -> float:
+    """Return a duration in seconds. Raises `TypeError` or `ArgumentError`."""
+    seconds: Any = value.total_seconds() if isinstance(value, timedelta) else value
+    if not issubclass(type(seconds), Real):
+        raise TypeError(f"{name} is {value!r}: use a number of seconds or a timedelta")
+    if not low <= seconds <= high:
+        raise ArgumentError(name, f"is {value!r}: use {_describe_range(low, high)} seconds")
+    return float(seconds)
+
+
+def as_integer(name: str, value: int, low: int = 0, high: float = math.inf) -> int:
+    """Return a whole number within a range. Raises `TypeError` or `ArgumentError`."""
+    try:
+        number = operator.index(value)
+    except TypeError:
+        raise TypeError(f"{name} is {value!r}: use an integer") from None
+    if not low <= number <= high:
+        raise ArgumentError(name, f"is {value}: use {_describe_range(low, high)}")
+    return number
+
+
+def as_bytes(name: str, value: Body) -> bytes:
+    """Return a payload as bytes. Raises `TypeError`."""
+    if isinstance(value, bytes):
+        return value
+    if isinstance(value, str):
+        return value.encode()
+    if isinstance(value, bytearray | memoryview):
+        return bytes(value)
+    raise TypeError(f"{name} is of type {type(value).__name__}: use bytes or str, e.g. from json.dumps")
+
+
+def as_name(name: str, value: str) -> str:
+    """Return the name of a queue, consumer or publisher. Raises `TypeError` or `ArgumentError`."""
+    if not isinstance(value, str):
+        raise TypeError(f"{name} is {value!r}: use a str")
+    if len(value) > MAX_NAME_LENGTH:
+        raise ArgumentError(name, f"has {len(value)} characters: use at most {MAX_NAME_LENGTH}")
+    return value
+
+
+def as_tls_directory(tls: Directory | None) -> Path | None:
+    """Return the certificate directory, or None for a connection without TLS. Raises `TypeError`."""
+    if not tls:
+        return None
+    if not isinstance(tls, str | os.PathLike):
+        raise TypeError(f"tls is {tls!r}: use the path of a directory with tls.crt, tls.key and ca.crt")
+    # Absolute, because renewed certificates are loaded later, perhaps from another working directory.
+    return Path(tls).expanduser().absolute()
+
+
+def check_fields(settings: object, convert: Callable[..., object], *names: str, **limits: float) -> None:
+    """Check and convert fields of a frozen dataclass, from its `__post_init__`."""
+    for name in names:
+        object.__setattr__(settings, name, convert(name, getattr(settings, name), **limits))
+
+
+def _describe_range(low: float, high: float) -> str:
+    return f"at least {low}" if high == math.inf else f"{low} to {high}"
