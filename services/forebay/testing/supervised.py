@@ -1,0 +1,16 @@
+"""Runs the `forebay` command until its standard input closes, so that it cannot outlive a test run that was killed."""
+
+import os
+import threading
+
+from forebay.cli.main import app
+
+
+def _exit_at_end_of_input() -> None:
+    os.read(0, 1)
+    os._exit(1)
+
+
+if __name__ == "__main__":
+    threading.Thread(target=_exit_at_end_of_input, daemon=True).start()
+    app()

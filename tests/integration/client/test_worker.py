@@ -1,0 +1,275 @@
+"""`Store.worker` and `Consumer.stop` against a real Store."""
+
+import asyncio
+import sys
+import threading
+import time
+from functools import partial
+
+import pytest
+
+from forebay.client import ClosedError, ConsumeSettings, NotFoundError, Store, make_message
+from forebay.client.store import worker as worker_module
+from support.common.eventually import eventually
+
+
+@pytest.fixture
+async def store(shared_store, broker):
+    async with Store.connect(shared_store.address) as store:
+        yield store
+
+
+async def fill(store, count, queue="jobs", size=0):
+    async with store.publisher() as publisher:
+        await publisher.send(make_message(queue, (b"%d" % number).ljust(size)) for number in range(count))
+
+
+async def status(store, queue="jobs"):
+    return (await store.queue(queue)).status
+
+
+async def left(store, queue="jobs"):
+    """Return the body and the number of deliveries of each message in a queue."""
+    return [(int(each.message.body), each.deliveries) async for each in store.browse(queue)]
+
+
+async def until_empty(store, queue="jobs"):
+    async def is_empty():
+        return not await left(store, queue)
+
+    await eventually(is_empty)
+
+
+class AsyncCallable:
+    def __init__(self, function):
+        self._function = function
+
+    async def __call__(self, job):
+        await asyncio.sleep(0)
+        self._function(job)
+
+
+HANDLERS = {
+    "plain": lambda function: function,
+    "async": lambda function: partial(AsyncCallable(function).__call__),
+    "async object": AsyncCallable,
+    "lambda that returns a coroutine": lambda function: lambda job: AsyncCallable(function)(job),
+}
+
+
+@pytest.mark.parametrize("wrap", HANDLERS.values(), ids=HANDLERS)
+async def test_a_worker_acknowledges_on_return_and_requeues_on_an_exception(store, wrap, caplog):
+    await fill(store, 3, "limited")
+    seen = []
+
+    def handle(job):
+        seen.append((int(job.body), job.deliveries))
+        if job.body == b"1":
+            raise RuntimeError("cannot handle it")
+        if job.body == b"2":
+            job.reject()
+
+    async with store.worker("limited", wrap(handle)):
+        await until_empty(store, "limited")
+    assert seen == [(0, 0), (1, 0), (1, 1), (1, 2), (2, 0)]
+    assert sorted(body for body, _ in await left(store, "failed")) == [1, 2]
+    assert caplog.text.count("RuntimeError: cannot handle it") == 3
+
+
+async def test_plain_handlers_run_in_parallel_up_to_the_concurrency(store):
+    await fill(store, 12)
+    together, threads = threading.Barrier(4, timeout=60), set()
+
+    def handle(_job):
+        threads.add(threading.current_thread())
+        together.wait()
+
+    async with store.worker("jobs", handle, concurrency=4, prefetch=12):
+        await until_empty(store)
+    assert len(threads) == 4
+    await eventually(lambda: not any(thread.is_alive() for thread in threads))
+
+
+async def test_a_second_worker_gets_its_share_of_the_backlog(store):
+    await fill(store, 100)
+    release, first, second = asyncio.Event(), [], []
+
+    async def hold(job):
+        first.append(job)
+        await release.wait()
+
+    async with store.worker("jobs", hold, concurrency=2):
+        await eventually(lambda: len(first) == 2)
+        async with store.worker("jobs", AsyncCallable(second.append)):
+            await eventually(lambda: len(second) == 98)
+        release.set()
+    assert await left(store) == []
+
+
+async def test_a_stopping_worker_finishes_its_jobs_and_takes_no_others(store):
+    await fill(store, 5)
+    releases, started = [asyncio.Event(), asyncio.Event()], []
+
+    async def handle(job):
+        started.append(job)
+        await releases[int(job.body)].wait()
+
+    async def holds_only_the_last_job():
+        queue = await status(store)
+        return (queue.ready, queue.unacked) == (3, 1)
+
+    async with store.worker("jobs", handle, concurrency=2) as worker:
+        await eventually(lambda: len(started) == 2)
+        worker.stop()
+        releases[0].set()
+        await eventually(holds_only_the_last_job)
+        releases[1].set()
+    assert await left(store) == [(2, 0), (3, 0), (4, 0)]
+
+
+@pytest.mark.parametrize("plain", [True, False])
+async def test_a_job_returns_to_the_queue_at_the_shutdown_timeout(store, plain, caplog):
+    await fill(store, 2)
+    started, release = threading.Event(), threading.Event()
+
+    def block(_job):
+        started.set()
+        release.wait()
+
+    async def wait(_job):
+        started.set()
+        await asyncio.Event().wait()
+
+    async with store.worker("jobs", block if plain else wait, shutdown_timeout=0.01):
+        await eventually(started.is_set)
+    release.set()
+    assert await left(store) == [(0, 1), (1, 0)]
+    assert "stopping before all jobs have finished" in caplog.text
+
+
+async def test_a_handler_that_exits_ends_the_worker_and_keeps_its_job(store):
+    await fill(store, 1)
+    with pytest.raises(SystemExit, match="3"):
+        await store.worker("jobs", lambda _job: sys.exit(3)).run()
+    assert await left(store) == [(0, 1)]
+
+
+async def test_a_message_that_always_fails_is_retried_slowly(store, monkeypatch):
+    monkeypatch.setattr(worker_module, "SLOW_RETRY_SECONDS", 3600)
+    await fill(store, 1)
+    attempts = []
+
+    async def fail(job):
+        attempts.append(job)
+        raise asyncio.CancelledError
+
+    async with store.worker("jobs", fail, shutdown_timeout=0.2):
+        await eventually(lambda: len(attempts) > worker_module.QUICK_RETRIES)
+    assert [job.settled for job in attempts] == [True] * worker_module.QUICK_RETRIES + [False]
+
+
+async def test_a_worker_on_an_unknown_queue_fails_and_cannot_run_again(store, shared_store):
+    worker = store.worker("absent", print)
+    with pytest.raises(NotFoundError, match=shared_store.address):
+        await worker.run()
+    with pytest.raises(ClosedError, match="only once"):
+        await worker.run()
+
+
+def wait_for_acks(broker, before, count):
+    """Block the caller's event loop until the Store has counted the acknowledgements."""
+    deadline = time.monotonic() + 30
+    while broker.queue("jobs").status.counters.acked < before + count:
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+async def test_acknowledgements_leave_although_the_loop_body_never_awaits(store, broker):
+    await fill(store, 10)
+    before = (await status(store)).counters.acked
+    async with store.consume("jobs") as jobs:
+        async for job in jobs:
+            number = int(job.body)
+            wait_for_acks(broker, before, number)
+            job.ack()
+            if number == 9:
+                jobs.stop()
+
+
+async def test_acknowledgements_leave_although_an_async_handler_never_awaits(store, broker):
+    await fill(store, 10)
+    before, done = (await status(store)).counters.acked, []
+
+    async def handle(job):
+        wait_for_acks(broker, before, int(job.body))
+        done.append(job.deliveries)
+
+    async with store.worker("jobs", handle, concurrency=10):
+        await eventually(lambda: len(done) == 10)
+    assert done == [0] * 10
+
+
+async def test_stop_ends_the_iteration_and_keeps_settling(store):
+    await fill(store, 3)
+    async with store.consume("jobs") as jobs:
+        async for job in jobs:
+            jobs.stop()
+            job.ack()
+        assert await jobs.read() == []
+        assert await jobs.flush()
+    assert await left(store) == [(1, 0), (2, 0)]
+
+
+async def test_stop_loses_no_message_that_was_acknowledged_automatically(store):
+    await fill(store, 50)
+    seen = []
+    async with store.consume("jobs", prefetch=5, no_ack=True) as jobs:
+        async for job in jobs:
+            jobs.stop()
+            seen.append(int(job.body))
+    assert len(seen) < 50
+    assert seen + [body for body, _ in await left(store)] == list(range(50))
+
+
+def test_stop_wakes_a_blocking_consumer_from_another_thread(broker):
+    with broker.consume("jobs") as jobs:
+        stopping = threading.Timer(0.05, jobs.stop)
+        stopping.start()
+        assert list(jobs) == []
+        stopping.join()
+
+
+async def test_an_acknowledgement_after_close_is_reported(store, caplog):
+    await fill(store, 1)
+    async with store.consume("jobs") as jobs:
+        [job] = await jobs.read()
+    job.ack()
+    assert "closed or disconnected before its acknowledgements were confirmed" in caplog.text
+    assert not await jobs.flush()
+
+
+async def test_closing_the_client_sends_the_acknowledgements_of_its_open_consumers(store, shared_store):
+    await fill(store, 1)
+    async with Store.connect(shared_store.address) as other:
+        jobs = await other.consume("jobs", settings=ConsumeSettings(settle_seconds=3600)).__aenter__()
+        [job] = await jobs.read()
+        job.ack()
+    await jobs.close()
+    assert await left(store) == []
+
+
+async def test_a_delivery_describes_itself_without_its_contents(store):
+    await store.publish("jobs", "secret", headers={"kind": "mail"})
+    async with store.consume("jobs", prefetch=65535) as jobs:
+        [job] = await jobs.read()
+    assert (job.address, job.headers, job.body) == ("jobs", {"kind": "mail"}, b"secret")
+    assert repr(job) == f"<Delivery address='jobs' position={job.position} deliveries=0 bytes=6 settled=False>"
+
+
+async def test_a_consumer_can_take_more_than_its_byte_limit_before_acknowledging(store):
+    await fill(store, 200, size=10_000)
+    taken = []
+    async with store.consume("jobs", settings=ConsumeSettings(prefetch_bytes=50_000)) as jobs:
+        while len(taken) < 200:
+            taken += await jobs.read()
+    assert [int(job.body) for job in taken] == list(range(200))
