@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 from typing import Any, NoReturn
 
@@ -15,8 +15,10 @@ from forebay.runtime.errors import UnavailableError
 from forebay.runtime.handlers import LOCAL, Context, Handler, shape_of
 from forebay.runtime.interceptor import REQUEST_ID
 from forebay.runtime.status import DETAILS_KEY
+from forebay.store.standby.publish_relay import Box, PublishRelay
 
 SERVICES = ("forebay.store.v1.StoreService", "forebay.lifecycle.v1.LifecycleService", "forebay.backup.v1.BackupService")
+PUBLISH = f"/{SERVICES[0]}/Publish"
 WAIT_SECONDS = 10.0
 """Time that a call waits for a primary to be elected."""
 LOCAL_WAIT_SECONDS = 2.0
@@ -51,6 +53,7 @@ class Forwarder:
     def __init__(self, name: str, connect: Callable[[str], ClientChannel]) -> None:
         self.primary = ""
         """The pod that calls go to; this pod's own name while it is being promoted."""
+        self.publishers = PublishRelay()
         self._name = name
         self._connect = connect
         self._target = ""
@@ -120,10 +123,17 @@ class Forwarder:
             call.cancel()
 
     async def _forward_stream(self, method: str, shape: str, request: Any, context: Context) -> AsyncIterator[bytes]:
-        upstream, call = self._invoke(method, shape, request, context)
+        def shed() -> None:
+            nonlocal interruption
+            interruption = _out_of_memory
+            call.cancel()
+
+        interruption = _primary_changed
+        upstream, call = self._invoke(method, shape, None if method == PUBLISH else request, context)
         upstream.streams.add(call)
         try:
-            with raise_if_interrupted(_primary_changed):
+            relay = self.publishers.relay(request, call, shed) if method == PUBLISH else nullcontext()
+            with relay, raise_if_interrupted(lambda: interruption()):
                 async for response in call:
                     yield _unbox(response)
         except AioRpcError as error:
@@ -141,12 +151,12 @@ class Forwarder:
         return upstream, invoke(request, timeout=context.time_remaining(), metadata=(*metadata, (LOCAL, "1")))
 
 
-def _box(message: bytes) -> list[bytes]:
+def _box(message: bytes) -> Box:
     """Wrap a message. gRPC's iterators keep their last item, so every idle stream would otherwise hold one."""
     return [message]
 
 
-def _unbox(box: list[bytes]) -> bytes:
+def _unbox(box: Box) -> bytes:
     return box.pop()
 
 
@@ -156,6 +166,11 @@ async def _abort(context: Context, error: AioRpcError) -> NoReturn:
     if not details and error.code() in (grpc.StatusCode.INTERNAL, grpc.StatusCode.CANCELLED):
         raise _primary_changed() from error  # gRPC's own report of a broken connection
     await context.abort(error.code(), error.details() or "", tuple(details))
+
+
+def _out_of_memory() -> UnavailableError:
+    problem = "the mirror is out of memory: republish the unconfirmed messages, or raise spec.memory.limit of the Store"
+    return UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=1.0)
 
 
 def _primary_changed() -> UnavailableError:

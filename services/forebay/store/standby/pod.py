@@ -11,6 +11,7 @@ from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import finished
 from forebay.store.mirroring.insync import MAX_WINDOW_BYTES
+from forebay.store.queueing.memory_shares import MemoryShares
 from forebay.store.standby import forwarding
 from forebay.store.standby.candidate import Candidate
 from forebay.store.standby.cluster import Cluster
@@ -48,6 +49,7 @@ class Pod:
         self.volume.index_location = spec.index
         self.mirror.max_unsaved_bytes = int(spec.memory.limit * UNSAVED_FRACTION)
         self._window_bytes = min(MAX_WINDOW_BYTES, int(spec.memory.limit * WINDOW_FRACTION))
+        self.forwarder.publishers.shares = MemoryShares.of(spec)
         self._candidate.peers = self._cluster.peers(spec.mirrors)
         self._relaxed = spec.fsync.mode is not FsyncMode.ALWAYS
         await self._configure_primary()

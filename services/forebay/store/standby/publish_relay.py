@@ -1,0 +1,74 @@
+"""Passes the requests of Publish streams from a mirror to the primary, within the mirror's memory limit."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from grpc.aio import AioRpcError
+
+from forebay.api.v1alpha1 import StoreSpec
+from forebay.runtime.memory import PROCESS, Pressure, ProcessMemory
+from forebay.store.intake import Intake
+from forebay.store.queueing.memory_shares import MemoryShares
+
+CHECK_SECONDS = 0.1
+"""Interval between checks of the process's memory, while there are streams."""
+
+Box = list[bytes]
+"""A serialised message, until it is taken out."""
+
+
+class PublishRelay:
+    """Paces the streams as the primary does. A request counts until the primary has received it."""
+
+    def __init__(self, process: ProcessMemory = PROCESS) -> None:
+        self.shares = MemoryShares.of(StoreSpec())
+        self._process = process
+        self._intake = Intake(self.shares.intake, self.shares.largest_message)
+        self._streams = 0
+        self._timer: asyncio.TimerHandle | None = None
+
+    @contextmanager
+    def relay(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> Iterator[None]:
+        """Write a client's requests to a call during the block. `shed` has to end the stream when memory runs out."""
+        sending = asyncio.ensure_future(self._send(aiter(requests), call, shed))
+        self._streams += 1
+        if self._timer is None:
+            self._check_memory()
+        try:
+            yield
+        finally:
+            self._streams -= 1
+            sending.cancel()
+
+    def _check_memory(self) -> None:
+        pressure = self._process.pressure()
+        self._intake.configure(0 if pressure else self.shares.intake, self.shares.largest_message)
+        if pressure:
+            self._intake.shed(reading=pressure is Pressure.CRITICAL)
+        loop = asyncio.get_running_loop()
+        self._timer = loop.call_later(CHECK_SECONDS, self._check_memory) if self._streams else None
+
+    async def _send(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> None:
+        size: int | None = None
+        with suppress(AioRpcError, asyncio.InvalidStateError):  # the call has ended, and its responses say why
+            while box := await self._read(requests, call, size, shed):
+                size = len(box[0])
+                self._intake.park(call, size, shed)
+                try:
+                    await call.write(box)
+                finally:
+                    self._intake.unpark(call, size)
+            await call.done_writing()
+
+    async def _read(
+        self, requests: AsyncIterator[Box], call: Any, previous: int | None, shed: Callable[[], None]
+    ) -> Box | None:
+        box = None
+        try:
+            await self._intake.begin_read(call, previous, shed)
+            box = await anext(requests, None)
+        finally:
+            self._intake.end_read(call, len(box[0]) if box else 0)
+        return box
