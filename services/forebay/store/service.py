@@ -38,6 +38,7 @@ from forebay.store.degradation_log import log_degradations
 from forebay.store.errors import DeposedError
 from forebay.store.mirroring.disk_monitor import DiskMonitor
 from forebay.store.mirroring.minimum_replicas import GuardedHub, MinimumReplicas
+from forebay.store.queueing.memory_shares import MemoryShares
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.storage import INDEXES
 from forebay.store.servicemetrics import service_metrics
@@ -61,6 +62,7 @@ class StoreService(BaseService[Store, Selection]):
     name = "store"
     kind = "Store"
     watched = (f"{SERVICE}/ListQueues", f"{SERVICE}/GetStore")
+    fixed_window = True
 
     def __init__(
         self,
@@ -248,6 +250,14 @@ class StoreService(BaseService[Store, Selection]):
             return [*self._disk.degradations(self._pod.name), *self._pod.slow_mirrors()]
         return self._disk.degradations("the Store")
 
+    def memory_limit(self) -> int:
+        """Return the Store's memory limit."""
+        return self._applied.spec.memory.limit if self._applied else 0
+
+    def stream_limit(self) -> int | None:
+        """Return the number of clients' streams that fit in the Store's memory."""
+        return MemoryShares.of(self._applied.spec).streams if self._applied else None
+
     def access(self) -> Sequence[AccessRule]:
         """Return the Store's access rules, extended so that its pods may call each other."""
         rules = super().access()
@@ -321,6 +331,8 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
         yield Degradation("MessagesLost", f"{extent} are missing or damaged on disk: {_RESTORE}", *subject)
     if queue.dead_letter_problem:
         yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
+    if queue.delivery_problem:
+        yield Degradation("DeliveriesLimited", queue.delivery_problem, *subject)
     if counters.dead_letters_dropped:
         yield Degradation(
             "DeadLettersDropped",
