@@ -13,8 +13,9 @@ from forebay.api.v1alpha1 import Outfeed, Store
 from forebay.backup.archive import BLOCK, CHUNK_BYTES, ArchiveWriter, BackupInfo
 from forebay.backup.errors import BackupError
 from forebay.backup.image import DirectoryImage
+from forebay.msgstore import reserve
 
-EXCLUDED = ("lock", "holder", "revision", "lost+found", "*.new")
+EXCLUDED = ("lock", "holder", "revision", reserve.NAME, "lost+found", "*.new")
 """State of one process or installation, and files that are still being written."""
 NEGLIGIBLE_BYTES = 8 << 20
 """Retaining this little never aborts a backup, so that a full volume can still be backed up."""

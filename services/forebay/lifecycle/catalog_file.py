@@ -9,6 +9,7 @@ from pydantic import TypeAdapter, ValidationError
 from forebay.api.batchcache import BatchCache
 from forebay.lifecycle.catalog import Catalog, CatalogEntry
 from forebay.msgstore import RealDisk, replace
+from forebay.msgstore.reserve import Reserve
 from forebay.runtime.changes import Identity
 from forebay.runtime.errors import SettingsError
 
@@ -37,8 +38,8 @@ class CatalogEncoder:
 
 
 def write(directory: Path, content: bytes) -> None:
-    """Replace the file atomically and durably."""
-    replace(RealDisk(directory), NAME, content)
+    """Replace the file atomically and durably. On a full disk, purging data and following a primary depend on it."""
+    Reserve.in_directory(directory).retry(lambda: replace(RealDisk(directory), NAME, content), len(content))
 
 
 def read(directory: Path, service: Identity) -> Catalog:

@@ -5,6 +5,7 @@ import logging
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
+from operator import itemgetter
 from threading import Lock
 from typing import TypeVar
 
@@ -12,7 +13,7 @@ from forebay.msgstore.disk import File
 from forebay.msgstore.flying_writes import FlyingWrite, FlyingWrites
 from forebay.msgstore.index import OFFSET_BITS, Address, FileUsage, IndexEntry, Location, MessageIndex, make_address
 from forebay.msgstore.messagefile import FileHandleCache, MessageFile
-from forebay.msgstore.record import HEAD_SIZE
+from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from forebay.msgstore.scan import ScannedRecord
 from forebay.msgstore.stats import StoreStats
 
@@ -22,6 +23,7 @@ CHUNK = 256
 log = logging.getLogger(__name__)
 
 T = TypeVar("T")
+_SIZE = itemgetter(2)
 
 
 class Catalogue:
@@ -43,6 +45,10 @@ class Catalogue:
         self._gc_candidates: dict[int, MessageFile] = {}
         self._retired: list[MessageFile] = []
         self._holds: set[str] = set()
+        self._live_bytes = 0
+        self._sealed_bytes = 0
+        """Size of the records in the files that are closed for appending, including the retired ones."""
+        self._unsealed: dict[int, MessageFile] = {}
 
     # Writing
     def admit(self, writes: Sequence[FlyingWrite]) -> bool:
@@ -100,6 +106,7 @@ class Catalogue:
             else:
                 known.append(write)
         self.index.insert(fresh)
+        self._live_bytes += sum(map(_SIZE, fresh)) + len(fresh) * HEAD_SIZE
         counted = self.index.count([(write.id, write.refs) for write in known])
         retry = [write for write, exists in zip(known, counted, strict=True) if not exists]
         for write in retry:
@@ -124,7 +131,8 @@ class Catalogue:
             dropped[location >> OFFSET_BITS].append(size)
         for number, sizes in dropped.items():
             file = self.files[number]
-            file.drop_live(sum(sizes) + len(sizes) * HEAD_SIZE, len(sizes))
+            file.drop_live(size := sum(sizes) + len(sizes) * HEAD_SIZE, len(sizes))
+            self._live_bytes -= size
             if file.sealed:
                 self._classify(file)
 
@@ -211,13 +219,13 @@ class Catalogue:
         """Register a file."""
         with self.lock:
             self._numbers = max(self._numbers, file.number)
-            self.files[file.number] = file
+            self.files[file.number] = self._unsealed[file.number] = file
             self._handles.adopt(file, handle)
 
     def forget_file(self, file: MessageFile) -> None:
         """Unregister a file that no index entry points to. The caller deletes it."""
         with self.lock:
-            del self.files[file.number]
+            del self.files[file.number], self._unsealed[file.number]
             self._handles.close(file)
 
     def seal(self, files: Iterable[MessageFile]) -> None:
@@ -225,11 +233,18 @@ class Catalogue:
         with self.lock:
             for file in files:
                 file.sealed = True
+                if self._unsealed.pop(file.number, None):
+                    self._sealed_bytes += file.size - FILE_HEAD_SIZE
                 self._classify(file)
             self._handles.trim()
 
+    def count_recovered(self) -> None:
+        """Start the running total of live bytes, once recovery has filled the files."""
+        with self.lock:
+            self._live_bytes = sum(file.live for file in self.files.values())
+
     def reopen(self, file: MessageFile) -> None:
-        """Make a sealed file appendable again."""
+        """Make a recovered file appendable, instead of sealing it."""
         with self.lock:
             file.sealed = False
             self._handles.open(file)
@@ -278,20 +293,24 @@ class Catalogue:
                 return []
             ready = [file for file in self._retired if not file.readers]
             for file in ready:
+                self._sealed_bytes -= file.size - FILE_HEAD_SIZE
                 self._handles.close(file)
             self._retired = [file for file in self._retired if file.readers]
             return ready
 
-    def lock_pair(self) -> tuple[MessageFile, MessageFile] | None:
-        """Reserve the two files with the least live data among those that are more than half garbage."""
+    def lock_sources(self, lone_garbage: int | None = None) -> list[MessageFile]:
+        """Reserve the two files with the least live data among those that are more than half garbage.
+
+        If there is only one, reserve it if it has `lone_garbage` bytes of garbage.
+        """
         with self.lock:
-            if self._holds or len(self._gc_candidates) < 2:
-                return None
-            one, two = heapq.nsmallest(2, self._gc_candidates.values(), key=lambda file: file.live)
-            for file in (one, two):
+            files = heapq.nsmallest(2, self._gc_candidates.values(), key=lambda file: file.live)
+            if self._holds or (len(files) == 1 and (lone_garbage is None or files[0].garbage < lone_garbage)):
+                return []
+            for file in files:
                 del self._gc_candidates[file.number]
                 file.locked = True
-            return one, two
+            return files
 
     def unlock(self, files: Iterable[MessageFile]) -> None:
         """Release files whose collection failed."""
@@ -392,13 +411,15 @@ class Catalogue:
         """Return a snapshot of the statistics."""
         with self.lock:
             stats = self.stats.copy()
-            files = [*self.files.values(), *self._retired]
             stats.messages = len(self.index)
             stats.holds = frozenset(self._holds)
-        stats.files = len(files)
-        stats.live_bytes = sum(file.live for file in files)
-        stats.garbage_bytes = sum(file.garbage for file in files)
+            stats.files = len(self.files) + len(self._retired)
+            stats.live_bytes = self._live_bytes
+            stats.garbage_bytes = self._record_bytes() - self._live_bytes
         return stats
+
+    def _record_bytes(self) -> int:
+        return self._sealed_bytes + sum(file.size - FILE_HEAD_SIZE for file in self._unsealed.values())
 
 
 def _batches(items: Iterable[T]) -> Iterable[list[T]]:

@@ -2,7 +2,7 @@
 
 import errno
 import logging
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from threading import Event, Thread
 from time import sleep
 
@@ -11,9 +11,10 @@ from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import StoreFailedError
 from forebay.msgstore.index import Address, make_address
 from forebay.msgstore.messagefile import MessageFile
-from forebay.msgstore.record import HEAD_SIZE, Codec
+from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, Codec
+from forebay.msgstore.reserve import NO_SPACE, Reserve
 from forebay.msgstore.scan import ScannedRecord, Scanner
-from forebay.msgstore.writer import NO_SPACE, MessageFileFactory, Writer, WriteThrottle
+from forebay.msgstore.writer import MessageFileFactory, Writer, WriteThrottle
 
 YIELD_SECONDS = 50e-6
 """Sleep after each block, so that the event loop gets the GIL promptly."""
@@ -44,9 +45,12 @@ class Collector:
         codec: Codec,
         writer: Writer,
         throttle: WriteThrottle,
+        reserve: Reserve,
         *,
         sync: bool,
     ) -> None:
+        self._reserve = reserve
+        self._lone_garbage: int | None = None
         self._disk = disk
         self._throttle = throttle
         self._catalogue = catalogue
@@ -63,6 +67,11 @@ class Collector:
         self._catalogue.wake = self._work.set
         self._work.set()
         self._thread.start()
+
+    def collect_lone_file(self, min_garbage: int) -> None:
+        """Let the next collection compact a file that has no partner, if it has this many bytes of garbage."""
+        self._lone_garbage = min_garbage
+        self._work.set()
 
     def close(self) -> None:
         """Stop the thread after the current pair of files."""
@@ -90,9 +99,10 @@ class Collector:
     def collect(self) -> bool:
         """Do all pending work, on any thread. Return False if an error, such as a full disk, interrupted it."""
         self._delete_files()
+        lone_garbage, self._lone_garbage = self._lone_garbage, None
         while not self._closed and self._writer.failed is None:
-            pair = self._catalogue.lock_pair()
-            if pair is None:
+            pair = self._catalogue.lock_sources(lone_garbage)
+            if not pair:
                 break
             if not self._combine(pair):
                 return False
@@ -108,8 +118,12 @@ class Collector:
             self._catalogue.stats.gc_deleted_files += 1
             self._throttle.add_credit(1)
 
-    def _combine(self, pair: tuple[MessageFile, MessageFile]) -> bool:
+    def _combine(self, pair: Sequence[MessageFile]) -> bool:
         try:
+            # A copy that cannot fit would take the last free space from acknowledgements for a moment.
+            size = sum(file.live for file in pair)
+            if size + FILE_HEAD_SIZE > self._disk.free_bytes() and not self._reserve.make_room(size):
+                raise OSError(errno.ENOSPC, f"no space for a copy of {size} bytes")
             self._catalogue.pin_files(pair)
             try:
                 self._copy_pair(pair)
@@ -126,7 +140,7 @@ class Collector:
             return False
         return True
 
-    def _copy_pair(self, pair: tuple[MessageFile, MessageFile]) -> None:
+    def _copy_pair(self, pair: Sequence[MessageFile]) -> None:
         """Copy, verify, sync and update the index before retiring the sources, so that a crash loses nothing."""
         target = self._factory.create()
         try:
@@ -149,7 +163,7 @@ class Collector:
         moves: list[_Move] = []
         if source.handle is None:
             return moves
-        for block in Scanner(source.handle, self._codec).blocks(yield_gil):
+        for block in Scanner(source.handle, self._codec, bodies=False).blocks(yield_gil):
             for run in _adjacent(self._catalogue.live_records(source, block)):
                 first, last = run[0], run[-1]
                 size = last.offset + HEAD_SIZE + last.size - first.offset
@@ -171,7 +185,7 @@ class Collector:
         """Read the copies back before the sources are deleted."""
         copied = [
             (found.id, make_address(target.number, found.offset), found.size)
-            for block in Scanner(target.opened, self._codec).blocks(yield_gil)
+            for block in Scanner(target.opened, self._codec, bodies=False).blocks(yield_gil)
             for found in block
         ]
         if copied != [(id, new, size) for id, _, new, size in moves]:

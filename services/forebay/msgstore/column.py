@@ -37,6 +37,13 @@ class Column(Generic[V]):
             return self._zero * before + found + self._zero * (missing - before)
         return found
 
+    def clear(self, seqs: range) -> int:
+        """Set the values of a range to 0, and return their sum."""
+        values, _, start, stop = self.locate(seqs)
+        found = values[start:stop]
+        values[start:stop] = self._zero * len(found)
+        return sum(found)
+
     def write(self, first: int, new: V) -> None:
         """Set the values of consecutive sequence numbers."""
         base, values = self._span

@@ -7,6 +7,8 @@ in-memory index. Its pages live in the page cache, which the kernel can reclaim.
     state      "mark" -> shutdown mark; "epoch" -> 4; "files" -> for each: number 8 | live bytes 8 | count 8
 """
 
+import errno
+import os
 import shutil
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -20,6 +22,7 @@ import lmdb
 
 from forebay.msgstore.errors import StoreClosedError, StoreFailedError
 from forebay.msgstore.index import Address, FileUsage, IndexEntry, Location
+from forebay.msgstore.reserve import Reserve
 
 PAGE = 4096
 """Entries per page returned by `pages`."""
@@ -35,6 +38,9 @@ _Values = dict[bytes, tuple[Address, int, int, int]]
 INITIAL_MAP_SIZE = 64 << 20
 """In bytes. The map doubles whenever it is full."""
 
+RELEASE_BYTES = 256 << 10
+"""Taken from the reserve each time that a transaction does not fit."""
+
 T = TypeVar("T")
 
 
@@ -44,7 +50,8 @@ class LmdbEnvironment:
     Every LMDB error is raised as `StoreFailedError`.
     """
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, reserve: Reserve | None = None) -> None:
+        self._reserve = reserve or Reserve()
         size = max([INITIAL_MAP_SIZE, *(path.stat().st_size for path in directory.iterdir())])
         try:
             self._environment = lmdb.open(
@@ -64,7 +71,7 @@ class LmdbEnvironment:
             raise _failed(error) from error
 
     def write(self, work: Callable[[lmdb.Transaction], T]) -> T:
-        """Run `work` in a write transaction. If the map is full, grow it and retry."""
+        """Run `work` in a write transaction. If the map or the disk is full, make room and retry."""
         while True:
             try:
                 with self._environment.begin(write=True) as transaction:
@@ -72,7 +79,13 @@ class LmdbEnvironment:
             except lmdb.MapFullError:
                 self._environment.set_mapsize(2 * self._environment.info()["map_size"])
             except lmdb.Error as error:
-                raise _failed(error) from error
+                if not (self._lacks_space(error) and self._reserve.release(RELEASE_BYTES)):
+                    raise _failed(error) from error
+
+    def _lacks_space(self, error: lmdb.Error) -> bool:
+        # LMDB reports a short write as an I/O error.
+        full = shutil.disk_usage(self._environment.path()).free < RELEASE_BYTES
+        return isinstance(error, lmdb.DiskError) or (full and os.strerror(errno.EIO) in str(error))
 
     def sync(self) -> None:
         """Flush to disk."""
@@ -96,7 +109,8 @@ class DiskIndex:
     Raises `StoreFailedError` on disk errors. The next start rebuilds the index.
     """
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, reserve: Reserve | None = None) -> None:
+        self._reserve = reserve or Reserve()
         self._directory = folder
         self._opened: LmdbEnvironment | None = None
         self._epoch = 0
@@ -109,13 +123,14 @@ class DiskIndex:
         """See `MessageIndex`."""
         if mark is not None and self._directory.exists():
             with suppress(StoreFailedError):
-                self._opened = LmdbEnvironment(self._directory)
+                self._opened = LmdbEnvironment(self._directory, self._reserve)
                 if (usage := self._resume(mark)) is not None:
                     return usage
         self.close()
         shutil.rmtree(self._directory, ignore_errors=True)
+        self._reserve.make_room(0)
         self._directory.mkdir(parents=True)
-        self._opened = LmdbEnvironment(self._directory)
+        self._opened = LmdbEnvironment(self._directory, self._reserve)
         self._epoch = self._used = 0
         return None
 

@@ -14,7 +14,7 @@ from forebay.msgstore.entrybatch import EntryBatch, to_batches
 from forebay.msgstore.indexfile import IndexDirectory, Kind
 from forebay.msgstore.queuerecord import EMBEDDED, PERSISTENT, PUBLISH, PUBLISH_HEAD, QueueEntry, decode_publish
 from forebay.msgstore.record import CHECKSUM_START, HEAD_SIZE, RECORD, Codec
-from forebay.msgstore.scan import UNREADABLE
+from forebay.msgstore.scan import UNREADABLE, Scanner
 from forebay.msgstore.segment import Segment, SegmentTable, segment_seqs
 from forebay.msgstore.stats import QueueIndexStats
 
@@ -48,6 +48,8 @@ class EntryReader:
         self._stats = stats
         self._memory = memory
         self._disk = disk
+        self.closed = False
+        """The index is closed, so another one may have opened its directory and compacted the files."""
 
     def batches(self, seqs: range) -> list[EntryBatch]:
         """Return the unacknowledged entries in a range, in order."""
@@ -104,9 +106,21 @@ class EntryReader:
         if file is None:
             return []
         try:
-            return list(read_entries(file, self._files.codec, saved))
+            batches = list(read_entries(file, self._files.codec, saved))
+            if self.closed and sum(len(batch.ids) for batch in batches) < len(saved):
+                return self._read_moved(segment, file, [seq for seq, _ in saved])
+            return batches
         finally:
             file.close()
+
+    def _read_moved(self, segment: Segment, file: File, seqs: list[int]) -> list[EntryBatch]:
+        """Find the entries of a file that has been compacted."""
+        codec = self._files.codec
+        blocks = Scanner(file, codec).blocks()
+        found = {each.stamp: each.offset for block in blocks for each in block if each.kind == PUBLISH}
+        with self._memory:
+            segment.relocate(ordered := sorted(found), [found[seq] for seq in ordered])
+        return list(read_entries(file, codec, [(seq, found[seq]) for seq in seqs if seq in found]))
 
     def _open(self, segment: Segment) -> File | None:
         """Open a segment's file, or return None if it is missing."""

@@ -12,6 +12,8 @@ from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Damage, ScannedRecord, Scanner, guess_marker
 
 _NAME = re.compile(r"(\d{10})\.(journal|segment)")
+UNFINISHED = ".new"
+"""Suffix of a compacted segment file until it replaces the original."""
 
 
 class Kind(Enum):
@@ -48,6 +50,8 @@ class IndexDirectory:
         """The files that existed when the index was opened."""
         self.segment_sizes: dict[int, int] = {}
         """Bytes of each segment file, by number; filled by `recover` and updated by checkpoints."""
+        self.segment_bytes = 0
+        """Their sum."""
         known = Counter(file.head.marker if file.head else file.guess for file in self.found)
         del known[None]
         best = max(known, key=known.__getitem__, default=None)
@@ -57,9 +61,17 @@ class IndexDirectory:
         """Return a file's path."""
         return f"{self.directory}/{number:010d}.{kind.value}"
 
-    def create(self, kind: Kind, number: int) -> File:
+    def resize(self, number: int, size: int) -> int:
+        """Record the size of a segment file, 0 if there is none. Returns the previous size."""
+        previous = self.segment_sizes.pop(number, 0)
+        self.segment_bytes += size - previous
+        if size:
+            self.segment_sizes[number] = size
+        return previous
+
+    def create(self, kind: Kind, number: int, suffix: str = "") -> File:
         """Create a file and write its header, without syncing. If `OSError` is raised, no file is left."""
-        name = self.name(kind, number)
+        name = self.name(kind, number) + suffix
         file = self.disk.create(name)
         try:
             file.append([encode_file_head(FileHead(number, self.codec.marker), kind.magic)])
@@ -94,13 +106,15 @@ class IndexDirectory:
                 handle.truncate(scanner.damages[-1].offset)
             handle.datasync()
             if file.kind is Kind.SEGMENT:
-                self.segment_sizes[file.number] = handle.size()
+                self.resize(file.number, handle.size())
         finally:
             handle.close()
 
     def _list_files(self) -> Iterator[IndexFile]:
         for name in self.disk.names(self.directory):
-            if match := _NAME.fullmatch(name):
+            if name.endswith(UNFINISHED) and _NAME.fullmatch(name.removesuffix(UNFINISHED)):
+                self.disk.unlink(f"{self.directory}/{name}")
+            elif match := _NAME.fullmatch(name):
                 kind = Kind(match[2])
                 full = f"{self.directory}/{name}"
                 handle = self.disk.open(full)

@@ -7,16 +7,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from forebay.msgstore.column import Column
 from forebay.msgstore.entrybatch import to_batches
 from forebay.msgstore.indexfile import IndexDirectory, Kind
-from forebay.msgstore.queuemarks import QueueMarks
+from forebay.msgstore.queuemarks import PINNED, QueueMarks
 from forebay.msgstore.queuerecord import (
     ACKNOWLEDGE,
+    BOUNDARY,
+    COPY,
     DELIVER,
     EMBEDDED,
+    GENERATION,
     HORIZON,
     MARK,
     PERSISTENT,
     PUBLISH,
     PUBLISH_HEAD,
+    MarkCopy,
     QueueEntry,
     decode_acknowledge,
     decode_deliver,
@@ -26,7 +30,14 @@ from forebay.msgstore.queuerecord import (
 )
 from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import ScannedRecord, Scanner
-from forebay.msgstore.segment import JournaledBatch, SegmentTable, segment_number, segment_seqs, split_by_segment
+from forebay.msgstore.segment import (
+    JournaledBatch,
+    SegmentTable,
+    body_lengths,
+    segment_number,
+    segment_seqs,
+    split_by_segment,
+)
 from forebay.runtime.garbage_collection import collection_paused
 
 
@@ -37,6 +48,10 @@ class IndexRecovery:
         self._files = files
         self._table = table
         self._marks = marks
+        self.generation = 0
+        """See `shared_marks`; 0 if this index is not the home of shared marks."""
+        self.copies: dict[bytes, MarkCopy] = {}
+        """The last copy of each mark that this index carries for another."""
         self._horizon = 0
         self._segment_bytes = 0
         self._replayed_changes = False
@@ -63,13 +78,13 @@ class IndexRecovery:
     def incomplete(self) -> bool:
         """Return whether the journal is missing, or a segment file is missing or truncated."""
         only_segments = {file.kind for file in self._files.found} == {Kind.SEGMENT}
-        return only_segments or sum(self._files.segment_sizes.values()) < self._segment_bytes
+        return only_segments or self._files.segment_bytes < self._segment_bytes
 
     def checkpointed(self, report: RecoveryReport) -> bool:
         """Return whether the files are intact and exactly as a checkpoint would leave them."""
         journals = sum(file.kind is Kind.JOURNAL for file in self._files.found)
         intact = not (report.damaged or report.torn or self.incomplete())
-        current = sum(self._files.segment_sizes.values()) == self._segment_bytes
+        current = self._files.segment_bytes == self._segment_bytes
         return intact and current and journals <= 1 and not self._replayed_changes and self._table.saved
 
     def next_seq(self) -> int:
@@ -98,7 +113,8 @@ class IndexRecovery:
         first = run[0].stamp
         segment = self._table.segment(segment_number(first))
         offsets = array("I", [found.offset for found in run])
-        segment.restore(first, offsets, array("Q", expiries) if any(expiries) else None)
+        lengths = body_lengths([found.size - PUBLISH_HEAD.size for found in run])
+        segment.restore(first, offsets, array("Q", expiries) if any(expiries) else None, lengths)
         self._note_sizes(first, array("I", sizes))
         segment.stored |= not all(flag & EMBEDDED for flag in flags)
         for transient in ranges(seq for seq, flag in enumerate(flags, first) if not flag & PERSISTENT):
@@ -110,21 +126,23 @@ class IndexRecovery:
         gathered: list[QueueEntry] = []
         for scanner, block in blocks:
             for found in block:
-                self._replayed_changes |= found.kind not in (HORIZON, MARK)
+                self._replayed_changes |= found.kind not in (HORIZON, MARK, COPY, GENERATION)
                 if found.kind == PUBLISH:
                     gathered.append(decode_publish(found.stamp, found.id, scanner.body(found)))
                     self._marks.published(found.stamp)
                     continue
                 self._publish(gathered)
                 gathered = []
-                self._replay_other(found, scanner.body(found), saved=False)
+                body = scanner.body(found)
+                if scanner.first_hole is None or found.offset < scanner.first_hole or not _vouches(found, body):
+                    self._replay_other(found, body, saved=False)
         self._publish(gathered)
 
     def _publish(self, entries: list[QueueEntry]) -> None:
         for batch in to_batches(entries):
             first, ids, sizes, expiries, bodies, persistent, _ = batch
             heads = encode_heads(self._files.codec, first, ids, sizes, expiries, bodies, persistent=persistent)
-            self._table.publish(JournaledBatch(batch, heads))
+            self._table.publish(JournaledBatch.of(batch, heads))
             for seqs in split_by_segment(batch.seqs):
                 self._note_sizes(seqs.start, sizes[seqs.start - first : seqs.stop - first])
             if not persistent:
@@ -133,6 +151,12 @@ class IndexRecovery:
     def _replay_other(self, found: ScannedRecord, body: bytes, *, saved: bool) -> None:
         if found.kind == MARK:
             self._marks.restore(body, found.stamp)
+        elif found.kind == COPY:
+            self.copies[body] = MarkCopy(int.from_bytes(found.id), body, found.stamp)
+        elif found.kind == GENERATION:
+            self.generation = max(self.generation, found.stamp)
+        elif found.kind == BOUNDARY:
+            self._marks.after_last_mark.clear()
         elif found.kind == HORIZON:
             self._horizon = max(self._horizon, found.stamp)
             self._segment_bytes = int.from_bytes(found.id)
@@ -145,6 +169,11 @@ class IndexRecovery:
     def _note_sizes(self, first: int, sizes: "array[int]") -> None:
         """Record the sizes of consecutive messages in one segment."""
         self._sizes[segment_number(first)].write(first, sizes)
+
+
+def _vouches(found: ScannedRecord, body: bytes) -> bool:
+    """Return whether a record implies that the earlier ones were stored. Behind a hole, that would hide their loss."""
+    return found.kind in (COPY, GENERATION, BOUNDARY) or (found.kind == MARK and not body.startswith(PINNED))
 
 
 def _record_runs(block: Sequence[ScannedRecord]) -> Iterator[Sequence[ScannedRecord]]:

@@ -1,16 +1,24 @@
 """A queue index's write-ahead journal, its in-memory buffer, and the handling of its disk errors."""
 
 import errno
+from bisect import bisect_left
+from collections.abc import Sequence
 from contextlib import suppress
-from itertools import chain
+from operator import attrgetter
 from time import perf_counter
 from typing import NamedTuple
 
 from forebay.msgstore.disk import File
+from forebay.msgstore.entrybatch import EntryBatch
 from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
 from forebay.msgstore.indexfile import IndexDirectory, Kind
+from forebay.msgstore.record import FILE_HEAD_SIZE
+from forebay.msgstore.reserve import NO_SPACE
 from forebay.msgstore.stats import QueueIndexStats
-from forebay.msgstore.writer import NO_SPACE
+
+MAX_JOINED_BYTES = 4 << 20
+
+_POSITION = attrgetter("position")
 
 
 class DiskHealth:
@@ -59,56 +67,75 @@ class JournalPosition(NamedTuple):
     """The number of changes since the index was opened."""
 
 
+class Urgent(JournalPosition):
+    """A position up to which new entries may take disk space from the reserve, because they free other space."""
+
+    __slots__ = ()
+
+
+class Removals(JournalPosition):
+    """A position up to which only acknowledgements and deliveries are written. Entries and marks stay buffered."""
+
+    __slots__ = ()
+
+
 class JournalChange(NamedTuple):
     """The records produced by one call to the index."""
 
+    position: int
     buffers: list[bytes]
     """The encoded records, to be concatenated."""
     records: int
+    size: int
+    """Bytes of the buffers."""
+    entries: EntryBatch | None = None
+    mark: tuple[bytes, int] | None = None
 
 
 class JournalBuffer:
     """Changes that have not been written to the journal yet, in order. Not thread-safe."""
 
     def __init__(self) -> None:
-        self._waiting: list[JournalChange] = []
-        self._popped = 0
+        self.waiting: list[JournalChange] = []
+        self._added = 0
         self.journaled = 0
         """Records since the last checkpoint, whether written or not."""
 
-    def __len__(self) -> int:
-        return len(self._waiting)
+    def add(self, record: bytes, mark: tuple[bytes, int] | None = None) -> None:
+        """Append a change that consists of one record."""
+        self.waiting.append(JournalChange(self._added, [record], 1, len(record), None, mark))
+        self._added += 1
+        self.journaled += 1
 
-    @property
-    def waiting_records(self) -> int:
-        """Number of records that are not written yet."""
-        return sum(change.records for change in self._waiting)
+    def add_entries(self, buffers: list[bytes], size: int, entries: EntryBatch) -> None:
+        """Append a change that publishes entries."""
+        self.waiting.append(JournalChange(self._added, buffers, len(entries.ids), size, entries))
+        self._added += 1
+        self.journaled += len(entries.ids)
 
-    def add(self, buffers: list[bytes], records: int) -> None:
-        """Append a change."""
-        self._waiting.append(JournalChange(buffers, records))
-        self.journaled += records
-
-    def mark(self) -> JournalPosition:
+    def end(self) -> JournalPosition:
         """Return the current end position."""
-        return JournalPosition(self._popped + len(self._waiting))
+        return JournalPosition(self._added)
 
-    def pop_until(self, taken: JournalPosition) -> list[JournalChange]:
-        """Remove and return the buffered changes before a position."""
-        count = max(0, taken.upto - self._popped)
-        changes, self._waiting = self._waiting[:count], self._waiting[count:]
-        self._popped += len(changes)
+    def until(self, taken: JournalPosition) -> list[JournalChange]:
+        """Return the changes that a position selects."""
+        changes = self.waiting[: bisect_left(self.waiting, taken.upto, key=_POSITION)]
+        if isinstance(taken, Removals):
+            return [change for change in changes if change.entries is None and change.mark is None]
         return changes
 
-    def put_back(self, changes: list[JournalChange]) -> None:
-        """Restore changes whose write failed."""
-        self._waiting[:0] = changes
-        self._popped -= len(changes)
+    def remove(self, changes: Sequence[JournalChange]) -> None:
+        """Remove changes that `until` has returned, once they are written."""
+        if not changes or self.waiting[len(changes) - 1] is changes[-1]:
+            del self.waiting[: len(changes)]
+        else:
+            written = set(map(_POSITION, changes))
+            self.waiting = [change for change in self.waiting if change.position not in written]
 
 
-def join_records(changes: list[JournalChange]) -> bytes:
-    """Concatenate the records of several changes."""
-    return b"".join(chain.from_iterable(change.buffers for change in changes))
+def coalesce(buffers: list[bytes], size: int) -> list[bytes]:
+    """Join buffers of this total size, which makes writing them faster, unless the copy would be large."""
+    return [b"".join(buffers)] if size <= MAX_JOINED_BYTES else buffers
 
 
 class Journal:
@@ -125,15 +152,18 @@ class Journal:
         """None while it is released."""
         self._size = self._file.size()
         self._closed = False
+        self.initial_size = FILE_HEAD_SIZE
+        """The part of the size that a checkpoint would write again."""
         self.unsynced = False
         """Whether there are appended records that have not been synced."""
 
-    def append(self, records: bytes) -> None:
+    def append(self, records: Sequence[bytes]) -> None:
         """Append records. If `OSError` is raised, none were appended."""
         if self._closed:
             raise OSError(errno.EBADF, "the journal is closed")
         file = self._file = self._file or self._last()
-        self._size = file.append([records]) + len(records)
+        file.append(records)
+        self._size = file.size()
         self.unsynced = True
 
     def sync(self) -> None:
@@ -149,7 +179,7 @@ class Journal:
         """
         old, file = list(self._numbers), self._file
         self._file = self._create(start)
-        self._size = self._file.size()
+        self._size = self.initial_size = self._file.size()
         if file:
             file.close()
         for number in old:

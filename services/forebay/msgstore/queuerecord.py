@@ -8,6 +8,11 @@ They use the framing in `record`. The stamp is the sequence number, or the first
     mark         the mark's name; the stamp is its value (journals only)
     horizon      empty; the stamp is the first unused sequence number, and the ID is the total size of the
                  segment files, or 0 if unknown (journals only)
+    copy         like a mark, but of another priority level; the ID is its generation (journals only)
+    generation   empty; the stamp is the generation of the marks that all priority levels share (journals only)
+    boundary     empty; the marks of all earlier entries have been written (journals only)
+
+Readers skip records of unknown kinds.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -24,6 +29,9 @@ DELIVER = 2
 ACKNOWLEDGE = 3
 MARK = 4
 HORIZON = 5
+COPY = 6
+GENERATION = 7
+BOUNDARY = 8
 
 EMBED_BELOW = 4096
 """Messages of this size or larger go to the message store even if only one queue receives them."""
@@ -59,6 +67,14 @@ class QueueEntry(NamedTuple):
     """The message if it is embedded, or None if it is in the message store."""
     deliveries: int = 0
     """Number of deliveries to consumers so far."""
+
+
+class MarkCopy(NamedTuple):
+    """A mark in the journal of another priority level than its own; see `shared_marks`."""
+
+    generation: int
+    name: bytes
+    value: int
 
 
 def embeds(size: int, queues: int) -> bool:
@@ -146,6 +162,16 @@ def decode_acknowledge(first: int, payload: bytes) -> range:
 def encode_mark(codec: Codec, name: bytes, value: int) -> bytes:
     """Encode a mark record."""
     return codec.head(_NO_ID, (name,), len(name), value, MARK) + name
+
+
+def encode_copy(codec: Codec, copy: MarkCopy) -> bytes:
+    """Encode a copy record."""
+    return codec.head(copy.generation.to_bytes(len(_NO_ID)), (copy.name,), len(copy.name), copy.value, COPY) + copy.name
+
+
+def encode_empty(codec: Codec, kind: int, stamp: int = 0) -> bytes:
+    """Encode a generation or boundary record."""
+    return codec.head(_NO_ID, (), 0, stamp, kind)
 
 
 def encode_horizon(codec: Codec, next_seq: int, segment_bytes: int = 0) -> bytes:

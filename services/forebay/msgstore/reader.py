@@ -106,9 +106,12 @@ class Reader:
     def _read_run(self, request: _Request, run: list[_ReadTarget], file: MessageFile) -> None:
         start = run[0][0]
         size = run[-1][0] + run[-1][1] + HEAD_SIZE - start
-        buffer = request.buffer[:size] if size <= MAX_READ_BYTES else memoryview(bytearray(size))
+        buffer = request.buffer[:size]
         request.calls += 1
         try:
+            if size > MAX_READ_BYTES:
+                self._read_large(request, run[0], file)
+                return
             done = file.opened.pread_into(buffer, start & OFFSET_MASK, wait=request.wait)
         except OSError as error:
             self._read_individually(request, run, file, error)
@@ -120,6 +123,25 @@ class Reader:
         else:
             request.bytes_read += done
             self._decode(request, run, buffer[:done])
+
+    def _read_large(self, request: _Request, target: _ReadTarget, file: MessageFile) -> None:
+        """Read a record that exceeds the buffer directly into its result, so that it is in memory only once."""
+        address, size, position = target
+        handle, start, head = file.opened, address & OFFSET_MASK, request.buffer[:HEAD_SIZE]
+        # Its two ends stand for the whole in deciding whether it is cached.
+        ends = (start + size, start)
+        if None in [handle.pread_into(head, offset, wait=request.wait) for offset in ends]:
+            request.cold += 1
+            request.bodies[position] = COLD
+            return
+        body = handle.pread(size, start + HEAD_SIZE)
+        request.bytes_read += HEAD_SIZE + len(body)
+        crc, tail = _SUM_AND_TAIL.unpack_from(head, HEAD_SIZE - _SUM_AND_TAIL_SIZE)
+        if extend(extend(self._codec.start, tail), body) == crc and tail.endswith(request.ids[position]):
+            request.bodies[position] = body
+            request.read += 1
+        else:
+            self._catalogue.discard_damaged(request.ids[position], address, "checksum mismatch")
 
     def _read_individually(self, request: _Request, run: list[_ReadTarget], file: MessageFile, error: OSError) -> None:
         """Retry a failed read record by record, so that a bad block costs only its own records.

@@ -78,6 +78,7 @@ class Recovery:
             heads = self._add_files()
             recovered = self._load_snapshot(file_size) or self._read_all(heads)
         catalogue, report = self._catalogue, self.report
+        catalogue.count_recovered()
         catalogue.stats.damaged = report.damaged
         report.files, report.messages = len(heads), len(catalogue.index)
         report.octets = sum(file.size for file in catalogue.files.values())
@@ -162,7 +163,7 @@ class Recovery:
         if head is None and handle.size():
             size = min(FILE_HEAD_SIZE, handle.size())
             self.report.add([Damage(file.name, 0, size, "", torn=handle.size() <= FILE_HEAD_SIZE)])
-        scanner = Scanner(handle, codec)
+        scanner = Scanner(handle, codec, bodies=False)
         for block in scanner.blocks(yield_gil):
             self._enter(file, block)
         self.report.add(scanner.damages)

@@ -13,11 +13,13 @@ from forebay.msgstore.errors import FormatError
 from forebay.msgstore.record import CHECKSUM_START, FILE_HEAD_SIZE, HEAD_SIZE, MARKER_SIZE, RECORD, VERSION, Codec
 
 BLOCK = 1 << 20
-"""Bytes per read. A larger record is read in one piece."""
+"""Bytes per read. A larger record is read in one piece if its body is needed."""
 
 
 PAGE = 4096
 """The granularity at which unreadable data is skipped."""
+
+_EMPTY_SECTOR = bytes(512)
 
 UNREADABLE = frozenset({errno.EIO, errno.ENOENT, errno.EBADMSG, errno.EUCLEAN})
 """Read errors that mean the data is lost. Any other error may be transient, so it never counts as damage."""
@@ -53,7 +55,11 @@ class Damage(NamedTuple):
 class Scanner:
     """Finds the valid records of one file. Once `blocks` is exhausted, `damages` lists the skipped ranges."""
 
-    def __init__(self, file: Readable, codec: Codec) -> None:
+    def __init__(self, file: Readable, codec: Codec, *, bodies: bool = True) -> None:
+        """Without `bodies`, a large record is verified block by block, and `body` and `starts` cannot be used."""
+        self._bodies = bodies
+        self.first_hole: int | None = None
+        """Offset of the first skipped range that looks unwritten. A power loss can keep the later part of a write."""
         self.damages: list[Damage] = []
         self._file = file
         self._codec = codec
@@ -118,7 +124,13 @@ class Scanner:
             stop = at + HEAD_SIZE + length
             if begin == marker:
                 if stop > size and base + stop <= self._end:
-                    self._wanted = max(BLOCK, stop - at)
+                    if self._bodies or stop - at <= BLOCK or version != VERSION:
+                        self._wanted = max(BLOCK, stop - at)
+                    elif self._checksum(base + at + CHECKSUM_START, base + stop) == crc:
+                        found.append(make((base + at, length, stamp, id, kind)))
+                        at = stop
+                    else:
+                        at = self._resynchronise(data, at, id.hex())
                     break
                 if extend(start, data[at + CHECKSUM_START : stop]) == crc and stop <= size:
                     if version != VERSION:
@@ -133,12 +145,26 @@ class Scanner:
         self._at = base + at
         return found
 
+    def _checksum(self, start: int, stop: int) -> int | None:
+        """Return the checksum of a range of the file, or None if a part is unreadable."""
+        crc: int = self._codec.start
+        try:
+            for first in range(start, stop, BLOCK):
+                crc = extend(crc, self._file.pread(min(BLOCK, stop - first), first))
+        except OSError as error:
+            if error.errno not in UNREADABLE:
+                raise
+            return None
+        return crc
+
     def _resynchronise(self, data: bytes, at: int, id: str) -> int:
         """Skip to the next marker, or to the first offset where one could extend into the unread data."""
         next_at = data.find(self._codec.marker, at + 1)
         if next_at < 0:
             last = self._at + len(data) == self._end
             next_at = len(data) if last else max(at + 1, len(data) - MARKER_SIZE + 1)
+        if self.first_hole is None and (not data[at] or data.find(_EMPTY_SECTOR, at, next_at) >= 0):
+            self.first_hole = self._at + at
         self._add_damage(self._at + at, self._at + next_at, id)
         return next_at
 

@@ -1,14 +1,14 @@
 """The in-memory state of a queue index, divided into segments of 16,384 sequence numbers.
 
 An entry is "held" from when it is published until it is acknowledged. A checkpointed entry costs 1 byte of memory for
-its state and 4 for its file offset, plus 2 for the delivery count and 8 for the expiry if its segment uses them.
-Only the part of a segment that has been used is allocated.
+its state and 4 for its file offset, plus 2 for the size of an embedded body, 2 for the delivery count and 8 for the
+expiry if its segment uses them. Only the part of a segment that has been used is allocated.
 """
 
 import re
 from array import array
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import accumulate, groupby
 from operator import add
 from typing import NamedTuple
@@ -16,8 +16,8 @@ from typing import NamedTuple
 from forebay.msgstore.column import Column
 from forebay.msgstore.entrybatch import EntryBatch
 from forebay.msgstore.expiries import Expiries
-from forebay.msgstore.queuerecord import encode_acknowledge, encode_deliver, interleave_bodies
-from forebay.msgstore.record import Codec
+from forebay.msgstore.queuerecord import PUBLISH_HEAD, encode_acknowledge, encode_deliver, interleave_bodies
+from forebay.msgstore.record import HEAD_SIZE, Codec
 
 ENTRIES = 16384
 """Sequence numbers per segment."""
@@ -25,40 +25,81 @@ ENTRIES = 16384
 MAX_DELIVERIES = 0xFFFF
 """Delivery counts saturate at this value."""
 
+ENTRY_BYTES = HEAD_SIZE + PUBLISH_HEAD.size
+"""Size of a publish record without an embedded body."""
+
+ENTRY_OVERHEAD, BATCH_OVERHEAD = 140, 600
+"""Estimated memory of the Python objects of an unsaved entry, and of a batch of them."""
+
+_MAX_LENGTH = 0xFFFF
 _NONE, _PUBLISHED, _ACKNOWLEDGED = 0, 1, 2
 _HELD = re.compile(b"\x01+")
 _NO_STATE, _NO_OFFSET, _NO_DELIVERIES = bytearray(1), array("I", [0]), array("H", [0])
+_NO_LENGTH = _NO_DELIVERIES
+
+
+def body_lengths(lengths: Sequence[int]) -> "array[int]":
+    """Pack the sizes of embedded bodies. They only serve to account for space, so they may saturate."""
+    try:
+        return array("H", lengths)
+    except OverflowError:
+        return array("H", [min(length, _MAX_LENGTH) for length in lengths])
 
 
 class JournaledBatch(NamedTuple):
-    """A batch of entries together with their encoded journal records."""
+    """A batch of entries together with their encoded journal records. Create it with `of`."""
 
     batch: EntryBatch
     heads: list[bytes]
     """The records, without their embedded messages."""
+    lengths: "array[int] | None"
+    """The sizes of the embedded messages."""
+    size: int
+    """Bytes used in the journal, and in memory until the next checkpoint."""
+
+    @classmethod
+    def of(cls, batch: EntryBatch, heads: list[bytes]) -> "JournaledBatch":
+        """Combine entries and their records."""
+        if not batch.bodies:
+            return cls(batch, heads, None, len(heads) * ENTRY_BYTES)
+        lengths = [len(body) if body else 0 for body in batch.bodies]
+        return cls(batch, heads, body_lengths(lengths), len(heads) * ENTRY_BYTES + sum(lengths))
 
     def part(self, start: int, stop: int) -> "JournaledBatch":
         """Return the entries at positions `start` up to but excluding `stop`."""
         batch = self.batch.part(start, stop)
-        return self if batch is self.batch else JournaledBatch(batch, self.heads[start:stop])
+        return self if batch is self.batch else JournaledBatch.of(batch, self.heads[start:stop])
 
-    @property
-    def size(self) -> int:
-        """Bytes used in the journal, and in memory until the next checkpoint."""
-        bodies = sum(map(len, filter(None, self.batch.bodies))) if self.batch.bodies else 0
-        return bodies + len(self.heads) * len(self.heads[0])
+
+class Totals:
+    """Sums over the segments of one index, so that a commit need not visit each."""
+
+    __slots__ = ("live", "live_bytes", "shrunk", "unsaved_bytes", "unsaved_overhead")
+
+    def __init__(self) -> None:
+        self.live = 0
+        self.live_bytes = 0
+        self.unsaved_bytes = 0
+        """Bytes of the entries that are only in the journal."""
+        self.unsaved_overhead = 0
+        self.shrunk: dict[int, Segment] = {}
+        """Segments with acknowledgements since the last checkpoint, the most recent last."""
+
+    def count_unsaved(self, journaled: JournaledBatch, sign: int) -> None:
+        """Add a batch that is held in memory, or subtract it."""
+        self.unsaved_bytes += sign * journaled.size
+        self.unsaved_overhead += sign * (BATCH_OVERHEAD + ENTRY_OVERHEAD * len(journaled.heads))
 
 
 class UnsavedChanges:
     """Changes to a segment since its file was last written. They may refer to entries acknowledged since."""
 
-    __slots__ = ("acknowledged", "delivered", "published", "size")
+    __slots__ = ("acknowledged", "delivered", "published")
 
     def __init__(self) -> None:
         self.published: deque[JournaledBatch] = deque()
         self.delivered: list[range] = []
         self.acknowledged: list[range] = []
-        self.size = 0
 
     def __bool__(self) -> bool:
         return bool(self.published or self.delivered or self.acknowledged)
@@ -68,7 +109,6 @@ class UnsavedChanges:
         before.published += self.published
         before.delivered += self.delivered
         before.acknowledged += self.acknowledged
-        before.size += self.size
         return before
 
 
@@ -78,6 +118,7 @@ class SegmentRecords(NamedTuple):
     buffers: list[bytes]
     """The records, to be concatenated."""
     number: int
+    size: int
     positions: list[tuple[int, list[int]]]
     """For each run of entries: its first sequence number and the records' offsets within `buffers`."""
 
@@ -88,26 +129,36 @@ class Segment:
     __slots__ = (
         "_deliveries",
         "_expiries",
+        "_lengths",
         "_offsets",
         "_state",
+        "_totals",
+        "damaged",
         "has_file",
         "live",
+        "live_bytes",
         "number",
         "stored",
         "unsaved",
     )
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, number: int, totals: Totals) -> None:
         self.number = number
         self.live = 0
         """The number of held entries."""
+        self.live_bytes = 0
+        """The size of their publish records."""
         self.has_file = False
+        self.damaged = False
+        """Its file has unreadable entries, which a compaction would silently drop."""
         self.stored = False
         """Whether any entry's body is in the message store."""
         self.unsaved = UnsavedChanges()
         """Changes that are not in the segment file yet."""
         self._state = Column(_NO_STATE)
         self._offsets = Column(_NO_OFFSET)
+        self._lengths = Column(_NO_LENGTH)
+        self._totals = totals
         self._deliveries: Column[array[int]] | None = None
         self._expiries: Expiries | None = None
 
@@ -119,23 +170,23 @@ class Segment:
         if state.count(_NONE) < len(state):
             self._publish_unknown(journaled, state)
             return
-        self._enter(batch.first, len(batch.ids), batch.expiries)
+        self._enter(batch.first, len(batch.ids), batch.expiries, journaled.lengths)
         self.stored |= batch.bodies is None or None in batch.bodies
         self.unsaved.published.append(journaled)
-        self.unsaved.size += journaled.size
+        self._totals.count_unsaved(journaled, 1)
 
-    def restore(self, first: int, offsets: "array[int]", expiries: "array[int] | None") -> None:
+    def restore(self, first: int, offsets: "array[int]", expiries: "array[int] | None", lengths: "array[int]") -> None:
         """Replay consecutive publish records found at these offsets in the segment file."""
         seqs = range(first, first + len(offsets))
         # In a segment file, a record that follows the acknowledgement of its number was written by `republish`.
         self.release(seqs)
         self._offsets.write(first, offsets)
         if not self.holds(seqs):
-            self._enter(first, len(seqs), expiries)
+            self._enter(first, len(seqs), expiries, lengths if any(lengths) else None)
             return
         for at, state in enumerate(self._state.read(seqs)):
             if state == _NONE:
-                self._enter(first + at, 1, expiries[at : at + 1] if expiries else None)
+                self._enter(first + at, 1, expiries[at : at + 1] if expiries else None, lengths[at : at + 1])
 
     def deliver(self, seqs: range, times: int, *, saved: bool = False) -> None:
         """Set the delivery count of a range. `saved` means that the segment file already has the change."""
@@ -155,7 +206,9 @@ class Segment:
             state[start:stop] = b"\x02" * held
         else:
             state[start:stop] = state[start:stop].replace(b"\x01", b"\x02")
-        self.live -= held
+        self._count(-held, -self._lengths.clear(seqs))
+        shrunk = self._totals.shrunk
+        shrunk[self.number] = shrunk.pop(self.number, self)
         if not saved:
             _extend(self.unsaved.acknowledged, seqs)
             self._forget()
@@ -194,11 +247,18 @@ class Segment:
 
     def journaled(self, seqs: range) -> Iterator[EntryBatch]:
         """Yield the held entries in a range that are only in the journal."""
-        for batch, _ in self.unsaved.published:
+        for batch, *_ in self.unsaved.published:
             start, stop = max(batch.first, seqs.start), min(batch.first + len(batch.ids), seqs.stop)
             if start < stop:
                 for part in self.holding(range(start, stop)):
                     yield batch.part(part.start - batch.first, part.stop - batch.first)
+
+    def journaled_bytes(self) -> int:
+        """Return about the size of the held entries that are only in the journal."""
+        if not (published := self.unsaved.published):
+            return 0
+        seqs = range(published[0].batch.first, max(published[0].batch.seqs.stop, published[-1].batch.seqs.stop))
+        return self.holds(seqs) * ENTRY_BYTES + sum(self._lengths.read(seqs))
 
     def deliveries(self, seqs: range) -> "array[int] | None":
         """Return the delivery counts of a range, or None if all are zero."""
@@ -251,8 +311,6 @@ class Segment:
         published, saving.published = saving.published, deque()
         for journaled in published:
             (saving if journaled.batch.first < stop else self.unsaved).published.append(journaled)
-        self.unsaved.size = sum(journaled.size for journaled in self.unsaved.published)
-        saving.size -= self.unsaved.size
         return saving
 
     def records(self, saving: UnsavedChanges, codec: Codec) -> SegmentRecords:
@@ -262,7 +320,8 @@ class Segment:
         at = count = 0
         for journaled in saving.published:
             for seqs in self.holding(journaled.batch.seqs):
-                batch, heads = journaled.part(seqs.start - journaled.batch.first, seqs.stop - journaled.batch.first)
+                first = journaled.batch.first
+                batch, heads, _, _ = journaled.part(seqs.start - first, seqs.stop - first)
                 buffers += interleave_bodies(heads, batch.bodies)
                 lengths = map(len, heads)
                 if batch.bodies:
@@ -271,12 +330,28 @@ class Segment:
                 positions.append((seqs.start, offsets))
                 count += len(heads)
         more = [*self._deliver_records(saving.delivered, codec), *self._acknowledge_records(saving.acknowledged, codec)]
-        return SegmentRecords(buffers + more, count + len(more), positions)
+        return SegmentRecords(buffers + more, count + len(more), at + sum(map(len, more)), positions)
 
-    def saved_at(self, offset: int, records: SegmentRecords) -> None:
-        """Record the entries' file offsets after `records` was written at `offset`."""
+    def saved_at(self, offset: int, records: SegmentRecords, saving: UnsavedChanges) -> None:
+        """Record the entries' file offsets after `records` was written at `offset`, and empty `saving`."""
+        self.drop(saving)
         for first, offsets in records.positions:
             self._offsets.write(first, array("I", [offset + at for at in offsets]))
+
+    def relocate(self, seqs: Sequence[int], offsets: Sequence[int]) -> None:
+        """Replace all file offsets, after the file was replaced by one that has only these ascending entries."""
+        self._offsets = Column(_NO_OFFSET)
+        if seqs:
+            column = _NO_OFFSET * (seqs[-1] - seqs[0] + 1)
+            for seq, offset in zip(seqs, offsets, strict=True):
+                column[seq - seqs[0]] = offset
+            self._offsets.write(seqs[0], column)
+
+    def drop(self, saving: UnsavedChanges) -> None:
+        """Free changes that need not be written any more."""
+        while saving.published:
+            self._totals.count_unsaved(saving.published.pop(), -1)
+        saving.delivered, saving.acknowledged = [], []
 
     def put_back(self, saving: UnsavedChanges) -> None:
         """Restore changes whose write failed."""
@@ -302,9 +377,18 @@ class Segment:
         if start < seqs.stop:
             yield range(start, seqs.stop)
 
-    def _enter(self, first: int, count: int, expiries: "array[int] | None") -> None:
+    def _count(self, entries: int, body_bytes: int) -> None:
+        size = entries * ENTRY_BYTES + body_bytes
+        self.live += entries
+        self.live_bytes += size
+        self._totals.live += entries
+        self._totals.live_bytes += size
+
+    def _enter(self, first: int, count: int, expiries: "array[int] | None", lengths: "array[int] | None") -> None:
         self._state.write(first, bytearray(b"\x01") * count)
-        self.live += count
+        self._count(count, sum(lengths) if lengths else 0)
+        if lengths:
+            self._lengths.write(first, lengths)
         if self._deliveries is not None:
             self._deliveries.write(first, _NO_DELIVERIES * count)
         if expiries:
@@ -319,7 +403,7 @@ class Segment:
         """Free the oldest unsaved batches that are fully acknowledged."""
         published = self.unsaved.published
         while published and not self.holds(published[0].batch.seqs):
-            self.unsaved.size -= published.popleft().size
+            self._totals.count_unsaved(published.popleft(), -1)
 
 
 def segment_number(seq: int) -> int:
@@ -373,23 +457,24 @@ class SegmentTable:
 
     def __init__(self) -> None:
         self._segments: dict[int, Segment] = {}
+        self.totals = Totals()
 
     def __len__(self) -> int:
-        return sum(segment.live for segment in self._segments.values())
+        return self.totals.live
 
     def numbers(self) -> list[int]:
         """Return the segment numbers in ascending order."""
         return sorted(self._segments)
 
-    def finished(self) -> list[int]:
-        """Return the numbers of the segments that hold no entry."""
-        return [number for number, segment in self._segments.items() if not segment.live]
+    def segments(self) -> list[Segment]:
+        """Return all segments."""
+        return list(self._segments.values())
 
     def segment(self, number: int) -> Segment:
         """Return a segment, creating it if necessary."""
         segment = self._segments.get(number)
         if segment is None:
-            segment = self._segments[number] = Segment(number)
+            segment = self._segments[number] = Segment(number, self.totals)
         return segment
 
     def known(self, seqs: range) -> Iterator[tuple[Segment, range]]:
@@ -428,11 +513,6 @@ class SegmentTable:
         """Return the held sequence numbers in a range."""
         return [held for segment, part in self.known(seqs) for held in segment.holding(part)]
 
-    @property
-    def unsaved_bytes(self) -> int:
-        """Bytes of the entries that are only in the journal."""
-        return sum(segment.unsaved.size for segment in self._segments.values())
-
     def next_expiry(self, seqs: range) -> int:
         """Return a lower bound on the earliest expiry in a range, or 0 if nothing expires."""
         times = [segment.next_expiry(part) for segment, part in self.known(seqs)]
@@ -455,6 +535,7 @@ class SegmentTable:
     # Saving
     def begin_saving(self, stop: int) -> list[SegmentSave]:
         """Return each segment's unsaved changes, except the entries from sequence number `stop` on."""
+        self.totals.shrunk.clear()
         touched = [segment for segment in self._segments.values() if segment.unsaved or not segment.live]
         return [SegmentSave(segment, segment.begin_saving(stop), not segment.live) for segment in touched]
 
@@ -463,5 +544,8 @@ class SegmentTable:
         for segment, unsaved, done in work:
             if not saved:
                 segment.put_back(unsaved)
-            elif done and not (segment.live or segment.unsaved):
+                self.totals.shrunk.setdefault(segment.number, segment)
+                continue
+            segment.drop(unsaved)
+            if done and not (segment.live or segment.unsaved):
                 del self._segments[segment.number]

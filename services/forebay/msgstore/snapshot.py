@@ -48,8 +48,10 @@ class Snapshot(NamedTuple):
         return shutdown_mark(self.marker, self.stamp)
 
     def chunks(self) -> Iterator[list[IndexEntry]]:
-        """Yield the index entries, one chunk at a time."""
-        return map(_entries, self.packed)
+        """Yield the index entries once, one chunk at a time. Each is freed as the index grows."""
+        self.packed.reverse()
+        while self.packed:
+            yield _entries(self.packed.pop())
 
 
 class Head(NamedTuple):
@@ -70,16 +72,23 @@ def shutdown_mark(marker: bytes, stamp: int) -> bytes:
 
 
 def save(
-    disk: Disk, name: str, marker: bytes, stamp: int, files: dict[int, int], pages: Iterable[Iterable[IndexEntry]]
+    disk: Disk,
+    name: str,
+    marker: bytes,
+    stamp: int,
+    files: dict[int, int],
+    pages: Iterable[Iterable[IndexEntry]],
+    entries: int,
 ) -> None:
-    """Write a snapshot durably. If `OSError` is raised while writing, none is left."""
+    """Write a snapshot of this many entries durably. If `OSError` is raised while writing, none is left."""
     fresh = f"{name}.new"
-    chunks = list(_pack(chain.from_iterable(pages)))
+    chunks = -(-entries // CHUNK)
     file = disk.create(fresh)
     try:
-        file.append([_with_checksum(_HEAD.pack(MAGIC, VERSION, 0, marker, stamp, len(files), len(chunks), 0)[:-4])])
+        file.append([_with_checksum(_HEAD.pack(MAGIC, VERSION, 0, marker, stamp, len(files), chunks, 0)[:-4])])
         file.append([_with_checksum(b"".join(_FILE.pack(*item) for item in files.items()))])
-        file.append(chunks)
+        for chunk in _pack(chain.from_iterable(pages)):
+            file.append([chunk])
         file.datasync()
     except OSError:
         disk.unlink(fresh)

@@ -54,6 +54,9 @@ class QueueIndexStats:
     segment_writes: int = 0
     """Records written to segments."""
     segments_deleted: int = 0
+    compactions: int = 0
+    """Segment files that were replaced by a copy of their unacknowledged entries."""
+    compacted_bytes: int = 0
     checkpoints: int = 0
     syncs: int = 0
     sync_seconds: float = 0.0

@@ -15,15 +15,21 @@ from forebay.msgstore.messagefile import FileHandleCache
 from forebay.msgstore.reader import Body, Reader
 from forebay.msgstore.record import ID_SIZE, MAX_BODY
 from forebay.msgstore.recovery import Recovery, kept_name, snapshot_name
+from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.settings import StoreSettings
 from forebay.msgstore.slabindex import SlabIndex
 from forebay.msgstore.stats import StoreStats
-from forebay.msgstore.writer import MessageFileFactory, Writer, WriteThrottle, disk_size
+from forebay.msgstore.writer import MessageFileFactory, UrgentWrites, Writer, WriteThrottle, disk_size
 
 PERSISTENT = "persistent"
 TRANSIENT = "transient"
 UNCOUNTED = "references not counted yet"
 """The reason for the garbage collection hold after an unclean shutdown. `recount` removes it."""
+IDLE_GARBAGE_BYTES = 1 << 20
+LOW_SPACE_GARBAGE_BYTES = 64 << 10
+"""Garbage for which `reclaim` collects a file by itself, normally and when space is low."""
+IDLE_ROUNDS = 3
+"""Calls of `reclaim` without a change after which the store is idle."""
 
 log = logging.getLogger(__name__)
 
@@ -34,7 +40,19 @@ class MessageStore:
     `put` and `fetch` must be called on one event loop. The other methods may be called on any thread.
     """
 
-    def __init__(self, disk: Disk, settings: StoreSettings, index: MessageIndex, *, transient: bool) -> None:
+    def __init__(
+        self,
+        disk: Disk,
+        settings: StoreSettings,
+        index: MessageIndex,
+        *,
+        transient: bool,
+        reserve: Reserve | None = None,
+    ) -> None:
+        reserve = reserve or Reserve()
+        self.postponed: dict[bytes, Put] = {}
+        """Bodies that the owner holds back until the disk has space, by ID. `fetch` finds them too."""
+        self._activity, self._idle_rounds = (0, 0), 0
         self._disk = disk
         self._directory = TRANSIENT if transient else PERSISTENT
         self._transient = transient
@@ -51,12 +69,14 @@ class MessageStore:
         factory = MessageFileFactory(disk, self._directory, recovered.codec, self._catalogue)
         sync = not transient
         throttle = WriteThrottle(self._catalogue)
-        self._writer = Writer(disk, self._catalogue, factory, recovered.codec, settings, throttle, sync=sync)
+        self._writer = Writer(disk, self._catalogue, factory, recovered.codec, settings, throttle, reserve, sync=sync)
         self._writer.stamp = recovered.stamp
         self._writer.current = recovered.current
         self._reader = Reader(self._catalogue, recovered.codec)
         self._committer = Committer(f"msgstore-{self._directory}", self._writer.commit, limit=settings.pending)
-        self._collector = Collector(disk, self._catalogue, factory, recovered.codec, self._writer, throttle, sync=sync)
+        self._collector = Collector(
+            disk, self._catalogue, factory, recovered.codec, self._writer, throttle, reserve, sync=sync
+        )
         self._closed = False
         if self.report.files and not self.report.clean:
             self.hold(UNCOUNTED)
@@ -70,6 +90,7 @@ class MessageStore:
         *,
         transient: bool = False,
         index: Callable[[], MessageIndex] = SlabIndex,
+        reserve: Reserve | None = None,
     ) -> "MessageStore":
         """Open and recover a store. Blocks, possibly for seconds after an unclean shutdown.
 
@@ -80,22 +101,23 @@ class MessageStore:
             settings: Size limits, or None for the defaults.
             transient: Open the separate transient store, which is emptied on open and never synced.
             index: Factory for the message index. The default is in memory; `DiskIndex` is on disk.
+            reserve: Space for garbage collection and urgent writes on a full disk.
 
         Raises:
             FormatError: A file is in a newer format.
         """
         directory = TRANSIENT if transient else PERSISTENT
-        disk.make_folder(directory)
+        (reserve or Reserve()).retry(lambda: disk.make_folder(directory))
         if transient:
             for name in disk.names(directory):
                 disk.unlink(f"{directory}/{name}")
-        return cls(disk, settings or StoreSettings(), index(), transient=transient)
+        return cls(disk, settings or StoreSettings(), index(), transient=transient, reserve=reserve)
 
-    async def put(self, puts: Sequence[Put]) -> None:
+    async def put(self, puts: Sequence[Put], *, urgent: bool = False) -> None:
         """Store messages durably, all or none. For an ID that is already stored, only the references are added.
 
         Waits while too much data is pending. If the caller is cancelled, the messages may or may not be stored.
-        References may be removed before this returns.
+        References may be removed before this returns. `urgent` messages free other space, so they may use the reserve.
 
         Raises:
             DiskFullError: There is not enough space. Retry later.
@@ -110,7 +132,7 @@ class MessageStore:
         async with self._committer.turn(weight):
             if not self._catalogue.admit(writes):
                 return
-            done = self._committer.send(writes, weight)
+            done = self._committer.send(UrgentWrites(writes) if urgent else writes, weight)
         await done
 
     def remove(self, ids: Sequence[bytes]) -> None:
@@ -132,7 +154,13 @@ class MessageStore:
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
         """Like `read`, but read bodies that are not in the page cache on a thread."""
-        return await self._reader.fetch(ids)
+        postponed = self.postponed
+        bodies = await self._reader.fetch(ids)
+        if not postponed:
+            return bodies
+        return [
+            b"".join(postponed[id].parts) if id in postponed else body for id, body in zip(ids, bodies, strict=True)
+        ]
 
     def recount(self, refs: Iterable[tuple[bytes, int]]) -> list[bytes]:
         """Replace all reference counts, and return the referenced IDs that are not stored. Blocks.
@@ -153,6 +181,25 @@ class MessageStore:
     def allow(self, reason: str = "owner") -> None:
         """Remove a hold. Garbage collection resumes when none is left."""
         self._catalogue.allow(reason)
+
+    def reclaim(self, *, low_space: bool) -> None:
+        """Collect the current file and a file without a partner, once the store is idle or space is low.
+
+        Call it at regular intervals. It waits for a commit in progress.
+        """
+        stats = self.stats
+        activity, self._activity = self._activity, (stats.writes, stats.messages)
+        self._idle_rounds = self._idle_rounds + 1 if activity == self._activity else 0
+        min_garbage = LOW_SPACE_GARBAGE_BYTES if low_space else IDLE_GARBAGE_BYTES
+        if stats.garbage_bytes >= min_garbage and (low_space or self._idle_rounds >= IDLE_ROUNDS):
+            self._writer.seal_garbage(min_garbage)
+            self._collector.collect_lone_file(min_garbage)
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of all records on disk."""
+        stats = self.stats
+        return stats.live_bytes + stats.garbage_bytes
 
     @property
     def stats(self) -> StoreStats:
@@ -177,10 +224,12 @@ class MessageStore:
         catalogue, marker, stamp = self._catalogue, self._codec.marker, self._writer.stamp
         try:
             if catalogue.keep(snapshot.shutdown_mark(marker, stamp)):
-                snapshot.save(self._disk, kept_name(self._directory), marker, stamp, catalogue.sizes(), ())
+                snapshot.save(self._disk, kept_name(self._directory), marker, stamp, catalogue.sizes(), (), 0)
             else:
                 name = snapshot_name(self._directory)
-                snapshot.save(self._disk, name, marker, stamp, catalogue.sizes(), catalogue.pages())
+                snapshot.save(
+                    self._disk, name, marker, stamp, catalogue.sizes(), catalogue.pages(), len(catalogue.index)
+                )
         except (OSError, StoreFailedError) as error:
             log.warning("cannot save the index snapshot, so the next start will scan every message file: %s", error)
 

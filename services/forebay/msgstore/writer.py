@@ -3,7 +3,7 @@
 import errno
 import logging
 from itertools import islice
-from threading import Condition
+from threading import Condition, Lock
 from time import perf_counter
 from typing import NamedTuple
 
@@ -14,9 +14,9 @@ from forebay.msgstore.flying_writes import FlyingWrite
 from forebay.msgstore.index import Location, make_address
 from forebay.msgstore.messagefile import MessageFile
 from forebay.msgstore.record import HEAD_SIZE, Codec, FileHead, encode_file_head
+from forebay.msgstore.reserve import NO_SPACE as NO_SPACE
+from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.settings import StoreSettings
-
-NO_SPACE = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 MAX_GC_BACKLOG = 4
 """Writes are throttled when more files than this await garbage collection."""
@@ -107,6 +107,10 @@ class WriteThrottle:
         return self._idle or self._credit > 0 or self._catalogue.backlog <= MAX_GC_BACKLOG
 
 
+class UrgentWrites(list[FlyingWrite]):
+    """Writes that may use all free space and the reserve, because they free other space."""
+
+
 class _TouchedFile(NamedTuple):
     file: MessageFile
     size: int | None
@@ -114,7 +118,7 @@ class _TouchedFile(NamedTuple):
 
 
 class Writer:
-    """Commits batches of flying writes. Used by one thread only."""
+    """Commits batches of flying writes. One thread commits, and any may call `seal_garbage`."""
 
     def __init__(
         self,
@@ -124,9 +128,12 @@ class Writer:
         codec: Codec,
         settings: StoreSettings,
         throttle: WriteThrottle,
+        reserve: Reserve,
         *,
         sync: bool,
     ) -> None:
+        self._reserve = reserve
+        self._lock = Lock()
         self._disk = disk
         self._throttle = throttle
         self._catalogue = catalogue
@@ -146,11 +153,21 @@ class Writer:
         Raises `DiskFullError` if it does not fit; nothing of it is kept, and later batches may succeed. Raises
         `StoreFailedError` for any other disk error, and for every batch after that.
         """
-        writes = [write for put in batch for write in put]
+        with self._lock:
+            self._commit([write for put in batch for write in put], all(type(put) is UrgentWrites for put in batch))
+
+    def seal_garbage(self, min_bytes: int) -> None:
+        """Close the current file if it is mostly garbage, at least `min_bytes` of it, so that it can be collected."""
+        with self._lock:
+            if (file := self.current) and file.mostly_garbage and file.garbage >= min_bytes and not self.failed:
+                self.current = None
+                self._catalogue.seal([file])
+
+    def _commit(self, writes: list[FlyingWrite], urgent: bool) -> None:
         try:
             while writes:
                 before = self.current
-                locations, touched = self._write(self._catalogue.choose(writes))
+                locations, touched = self._write(self._catalogue.choose(writes), urgent)
                 writes = self._catalogue.settle(writes, locations)
                 left = {file.number: file for file in (before, *touched) if file and file is not self.current}
                 self._catalogue.seal(left.values())
@@ -165,7 +182,7 @@ class Writer:
             self.failed = StoreFailedError(f"the disk failed ({error}): check the disk, then restart")
         return self.failed
 
-    def _write(self, writes: list[FlyingWrite]) -> tuple[dict[bytes, Location], list[MessageFile]]:
+    def _write(self, writes: list[FlyingWrite], urgent: bool) -> tuple[dict[bytes, Location], list[MessageFile]]:
         if self.failed:
             raise self.failed
         if not writes:
@@ -173,7 +190,7 @@ class Writer:
         before = self.current
         touched: list[_TouchedFile] = []
         try:
-            self._check_space(writes)
+            self._check_space(writes, urgent)
             locations = self._append(writes, touched)
         except OSError as error:
             raise self._roll_back(before, touched, error) from error
@@ -182,10 +199,10 @@ class Writer:
         self._stats.writes += len(writes)
         return locations, files
 
-    def _check_space(self, writes: list[FlyingWrite]) -> None:
+    def _check_space(self, writes: list[FlyingWrite], urgent: bool) -> None:
         needed = disk_size(writes)
-        free = self._disk.free_bytes() - self._settings.reserve
-        if needed > free:
+        free = self._disk.free_bytes() - (0 if urgent else self._settings.reserve)
+        if needed > free and not (urgent and self._reserve.make_room(needed)):
             raise OSError(errno.ENOSPC, f"{needed} bytes to write, {max(free, 0)} free above the reserve")
 
     def _append(self, writes: list[FlyingWrite], touched: list[_TouchedFile]) -> dict[bytes, Location]:

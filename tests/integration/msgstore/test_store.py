@@ -180,8 +180,8 @@ async def test_second_body_of_an_id_is_read_as_it_was_written(store, gate):
     await asyncio.sleep(0)
     real = store._writer._write
 
-    def write(flights):
-        written = real(flights)
+    def write(flights, urgent):
+        written = real(flights, urgent)
         store.remove(ids([1]))
         return written
 

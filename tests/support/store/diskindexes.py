@@ -29,8 +29,8 @@ class IndexFolders:
         """All stores have their index on disk from now on."""
         opened = MessageStore.open
 
-        def open(disk, settings=None, *, transient=False):
+        def open(disk, settings=None, *, transient=False, **options):
             folder = self.of(disk) / ("transient" if transient else "persistent")
-            return opened(disk, settings, transient=transient, index=lambda: DiskIndex(folder))
+            return opened(disk, settings, transient=transient, index=lambda: DiskIndex(folder), **options)
 
         monkeypatch.setattr(MessageStore, "open", open)

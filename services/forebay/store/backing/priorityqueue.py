@@ -5,8 +5,7 @@ from itertools import groupby
 from math import inf
 from typing import TypeVar
 
-from forebay.msgstore import JournalPosition
-from forebay.msgstore.queuemarks import PINNED
+from forebay.msgstore.shared_marks import common_marks
 from forebay.store.backing.positions import Level, get_levels
 from forebay.store.backing.protocol import (
     BackingQueue,
@@ -24,19 +23,29 @@ T = TypeVar("T")
 RANK = 48
 """Bit offset of the level's rank in a position. The highest priority has rank 0."""
 
-_IDLE = Batch((JournalPosition(0),), (0,), (0,))
-
 
 class PriorityQueue:
     """A `BackingQueue` that delivers from the highest non-empty level and drops from the lowest.
 
     `levels` is ordered by priority, 0 first. Priorities above the top level are clamped. Runs and spans carry their
-    level, and counts are sums over all levels.
+    level, and counts are sums over all levels. Only the levels that are in use are visited for a message or a commit.
+
+    `shared_marks` says that the levels' indexes share their marks. Otherwise each level has to store every mark.
     """
 
-    def __init__(self, levels: Sequence[BackingQueue]) -> None:
+    def __init__(self, levels: Sequence[BackingQueue], *, shared_marks: bool = False) -> None:
         self._levels = list(levels)
         self._top = len(levels) - 1
+        self._shared_marks = shared_marks
+        self._in_use = dict(enumerate(levels))
+        """The levels that may have messages or work to do, lowest first. It is replaced, never changed in place."""
+        self._taken: list[BackingQueue] = []
+        """The levels of the batch in progress."""
+
+    def _use(self, level: int) -> BackingQueue:
+        if level not in self._in_use:
+            self._in_use = {each: self._levels[each] for each in sorted([*self._in_use, level])}
+        return self._levels[level]
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
         """See `BackingQueue`."""
@@ -45,7 +54,7 @@ class PriorityQueue:
             by_level.setdefault(min(arrival.priority, self._top), []).append(arrival)
         numbers: dict[int, int] = {}
         for level, group in by_level.items():
-            (span,) = self._levels[level].publish(group)
+            (span,) = self._use(level).publish(group)
             numbers[level] = span.first
         spans: list[Span] = []
         for level, same in groupby(min(arrival.priority, self._top) for arrival in arrivals):
@@ -54,11 +63,13 @@ class PriorityQueue:
         return spans
 
     def take(self) -> Batch | None:
-        """See `BackingQueue`."""
-        batches = [queue.take() for queue in self._levels]
-        if not any(batches):
+        """See `BackingQueue`. The batch has a part for each level that has changes."""
+        batches = {level: batch for level, queue in self._in_use.items() if (batch := queue.take())}
+        self._in_use = {level: queue for level, queue in self._in_use.items() if level in batches or _is_busy(queue)}
+        if not batches:
             return None
-        taken, arrivals, releases = zip(*(batch or _IDLE for batch in batches), strict=True)
+        self._taken = [self._levels[level] for level in batches]
+        taken, arrivals, releases = zip(*batches.values(), strict=True)
         return Batch(
             tuple(level for (level,) in taken),
             tuple(level for (level,) in arrivals),
@@ -67,22 +78,22 @@ class PriorityQueue:
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
         """See `BackingQueue`."""
-        for queue, part in zip(self._levels, _parts(batch), strict=True):
+        for queue, part in zip(self._taken, _parts(batch), strict=True):
             if part.needs_disk:
                 queue.write(part, sync=sync)
 
     def settle(self, batch: Batch) -> int:
         """See `BackingQueue`."""
-        return sum(queue.settle(part) for queue, part in zip(self._levels, _parts(batch), strict=True))
+        return sum(queue.settle(part) for queue, part in zip(self._taken, _parts(batch), strict=True))
 
     @property
     def unsynced(self) -> bool:
         """See `BackingQueue`."""
-        return any(queue.unsynced for queue in self._levels)
+        return any(queue.unsynced for queue in self._in_use.values())
 
     def sync(self) -> None:
         """See `BackingQueue`."""
-        for queue in self._levels:
+        for queue in self._in_use.values():
             if queue.unsynced:
                 queue.sync()
 
@@ -149,7 +160,7 @@ class PriorityQueue:
     def drop(self, count: int) -> list[Run]:
         """See `BackingQueue`."""
         dropped: list[Run] = []
-        for level, queue in enumerate(self._levels):
+        for level, queue in self._in_use.items():
             runs = queue.drop(count - total(dropped))
             dropped += [run.at_level(level) for run in runs]
             if total(dropped) == count or len(queue):
@@ -158,7 +169,7 @@ class PriorityQueue:
 
     async def warm_victims(self) -> None:
         """See `BackingQueue`."""
-        for queue in self._levels:
+        for queue in self._in_use.values():
             if len(queue):
                 await queue.warm_victims()
                 return
@@ -176,7 +187,7 @@ class PriorityQueue:
 
     def next_expiry(self) -> int:
         """See `BackingQueue`."""
-        return min(filter(None, (queue.next_expiry() for queue in self._levels)), default=0)
+        return min(filter(None, (queue.next_expiry() for queue in self._in_use.values())), default=0)
 
     async def contents_of(self, runs: Sequence[Run]) -> list[Run]:
         """See `BackingQueue`."""
@@ -221,10 +232,10 @@ class PriorityQueue:
 
     async def purge(self) -> int:
         """See `BackingQueue`."""
-        return sum([await queue.purge() for queue in self._levels])
+        return sum([await queue.purge() for queue in self._in_use.values()])
 
     def __len__(self) -> int:
-        return sum(map(len, self._levels))
+        return sum(map(len, self._in_use.values()))
 
     @property
     def octets(self) -> int:
@@ -249,7 +260,7 @@ class PriorityQueue:
     def insides(self) -> list[Insides]:
         """See `BackingQueue`."""
         found: list[Insides] = []
-        for level, queue in self._highest_first():
+        for level, queue in reversed(list(enumerate(self._levels))):
             (insides,) = queue.insides()
             insides.level = level
             found.append(insides)
@@ -277,25 +288,28 @@ class PriorityQueue:
     @property
     def checkpoint_due(self) -> bool:
         """See `BackingQueue`."""
-        return any(queue.checkpoint_due for queue in self._levels)
+        return any(queue.checkpoint_due for queue in self._in_use.values())
 
     def checkpoint(self) -> None:
         """See `BackingQueue`."""
-        for queue in self._levels:
+        for queue in self._in_use.values():
             if queue.checkpoint_due:
                 queue.checkpoint()
 
     def mark(self, name: bytes, value: int) -> None:
-        """See `BackingQueue`. Every level stores the mark, because the messages that it describes may be in any."""
+        """See `BackingQueue`."""
+        if self._shared_marks:
+            self._use(0).mark(name, value)
+            return
+        self._in_use = dict(enumerate(self._levels))
         for queue in self._levels:
             queue.mark(name, value)
 
     def marks(self) -> dict[bytes, int]:
-        """See `BackingQueue`. A crash can separate the writes of two levels, so a value counts once all have it."""
-        levels = [queue.marks() for queue in self._levels]
-        pinned = {name: value for marks in levels for name, value in marks.items() if name.startswith(PINNED)}
-        common = [name for name in levels[0] if all(name in marks for marks in levels)]
-        return {name: min(marks[name] for marks in levels) for name in common} | pinned
+        """See `BackingQueue`."""
+        if self._shared_marks:
+            return self._levels[0].marks()
+        return common_marks([queue.marks() for queue in self._levels])
 
     async def unmarked(self) -> list[Run]:
         """See `BackingQueue`."""
@@ -308,7 +322,7 @@ class PriorityQueue:
 
     def close(self) -> None:
         """See `BackingQueue`."""
-        for queue in self._levels:
+        for queue in reversed(self._levels):  # level 0 has the marks of the others
             queue.close()
 
     def erase(self) -> None:
@@ -322,7 +336,7 @@ class PriorityQueue:
             queue.check()
 
     def _highest_first(self) -> Iterator[tuple[int, BackingQueue]]:
-        return ((level, self._levels[level]) for level in range(self._top, -1, -1))
+        return reversed(self._in_use.items())
 
     def _highest(self) -> BackingQueue | None:
         """Return the highest level that has ready messages."""
@@ -330,10 +344,15 @@ class PriorityQueue:
 
     def _by_level(self, spans: Sequence[Span]) -> Iterator[tuple[BackingQueue, list[Span]]]:
         for level, group in groupby(spans, key=lambda span: span.level):
-            yield self._levels[level], [_without_level(span) for span in group]
+            yield self._use(level), [_without_level(span) for span in group]
 
     def _sum(self, value: Callable[[BackingQueue], int]) -> int:
-        return sum(map(value, self._levels))
+        return sum(map(value, self._in_use.values()))
+
+
+def _is_busy(queue: BackingQueue) -> bool:
+    """Return whether a level that has nothing to write still needs attention."""
+    return bool(len(queue) or queue.unacked or queue.unsynced or queue.ram_octets or queue.checkpoint_due)
 
 
 def _parts(batch: Batch) -> Iterator[Batch]:

@@ -7,10 +7,12 @@ from importlib.metadata import entry_points
 from typing import Any
 
 from forebay.msgstore import Disk, QueueIndex
+from forebay.msgstore.shared_marks import share_marks
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FieldError
 from forebay.store.backing.priorityqueue import PriorityQueue
 from forebay.store.backing.protocol import BackingQueue, Bodies
+from forebay.store.backing.queue_directory import in_thread
 
 GROUP = "forebay.backing_queues"
 """Entry points of this group are `Opener`s."""
@@ -62,11 +64,19 @@ async def open_queue(name: str, site: Site, max_priority: int = 0) -> BackingQue
     if not max_priority:
         return await open_level(site)
     levels: list[BackingQueue] = []
+    indexes: list[QueueIndex] = []
+
+    def open_index(disk: Disk, directory: str) -> QueueIndex:
+        indexes.append(site.open_index(disk, directory))
+        return indexes[-1]
+
     try:
         for level in range(max_priority + 1):
-            levels.append(await open_level(replace(site, folder=f"{site.folder}/p{level}")))  # noqa: PERF401 - those opened so far are closed on a failure
+            levels.append(await open_level(replace(site, folder=f"{site.folder}/p{level}", open_index=open_index)))  # noqa: PERF401 - those opened so far are closed on a failure
+        if shared_marks := len(indexes) == len(levels):
+            await in_thread(lambda: share_marks(indexes))
     except BaseException:
         for queue in levels:
             queue.close()
         raise
-    return PriorityQueue(levels)
+    return PriorityQueue(levels, shared_marks=shared_marks)

@@ -2,20 +2,25 @@
 
 One commit runs at a time. Changes made meanwhile accumulate for the next, so batches grow with load.
 Contents are written before any index refers to them.
+
+New messages that do not fit on the disk are postponed and retried. Meanwhile the acknowledgements of their queues are
+committed without them, because those free the space.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from time import perf_counter
-from typing import Literal, NamedTuple, Protocol
+from typing import Literal, NamedTuple, Protocol, runtime_checkable
 
 import structlog
 
 from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError
 from forebay.msgstore.committer import Committer
+from forebay.msgstore.journal import Removals, Urgent
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.protocol import Batch
@@ -72,6 +77,28 @@ class CommitParticipant(Protocol):
         ...
 
 
+@runtime_checkable
+class PartialParticipant(Protocol):
+    """A `CommitParticipant` that can commit its removals while its new messages wait for disk space."""
+
+    @property
+    def has_publishes(self) -> bool:
+        """Whether the changes that `take` has returned include messages from publishers."""
+        ...
+
+    @property
+    def has_letters(self) -> bool:
+        """Whether they include dead letters."""
+        ...
+
+    def settle_removals(self, batch: Batch) -> None:
+        """Like `settle`, for a batch without its new messages and marks."""
+        ...
+
+
+Batches = Sequence[tuple[CommitParticipant, Batch | None]]
+
+
 class Followers(Protocol):
     """Replicas that must store a change before it is committed; see `mirroring.followers`."""
 
@@ -91,6 +118,27 @@ class FsyncPolicy:
     mode: Literal["always", "interval", "none"] = "always"
     interval: float = 0.2
     """Seconds between syncs in `interval` mode."""
+
+
+class _Contents:
+    """Contents that await a commit, for the persistent and the transient message store."""
+
+    def __init__(self) -> None:
+        self.new: tuple[list[Put], list[Put]] = ([], [])
+        self.taken: tuple[list[Put], list[Put]] = ([], [])
+        """Those of the current commit, and those that earlier commits have postponed."""
+
+    def take(self) -> list[Put]:
+        """Include the new contents in the current commit, and return the persistent ones."""
+        new, self.new = self.new, ([], [])
+        for taken, puts in zip(self.taken, new, strict=True):
+            taken.extend(puts)
+        return new[0]
+
+    @property
+    def waiting(self) -> bool:
+        """Whether taken contents are not stored yet."""
+        return any(self.taken)
 
 
 class _WriteResult(NamedTuple):
@@ -127,6 +175,10 @@ class FutureWaiter(NamedTuple):
             self.future.set_exception(UnavailableError(reason, reason="QUEUE_CRASHED", retry_after=1.0))
 
 
+class RemovalFuture(FutureWaiter):
+    """A `FutureWaiter` that awaits only the removal of messages, and so need not wait for disk space."""
+
+
 class GroupCommitter:
     """Runs the commits of a store. `on_full` receives the error while the disk is full, and "" afterwards."""
 
@@ -139,8 +191,15 @@ class GroupCommitter:
         followers: Followers | None = None,
     ) -> None:
         self._stores = (persistent, transient)
-        self._puts: tuple[list[Put], list[Put]] = ([], [])
-        """Pending contents for each message store."""
+        self._published, self._letters = _Contents(), _Contents()
+        self._postponed: dict[CommitParticipant, None] = {}
+        """Participants with changes that wait for disk space."""
+        self._full = ""
+        """The last error, while anything is postponed."""
+        self._retry: asyncio.Task[None] | None = None
+        self._retry_due = False
+        self._checkpoints_from = -inf
+        """The time before which no checkpoint starts, because one has not fitted."""
         self._clock = clock
         self.policy = policy
         self.on_full: Callable[[str], None] = lambda _: None
@@ -173,9 +232,9 @@ class GroupCommitter:
         if self._lazy_timer is None:
             self._lazy_timer = asyncio.get_running_loop().call_later(LAZY_COMMIT_SECONDS, self._work.set)
 
-    def put(self, puts: Sequence[Put], *, persistent: bool) -> None:
+    def put(self, puts: Sequence[Put], *, persistent: bool, letters: bool = False) -> None:
         """Add contents to write in the next commit, before the indexes that refer to them."""
-        self._puts[0 if persistent else 1].extend(puts)
+        (self._letters if letters else self._published).new[0 if persistent else 1].extend(puts)
         self._work.set()
 
     async def barrier(self) -> None:
@@ -189,6 +248,7 @@ class GroupCommitter:
         """Remove a queue from future commits."""
         self._dirty.pop(participant, None)
         self._written.pop(participant, None)
+        self._postponed.pop(participant, None)
 
     async def wait_for_checkpoint(self, participant: CommitParticipant) -> None:
         """Wait until a queue's running checkpoint, if any, has finished."""
@@ -216,6 +276,8 @@ class GroupCommitter:
         """Wait for checkpoints, sync everything, and stop the threads."""
         if self._lazy_timer:
             self._lazy_timer.cancel()
+        if self._retry:
+            self._retry.cancel()
         if self._checkpoints:
             await asyncio.wait(self._checkpoints.values())
         try:
@@ -229,60 +291,124 @@ class GroupCommitter:
         if self._lazy_timer:
             self._lazy_timer.cancel()
             self._lazy_timer = None
+        may_store = self._retry_due or not self._published.waiting
         waiting, self._waiting = self._waiting, []
-        participants = [participant for participant in self._dirty if participant not in self._checkpoints]
-        batches = [(participant, participant.take()) for participant in participants]
-        for participant in participants:
-            self._dirty.pop(participant, None)
-        if self._followers:
-            # A queue in a checkpoint skips this commit, but its messages are shipped and need their numbers.
-            for participant in list(self._dirty):
-                participant.mark_sequences()
-            self._followers.ship(self._puts[0])
-        await self._put_all()
-        written = await self._write(
-            [(participant, batch) for participant, batch in batches if batch and batch.needs_disk]
-        )
+        batches = self._take()
+        await self._store_contents(published=may_store)
+        failed, settled = await self._write_indexes(batches)
         if self._followers:
             await self._followers.commit()
-        failed = {each.participant: each.error for each in written if each.error}
-        for participant, batch in batches:
-            if participant not in failed:
-                participant.settle(batch)
-        await self._finish_commit(participants, failed)
+        for settle in settled:
+            settle()
+        self._finish_commit([participant for participant, _ in batches], failed)
+        if self._published.waiting or self._letters.waiting:
+            self._waiting[:0] = waiting
+            return
         for future in waiting:
             if not future.done():
                 future.set_result(None)
 
-    async def _put_all(self) -> None:
-        """Commit the pending contents, retrying while the disk is full."""
-        for store, puts in zip(self._stores, self._puts, strict=True):
-            if puts:
-                batch = puts.copy()
-                puts.clear()
-                await self._retry_while_full(partial(store.put, batch))
+    def _take(self) -> Batches:
+        """Take the changes and contents of a commit, and send them to the mirrors."""
+        if self._retry_due:
+            self._dirty |= self._postponed
+            self._postponed, self._retry_due = {}, False
+        participants = [participant for participant in self._dirty if participant not in self._checkpoints]
+        batches = [(participant, participant.take()) for participant in participants]
+        for participant in participants:
+            self._dirty.pop(participant, None)
+        puts = self._published.take() + self._letters.take()
+        if self._followers:
+            # A queue in a checkpoint skips this commit, but its messages are shipped and need their numbers.
+            for participant in list(self._dirty):
+                participant.mark_sequences()
+            self._followers.ship(puts)
+        return batches
 
-    async def _retry_while_full(self, work: Callable[[], Awaitable[None]]) -> None:
-        full = False
-        while True:
-            try:
-                await work()
-            except DiskFullError as error:
-                full = True
-                self._report_full(error)
-                await self._clock.sleep(RETRY_SECONDS)
-            else:
-                if full:
-                    self.on_full("")
-                return
+    async def _write_indexes(
+        self, batches: Batches
+    ) -> tuple[dict[CommitParticipant, Exception], list[Callable[[], None]]]:
+        """Write as much as fits. Returns the errors, and the calls that settle what was written."""
+        postponed = [each for each in batches if self._must_wait(each[0])] if self._full else []
+        if postponed:
+            batches = [each for each in batches if not self._must_wait(each[0])]
+        failed = await self._write(batches)
+        removals = await self._write_on_full_disk(batches, postponed, failed) if failed or postponed else []
+        complete = [partial(participant.settle, batch) for participant, batch in batches if participant not in failed]
+        return failed, [*complete, *removals]
+
+    async def _store_contents(self, *, published: bool) -> None:
+        """Commit the taken contents, or leave them for a retry. Without `published`, only dead letters are tried."""
+        for store, puts, letters in zip(self._stores, self._published.taken, self._letters.taken, strict=True):
+            if not (puts or letters):
+                continue
+            if published and puts and await self._put(store, puts + letters, urgent=False):
+                puts.clear()
+                letters.clear()
+            if letters and await self._put(store, letters, urgent=True):
+                letters.clear()
+            store.postponed = {put.id: put for put in (*puts, *letters)}
+
+    async def _put(self, store: MessageStore, puts: list[Put], *, urgent: bool) -> bool:
+        try:
+            await store.put(puts, urgent=urgent)
+        except DiskFullError as error:
+            self._report_full(error)
+            return False
+        return True
+
+    def _must_wait(self, participant: CommitParticipant) -> bool:
+        """Return whether a queue's changes wait for the next retry, or may refer to contents that do."""
+        if not isinstance(participant, PartialParticipant):
+            return self._published.waiting or self._letters.waiting
+        return (
+            participant in self._postponed
+            or (self._published.waiting and participant.has_publishes)
+            or (self._letters.waiting and participant.has_letters)
+        )
+
+    async def _write_on_full_disk(
+        self, batches: Batches, postponed: Batches, failed: dict[CommitParticipant, Exception]
+    ) -> list[Callable[[], None]]:
+        """Write what frees space, out of the batches that did not fit. Returns the calls that settle removals.
+
+        Participants whose whole batch has been written after all are removed from `failed`.
+        """
+        urgent = [
+            (participant, batch._replace(taken=tuple(Urgent(*each) for each in batch.taken)))
+            for participant, batch in batches
+            if batch and isinstance(failed.get(participant), DiskFullError) and not _has_publishes(participant)
+        ]
+        for participant, _ in urgent:
+            del failed[participant]
+        failed |= await self._write(urgent)
+        postponed = [*postponed, *(each for each in batches if isinstance(failed.get(each[0]), DiskFullError))]
+        self._postponed |= dict.fromkeys(participant for participant, _ in postponed)
+        removals = [
+            (participant, _removals(batch))
+            for participant, batch in postponed
+            if batch and isinstance(participant, PartialParticipant)
+        ]
+        unwritten = await self._write(removals)
+        failed |= unwritten
+        return [partial(each.settle_removals, batch) for each, batch in removals if each not in unwritten]
 
     def _report_full(self, error: DiskFullError) -> None:
-        log.warning("disk full; publishers are blocked", problem=str(error))
-        self.on_full(str(error))
+        if not self._full:
+            log.warning("disk full; publishers are blocked", problem=str(error))
+            self.on_full(str(error))
+        self._full = str(error)
 
-    async def _write(self, batches: Sequence[tuple[CommitParticipant, Batch]]) -> list[_WriteResult]:
+    async def _retry_later(self) -> None:
+        await self._clock.sleep(RETRY_SECONDS)
+        self._retry, self._retry_due = None, True
+        self._work.set()
+
+    async def _write(self, taken: Batches) -> dict[CommitParticipant, Exception]:
+        """Write the batches that need it, and return the errors."""
+        batches = [(participant, batch) for participant, batch in taken if batch and batch.needs_disk]
         if not batches:
-            return []
+            return {}
         sync = self.policy.mode == "always"
         self.writes += len(batches)
         written: list[_WriteResult] = []
@@ -296,39 +422,42 @@ class GroupCommitter:
             self._count_syncs(len(written), sum(each.seconds for each in written))
         else:
             self._written.update(dict.fromkeys(participant for participant, _ in batches))
-        return written
+        return {each.participant: each.error for each in written if each.error}
 
     def _count_syncs(self, number: int, seconds: float) -> None:
         self.syncs += number
         self.sync_seconds += seconds
 
-    async def _finish_commit(
+    def _finish_commit(
         self, participants: Sequence[CommitParticipant], failed: dict[CommitParticipant, Exception]
     ) -> None:
-        """Start the checkpoints that are due, and handle write errors."""
-        for participant in participants:
-            if participant not in failed and participant.checkpoint_due and participant not in self._checkpoints:
-                self._checkpoints[participant] = asyncio.ensure_future(self._checkpoint(participant))
-        full = [error for error in failed.values() if isinstance(error, DiskFullError)]
+        """Handle write errors, start the checkpoints that are due, and schedule the retry of what was postponed."""
         for participant, error in failed.items():
             if isinstance(error, StoreFailedError):
                 raise error
             if isinstance(error, DiskFullError):
-                self.add(participant)
+                self._report_full(error)
             else:
                 participant.crash(error)
-        if full:
-            self._report_full(full[0])
-            await self._clock.sleep(RETRY_SECONDS)
+        for participant in participants if self._clock.monotonic() >= self._checkpoints_from else ():
+            if participant not in failed and participant.checkpoint_due and participant not in self._checkpoints:
+                self._checkpoints[participant] = asyncio.ensure_future(self._checkpoint(participant))
+        if not self._full:
+            return
+        if self._postponed or self._published.waiting or self._letters.waiting:
+            self._retry = self._retry or asyncio.ensure_future(self._retry_later())
+        else:
+            self._full = ""
+            log.info("the disk has space again")
             self.on_full("")
 
     async def _checkpoint(self, participant: CommitParticipant) -> None:
         try:
             await asyncio.get_running_loop().run_in_executor(self._pool, participant.checkpoint)
         except DiskFullError as error:
-            # The journal keeps growing. The disk alarm is raised if a journal write does not fit.
+            # The queue's commits go on meanwhile, because its acknowledgements make the checkpoint smaller.
             log.warning("not enough disk space for a checkpoint; retrying", problem=str(error))
-            await self._clock.sleep(RETRY_SECONDS)
+            self._checkpoints_from = self._clock.monotonic() + RETRY_SECONDS
         except Exception as error:  # noqa: BLE001 - the queue reports it
             participant.crash(error)
         finally:
@@ -341,8 +470,20 @@ class GroupCommitter:
         loop = asyncio.get_running_loop()
         for participant in participants:
             started = perf_counter()
-            await self._retry_while_full(partial(loop.run_in_executor, self._pool, participant.sync))
+            try:
+                await loop.run_in_executor(self._pool, participant.sync)
+            except DiskFullError:
+                self._written[participant] = None
             self._count_syncs(1, perf_counter() - started)
+
+
+def _has_publishes(participant: CommitParticipant) -> bool:
+    return not isinstance(participant, PartialParticipant) or participant.has_publishes
+
+
+def _removals(batch: Batch) -> Batch:
+    """Reduce a batch to its acknowledgements and deliveries."""
+    return Batch(tuple(Removals(*each) for each in batch.taken), (0,) * len(batch.arrivals), batch.releases)
 
 
 def _run_all(jobs: Sequence[Callable[[], None]]) -> None:

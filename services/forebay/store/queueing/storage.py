@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import structlog
 
-from forebay.api.v1alpha1.store import IndexStorage
+from forebay.api.v1alpha1.store import IndexStorage, StoreSpec
 from forebay.msgstore import (
     Disk,
     DiskIndex,
@@ -23,8 +23,11 @@ from forebay.msgstore import (
     RealDisk,
     SlabIndex,
 )
+from forebay.msgstore.index_usage import IndexUsage
 from forebay.msgstore.indexfile import Kind
 from forebay.msgstore.open_journals import OpenJournals
+from forebay.msgstore.reclaimer import Reclaimer
+from forebay.msgstore.reserve import Reserve
 from forebay.runtime.allocator import reuse_large_buffers
 from forebay.runtime.clock import Clock
 from forebay.store.backing import queue_directory as queuefolder
@@ -37,6 +40,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 INDEXES = "places"
 """Subdirectory of `DATA` for the message stores' indexes, if they are on disk."""
+UNSAVED_MEMORY_DIVISOR = 12
+"""The entries that await a checkpoint may take this fraction of `memory.limit`."""
+LOW_SPACE_FACTOR = 1.25
+"""All garbage is reclaimed below this multiple of `storage.freeLimit`, which includes the alarm's hysteresis."""
 
 
 class StoredQueue(NamedTuple):
@@ -90,17 +97,23 @@ class Storage:
     """Template with which queues are opened."""
     preloaded: dict[str, QueueIndex]
     """Indexes that a mirror keeps open, by directory. Queues take them over, so that a promotion reads no file."""
+    indexes: IndexUsage
+    reserve: Reserve
+    reclaimer: Reclaimer
 
     @classmethod
     async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> "Storage":
         """Open and recover the message stores, which can take seconds after an unclean shutdown."""
         reuse_large_buffers()
         path = directory / DATA
-        await in_thread(lambda: path.mkdir(parents=True, exist_ok=True))
+        reserve = await in_thread(lambda: Reserve.in_directory(directory))
+        await in_thread(lambda: reserve.retry(lambda: path.mkdir(parents=True, exist_ok=True)))
         if index_location is IndexStorage.DISK:
-            return await cls.open_on(RealDisk(path), clock, index=lambda name: DiskIndex(path / INDEXES / name))
+            return await cls.open_on(
+                RealDisk(path), clock, index=lambda name: DiskIndex(path / INDEXES / name, reserve), reserve=reserve
+            )
         await in_thread(lambda: shutil.rmtree(path / INDEXES, ignore_errors=True))
-        return await cls.open_on(RealDisk(path), clock)
+        return await cls.open_on(RealDisk(path), clock, reserve=reserve)
 
     @classmethod
     async def open_on(
@@ -110,20 +123,35 @@ class Storage:
         *,
         checked: bool = False,
         index: Callable[[str], MessageIndex] = lambda name: SlabIndex(),
+        reserve: Reserve | None = None,
     ) -> "Storage":
         """Like `open`, on any `Disk`. If `checked`, queues verify their invariants after each operation."""
-        await in_thread(lambda: disk.make_folder(queuefolder.QUEUES))
-        persistent = await in_thread(lambda: MessageStore.open(disk, index=lambda: index("persistent")))
-        transient = await in_thread(lambda: MessageStore.open(disk, transient=True, index=lambda: index("transient")))
+        spare = reserve or Reserve()
+        await in_thread(lambda: spare.retry(lambda: disk.make_folder(queuefolder.QUEUES)))
+        persistent = await in_thread(lambda: MessageStore.open(disk, index=lambda: index("persistent"), reserve=spare))
+        transient = await in_thread(
+            lambda: MessageStore.open(disk, transient=True, index=lambda: index("transient"), reserve=spare)
+        )
+        if not spare.size:
+            await in_thread(lambda: spare.adjust(persistent.size_bytes))
         bodies = CountedBodies(persistent)
         preloaded: dict[str, QueueIndex] = {}
-        journals = OpenJournals()
+        journals, usage = OpenJournals(), IndexUsage()
 
         def open_index(disk: Disk, directory: str) -> QueueIndex:
-            return preloaded.pop(directory) if directory in preloaded else QueueIndex(disk, directory, journals)
+            if directory in preloaded:
+                return preloaded.pop(directory)
+            return QueueIndex(disk, directory, journals, usage=usage, reserve=spare)
 
         site = Site(disk, "", bodies, transient, clock, checked, open_index)
-        return cls(disk, persistent, transient, bodies, site, preloaded)
+        reclaimer = Reclaimer(disk, (persistent, transient), usage, spare)
+        reclaimer.start(clock)
+        return cls(disk, persistent, transient, bodies, site, preloaded, usage, spare, reclaimer)
+
+    def configure(self, spec: StoreSpec) -> None:
+        """Apply a Store's memory and disk limits."""
+        self.indexes.memory_budget = spec.memory.limit // UNSAVED_MEMORY_DIVISOR
+        self.reclaimer.low_space_bytes = int(spec.storage.free_limit * LOW_SPACE_FACTOR)
 
     @property
     def recount_needed(self) -> bool:
@@ -194,6 +222,7 @@ class Storage:
     async def close(self) -> None:
         """Commit pending contents and stop the threads."""
         try:
+            await self.reclaimer.stop()
             await in_thread(self._close_preloaded)
         finally:
             await asyncio.gather(in_thread(self.persistent.close), in_thread(self.transient.close))

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from forebay.msgstore import StoreStats
+from forebay.msgstore.index_usage import Usage
 from forebay.pb.store.v1 import store_pb2 as pb
 
 
@@ -33,3 +34,7 @@ class StoreSnapshot:
     publisher_bytes: int = 0
     """Memory of the deduplication state."""
     publishers_forgotten: int = 0
+    indexes: Usage = Usage()  # noqa: RUF009 - it is immutable
+    """The totals of all queue indexes, including those of detached queues."""
+    reserve: int = 0
+    """Disk space that is set aside for draining a full volume."""

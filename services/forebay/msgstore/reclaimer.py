@@ -1,0 +1,71 @@
+"""Background upkeep of a data directory: reclaim the garbage that no write would trigger, and maintain the reserve."""
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from time import monotonic
+
+from forebay.msgstore.disk import Disk
+from forebay.msgstore.errors import DiskFullError, MessageStoreError
+from forebay.msgstore.index_usage import IndexUsage
+from forebay.msgstore.reserve import Reserve
+from forebay.msgstore.store import MessageStore
+from forebay.runtime.clock import Clock
+from forebay.runtime.tasks import finished
+
+ROUND_SECONDS = 1.0
+MAX_CHECKPOINTS = 100
+"""Checkpoints per round, unless space is low. They share the disk with commits."""
+MAX_WORK_SECONDS = 2.0
+"""A round starts no checkpoint after this long, so that a shutdown does not wait for many."""
+LOW_SPACE_BYTES = 512 << 20
+
+log = logging.getLogger(__name__)
+
+
+class Reclaimer:
+    """Runs `reclaim` every `ROUND_SECONDS` between `start` and `stop`."""
+
+    def __init__(self, disk: Disk, stores: Sequence[MessageStore], indexes: IndexUsage, reserve: Reserve) -> None:
+        self.low_space_bytes = LOW_SPACE_BYTES
+        """Free space below which all garbage is reclaimed at once."""
+        self._disk = disk
+        self._stores = stores
+        self._indexes = indexes
+        self._reserve = reserve
+        self._task: asyncio.Task[None] | None = None
+
+    def start(self, clock: Clock) -> None:
+        """Start the rounds on the running event loop."""
+        self._task = asyncio.ensure_future(self._run(clock))
+
+    async def stop(self) -> None:
+        """Stop after the current round."""
+        if self._task:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    async def _run(self, clock: Clock) -> None:
+        while True:
+            await clock.sleep(ROUND_SECONDS)
+            try:
+                await finished(asyncio.get_running_loop().run_in_executor(None, self.reclaim))
+            except OSError as error:
+                log.error("cannot reclaim disk space: %s", error)
+
+    def reclaim(self) -> None:
+        """Run one round. Blocks."""
+        self._reserve.adjust(self._indexes.total.size + sum(store.size_bytes for store in self._stores))
+        low_space = self._reserve.in_use or self._disk.free_bytes() < self.low_space_bytes
+        for store in self._stores:
+            store.reclaim(low_space=low_space)
+        deadline = monotonic() + MAX_WORK_SECONDS
+        for checkpoint in self._indexes.due(low_space=low_space, limit=None if low_space else MAX_CHECKPOINTS):
+            try:
+                with suppress(DiskFullError):
+                    checkpoint()
+            except MessageStoreError as error:  # the queue's next write raises it too
+                log.error("cannot reclaim disk space: %s", error)
+            if monotonic() > deadline:
+                return
