@@ -32,8 +32,8 @@ from forebay.shovel.endpoints import (
 )
 
 PREFETCH = 2 * BATCH_MESSAGES
-"""Deliveries that are not durably settled, apart from held ones. The next batch arrives while one is being delivered,
-and a queue can redeliver no more confirmed messages than this."""
+"""Unsettled deliveries, apart from held ones. The next batch arrives while one is being delivered. Acknowledgements are
+not awaited, so only this limits how many confirmed messages a queue can redeliver."""
 CREDIT_BYTES = 2 * BATCH_BYTES
 """What the Store may send beyond the responses that the shovel has finished reading."""
 POSITION_BITS = 22
@@ -158,6 +158,7 @@ class QueueReader(Source):
             if at == len(numbers) or numbers[at] != numbers[at - 1] + 1:
                 self._request.settlements.add(first=numbers[start], count=at - start, disposition=disposition)
                 start = at
+        self._credit += len(numbers)
         self._due.set()
 
     async def backlog(self) -> int:
@@ -186,8 +187,6 @@ class QueueReader(Source):
         try:
             with service_errors(), cut_off():
                 while response := await self._call.read():
-                    if response.settled:
-                        self.hold(sum([each.count for each in response.settled]))
                     if response.deliveries and not self._closing:
                         await self._responses.put(response)
                     del response  # It may be large.
