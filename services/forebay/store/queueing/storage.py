@@ -40,7 +40,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 INDEXES = "places"
 """Subdirectory of `DATA` for the message stores' indexes, if they are on disk."""
-UNSAVED_MEMORY_DIVISOR = 12
+UNSAVED_MEMORY_DIVISOR = 16
 """The entries that await a checkpoint may take this fraction of `memory.limit`."""
 LOW_SPACE_FACTOR = 1.25
 """All garbage is reclaimed below this multiple of `storage.freeLimit`, which includes the alarm's hysteresis."""
