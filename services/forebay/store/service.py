@@ -28,6 +28,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation, UnavailableError
 from forebay.runtime.handlers import Handler
+from forebay.runtime.memory import headroom
 from forebay.runtime.revisions import ResourceResult, with_violations
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor, finished
@@ -44,7 +45,7 @@ from forebay.store.queueing.storage import INDEXES
 from forebay.store.servicemetrics import service_metrics
 from forebay.store.servicer import RETRY_SECONDS, SERVICE, StoreServicer, add_to_server
 from forebay.store.sessions import HubOpener, QueueHub
-from forebay.store.standby import outdated, statefile
+from forebay.store.standby import forwarding, outdated, statefile
 from forebay.store.standby.cluster import Cluster
 from forebay.store.standby.pod import Pod
 from forebay.store.standby.primary import Primary
@@ -256,7 +257,11 @@ class StoreService(BaseService[Store, Selection]):
 
     def stream_limit(self) -> int | None:
         """Return the number of clients' streams that fit in the Store's memory."""
-        return MemoryShares.of(self._applied.spec).streams if self._applied else None
+        if self._applied is None:
+            return None
+        if self._election and not self._hub:
+            return headroom(self.memory_limit()) // forwarding.STREAM_BYTES
+        return MemoryShares.of(self._applied.spec).streams
 
     def access(self) -> Sequence[AccessRule]:
         """Return the Store's access rules, extended so that its pods may call each other."""

@@ -50,8 +50,8 @@ class PodChannelSettings(FastReconnectSettings):
     """Settings of a channel between the pods of a Store."""
 
     def options(self) -> list[tuple[str, int | str]]:
-        """Keep the receive window small: it would buffer 4 MB for each forwarded stream whose client is slow."""
-        return [*super().options(), ("grpc.http2.bdp_probe", 0)]
+        """Keep forwarded streams small: gRPC would buffer up to 4 MB of each one's responses, and keep its requests."""
+        return [*super().options(), ("grpc.http2.bdp_probe", 0), ("grpc.enable_retries", 0)]
 
 
 class StorePods:

@@ -25,6 +25,8 @@ LOCAL_WAIT_SECONDS = 2.0
 """Time that a local-only call waits for this pod to finish its promotion."""
 UNARY_GRACE_SECONDS = 10.0
 """Grace period for forwarded unary calls when their connection is closed."""
+STREAM_BYTES = 90 << 10
+"""Memory headroom per forwarded stream. It is two calls, which use about two thirds of this while they are idle."""
 PASSED_METADATA = (REQUEST_ID, "traceparent", "tracestate")
 
 
@@ -123,12 +125,13 @@ class Forwarder:
             call.cancel()
 
     async def _forward_stream(self, method: str, shape: str, request: Any, context: Context) -> AsyncIterator[bytes]:
+        interruption = _primary_changed
+
         def shed() -> None:
             nonlocal interruption
             interruption = _out_of_memory
             call.cancel()
 
-        interruption = _primary_changed
         upstream, call = self._invoke(method, shape, None if method == PUBLISH else request, context)
         upstream.streams.add(call)
         try:

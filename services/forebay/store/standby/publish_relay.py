@@ -9,7 +9,7 @@ from grpc.aio import AioRpcError
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.runtime.memory import PROCESS, Pressure, ProcessMemory
-from forebay.store.intake import Intake
+from forebay.store.intake import SMALL_BYTES, Intake
 from forebay.store.queueing.memory_shares import MemoryShares
 
 CHECK_SECONDS = 0.1
@@ -44,17 +44,21 @@ class PublishRelay:
 
     def _check_memory(self) -> None:
         pressure = self._process.pressure()
-        self._intake.configure(0 if pressure else self.shares.intake, self.shares.largest_message)
-        if pressure:
-            self._intake.shed(reading=pressure is Pressure.CRITICAL)
+        # A mirror has nothing to page out, so high pressure may last. Requests then pass one at a time.
+        budget = {Pressure.NORMAL: self.shares.intake, Pressure.HIGH: 1, Pressure.CRITICAL: 0}[pressure]
+        self._intake.configure(budget, self.shares.largest_message)
+        if pressure is Pressure.CRITICAL:
+            self._intake.shed(reading=True)
         loop = asyncio.get_running_loop()
         self._timer = loop.call_later(CHECK_SECONDS, self._check_memory) if self._streams else None
 
     async def _send(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> None:
-        size: int | None = None
+        previous: int | None = None
         with suppress(AioRpcError, asyncio.InvalidStateError):  # the call has ended, and its responses say why
-            while box := await self._read(requests, call, size, shed):
+            while box := await self._read(requests, call, previous, shed):
                 size = len(box[0])
+                # A small first request may only name the publisher, and says nothing about the next.
+                previous = 0 if previous is None and size < SMALL_BYTES else size
                 self._intake.park(call, size, shed)
                 try:
                     await call.write(box)

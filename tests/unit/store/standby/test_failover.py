@@ -345,3 +345,8 @@ async def test_a_claim_that_changed_while_the_mirrors_were_away_survives_its_det
     await world.until(lambda: (world.primary.name, "DetachedDataExpired") in world.problems())
     await world.check_replicas()
     assert all(list(node.process.pod.volume.replica.queues) == ["uid-plain"] for node in world.nodes.values())
+
+
+@scenario
+async def test_every_pod_accepts_ten_thousand_streams_and_a_mirror_fewer_than_the_primary(world):
+    assert 10_000 < world.mirrors()[0].process.service.stream_limit() < world.primary.service.stream_limit()
