@@ -44,7 +44,6 @@ class HostOptions:
                 receive_limit=kind.message_limit,
                 send_limit=kind.message_limit,
                 concurrent_calls=kind.concurrent_calls,
-                connection_age_grace=kind.connection_age_grace,
             ),
             http=self.http or join_host_port(listeners.health.address or default, listeners.health.port),
             drain=self.drain,

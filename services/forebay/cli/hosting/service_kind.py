@@ -12,7 +12,7 @@ from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Shovel
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.hosting.addresses import grpc_address
 from forebay.outfeed import Surroundings
-from forebay.runtime.grpclimits import CONNECTION_AGE_GRACE, LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT, UNLIMITED_GRACE
+from forebay.runtime.grpclimits import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
 from forebay.runtime.service import ResourceService
 
 
@@ -28,9 +28,7 @@ class ServiceKind:
     message_limit: int
     """Maximum size of a gRPC message, in bytes."""
     concurrent_calls: int = 1000
-    """Maximum number of concurrent calls, including streams."""
-    connection_age_grace: float = CONNECTION_AGE_GRACE
-    """Seconds for which streams may continue on a connection that has reached its maximum age."""
+    """Maximum number of concurrent streams, and separately of unary calls."""
 
     @property
     def lower_name(self) -> str:
@@ -101,12 +99,9 @@ def make_shovel(identity: tuple[str, str], directory: Path, _: Surroundings, tls
 
 
 OUTFEED = ServiceKind("Outfeed", Outfeed, make_outfeed, MESSAGE_LIMIT)
-STORE = ServiceKind("Store", Store, make_store, LARGE_MESSAGE_LIMIT)
+STORE = ServiceKind("Store", Store, make_store, LARGE_MESSAGE_LIMIT, concurrent_calls=200_000)
 ANNOUNCER = ServiceKind("Announcer", Announcer, make_announcer, MESSAGE_LIMIT)
-# A router takes the end of a stream as a crash, so it never ends one because of its age.
-ROUTER = ServiceKind(
-    "Router", Router, make_router, LARGE_MESSAGE_LIMIT, concurrent_calls=200_000, connection_age_grace=UNLIMITED_GRACE
-)
+ROUTER = ServiceKind("Router", Router, make_router, LARGE_MESSAGE_LIMIT, concurrent_calls=200_000)
 CONDUITNODE = ServiceKind("ConduitNode", ConduitNode, make_conduitnode, LARGE_MESSAGE_LIMIT, concurrent_calls=50_000)
 SHOVEL = ServiceKind("Shovel", Shovel, make_shovel, MESSAGE_LIMIT)
 KINDS = {kind.title: kind for kind in (OUTFEED, STORE, ANNOUNCER, ROUTER, CONDUITNODE, SHOVEL)}
