@@ -41,7 +41,8 @@ class Primary:
             task.cancel()
 
     async def _save(self, position: Position, record: pb.ReplicaSetRecord) -> None:
-        await self._volume.save(position=position.message(), in_sync=record, suspect=False)
+        # A save delays its own cancellation, so a stalled disk would keep a replaced primary from exiting.
+        await asyncio.shield(self._volume.save(position=position.message(), in_sync=record, suspect=False))
 
     async def _watch_damage(self) -> None:
         while not self.connector.must_step_down:

@@ -36,6 +36,7 @@ async def test_a_stalled_primary_hands_over_and_is_not_elected_again(world, busy
     if busy:
         world.publish("plain")
     await replaced(world, old)
+    assert not old.alive, "its clients are still connected"
     assert world.loop.now - began < 10
     successor = world.primary
     await asyncio.sleep(60)
