@@ -1,13 +1,14 @@
 """Wraps unary and streaming gRPC handlers in a context manager."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, aclosing
+from functools import partial
 from inspect import isawaitable
 from time import monotonic
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import grpc
-from grpc.aio import ServicerContext
+from grpc.aio import EOF, ServicerContext
 
 if TYPE_CHECKING:
     from forebay.runtime.open_calls import OpenCall
@@ -30,15 +31,33 @@ def wrap_handler(handler: Handler, around: Around) -> Handler:
     """
     name = shape_of(handler)
     behavior = getattr(handler, name)
+    if handler.request_streaming:
+        behavior = partial(_with_requests, behavior)
     wrap = _streaming if handler.response_streaming else _unary
     make = getattr(grpc, f"{name}_rpc_method_handler")
     wrapper: Handler = make(wrap(behavior, around), handler.request_deserializer, handler.response_serializer)
     return wrapper
 
 
+class Requests(AsyncIterator[Any]):
+    """The requests of a stream. gRPC's own iterator keeps each request in memory until the next one arrives."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    async def __anext__(self) -> Any:
+        if (request := await self._context.read()) is EOF:
+            raise StopAsyncIteration
+        return request
+
+
 def shape_of(handler: Handler) -> str:
     """Return gRPC's name for the kind of a handler, such as `unary_stream`."""
     return f"{_side(handler.request_streaming)}_{_side(handler.response_streaming)}"
+
+
+def _with_requests(behavior: Behavior, _: Any, context: Context) -> Any:
+    return behavior(Requests(context), context)
 
 
 def _side(streaming: bool) -> str:

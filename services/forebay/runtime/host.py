@@ -142,7 +142,8 @@ class Host:
             self.http_port = await self._monitoring.start(parse_address(self.settings.http))
             names = await self._listen()
             self._started = True
-            self.tasks.spawn("stream monitor", partial(self._monitor.watch_calls, self.grpc_port))
+            self.tasks.spawn("certificate monitor", self._monitor.watch_certificates)
+            self.tasks.spawn("refused connections", partial(self._monitor.close_refused, self.grpc_port))
             if self.owns_process:
                 self.tasks.spawn("memory monitor", partial(self._monitor.watch_memory, self.grpc_port))
             await self.service.start(self.tasks)

@@ -13,6 +13,8 @@ HIGH, CRITICAL = 0.7, 0.85
 TRIM_SECONDS, COLLECT_SECONDS = 0.05, 5.0
 """Minimum intervals between attempts to return free memory to the system, and between garbage collections."""
 MAX_REUSED_BYTES = 8 << 20
+COPIES, EXPECT_SECONDS = 3, 5.0
+"""Space is kept for this many copies of the largest piece of data that was handled within this time."""
 
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD = -1, -3
 _libc = ctypes.CDLL(None)
@@ -25,7 +27,7 @@ class Pressure(IntEnum):
     HIGH = 1
     """Caches are dropped, and nothing new is taken in."""
     CRITICAL = 2
-    """Connections that hold memory are closed too."""
+    """Streams that may be receiving data are ended too."""
 
 
 def headroom(limit: int) -> int:
@@ -48,7 +50,13 @@ class ProcessMemory:
         """Bytes; 0 for none."""
         self.resident = 0
         """Bytes at the last call of `pressure` with a limit."""
-        self._trim_at = self._collect_at = 0.0
+        self._trim_at = self._collect_at = self._expected_until = 0.0
+        self._expected = 0
+
+    def expect(self, size: int) -> None:
+        """Note that data of this size is being handled, so that the pressure rises before the next one cannot fit."""
+        if size >= self._expected:
+            self._expected, self._expected_until = size, time.monotonic() + EXPECT_SECONDS
 
     def set_limit(self, limit: int) -> None:
         """Set the limit, and scale the freed memory that the allocator keeps for reuse to it; see mallopt(3)."""
@@ -78,8 +86,12 @@ class ProcessMemory:
         return self._level()
 
     def _level(self) -> Pressure:
-        used = (self.resident - BASE_BYTES) / headroom(self.limit)
-        return Pressure((used >= HIGH) + (used >= CRITICAL))
+        if time.monotonic() > self._expected_until:
+            self._expected = 0
+        used, space = self.resident - BASE_BYTES, headroom(self.limit)
+        # However large the data, an otherwise idle process must be able to take it.
+        reserved = min(COPIES * self._expected, space * HIGH / 2)
+        return Pressure((used + reserved >= space * HIGH) + (used >= space * CRITICAL))
 
 
 def _next_time(started: float, interval: float) -> float:

@@ -29,7 +29,7 @@ MAX_ADMINISTRATIVE_CALLS = 1000
 STREAM_CONNECTIONS = 0.8
 """Fraction of the connections that may carry clients' streams. The rest remain for other calls."""
 MAX_REFUSED_CONNECTIONS = 50
-"""Clients whose streams were refused may stay connected until there are this many."""
+"""Clients whose streams were refused may stay connected until there are this many, or connections are short."""
 RETRY_SECONDS = 2.0
 
 
@@ -80,6 +80,9 @@ class OpenCalls:
     ) -> None:
         self.streams: set[OpenCall] = set()
         """Calls with a response stream, administrative ones included."""
+        self.too_many_refused = asyncio.Event()
+        """Set when `take_refused_peers` should be called."""
+        self._max_refused = min(MAX_REFUSED_CONNECTIONS, connections * (1 - STREAM_CONNECTIONS) / 4)
         self._limit = limit
         self._stream_limit = stream_limit
         self._stream_connections = int(connections * STREAM_CONNECTIONS)
@@ -135,18 +138,22 @@ class OpenCalls:
             if self._counts[kind] >= limit:
                 raise _exhausted("TOO_MANY_CALLS", limit, f"{kind.value}: make fewer at a time")
         elif self._counts[kind] >= (limit := self.stream_limit):
-            self._refused_peers.add(peer)
+            self._note_refused(peer)
             remedy = "close some" if limit == self._limit else "close some, or raise the service's memory limit"
             raise _exhausted("TOO_MANY_STREAMS", limit, f"streams: {remedy}")
         elif len(self._peers) >= self._stream_connections and peer not in self._peers:
-            self._refused_peers.add(peer)
+            self._note_refused(peer)
             remedy = "share connections between streams, or raise the service's limit of open files"
             raise _exhausted("TOO_MANY_STREAMS", self._stream_connections, f"connections with streams: {remedy}")
 
+    def _note_refused(self, peer: str) -> None:
+        self._refused_peers.add(peer)
+        if len(self._refused_peers) > self._max_refused:
+            self.too_many_refused.set()
+
     def take_refused_peers(self) -> set[str]:
-        """Return, once, the connections on which a stream was refused and that carry no call, if there are too many."""
-        if len(self._refused_peers) < MAX_REFUSED_CONNECTIONS:
-            return set()
+        """Return, once, the connections on which a stream was refused and that carry no call now."""
+        self.too_many_refused.clear()
         peers, self._refused_peers = self._refused_peers, set()
         return peers - self._peers.keys()
 

@@ -17,6 +17,8 @@ class TransferBudget:
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
+        self.lapse_factor = 1.0
+        """Multiplies `LAPSE_SECONDS`."""
         self.pinned = 0
         """Bytes that count until they are unpinned, however long that takes."""
         self._used = 0
@@ -40,6 +42,11 @@ class TransferBudget:
     def available(self) -> bool:
         """Whether a transfer may start now, without overtaking a waiting one."""
         return self._used < self._limit and not self._waiting
+
+    @property
+    def waiters(self) -> int:
+        """The number of transfers that are waiting."""
+        return len(self._waiting)
 
     def hold(self, holder: Hashable, size: int) -> None:
         """Reserve bytes, replacing the holder's earlier reservation."""
@@ -100,10 +107,10 @@ class TransferBudget:
             self._resuming = asyncio.get_running_loop().call_soon(self._resume)
 
     def _resume(self) -> None:
-        loop = asyncio.get_running_loop()
+        loop, lapse = asyncio.get_running_loop(), LAPSE_SECONDS * self.lapse_factor
         if self._timer:
             self._timer.cancel()
-        while self._held and (oldest := next(iter(self._held.items())))[1][1] + LAPSE_SECONDS <= loop.time():
+        while self._held and (oldest := next(iter(self._held.items())))[1][1] + lapse <= loop.time():
             self._used -= self._held.pop(oldest[0])[0]
         try:
             while self._waiting and self._used < self._limit:
@@ -112,4 +119,4 @@ class TransferBudget:
             self._resuming = self._timer = None
         if self._waiting and self._held:
             _, started = next(iter(self._held.values()))
-            self._timer = loop.call_later(max(started + LAPSE_SECONDS - loop.time(), 0.001), self._resume_soon)
+            self._timer = loop.call_later(max(started + lapse - loop.time(), 0.001), self._resume_soon)

@@ -6,23 +6,26 @@ from forebay.runtime.transfer_budget import TransferBudget
 
 SMALL_BYTES = 64 << 10
 """Requests below this size fit in gRPC's receive window, so reading them needs no reservation."""
-FIRST_REQUEST_BYTES = 1 << 20
-"""Size assumed for the first request of a stream."""
+FIRST_REQUEST_BYTES = 16 << 20
+"""Size assumed for the first messages of a stream, unless the largest message is smaller."""
+OPENING_LAPSE, OPENING_WAITERS = 0.2, 8
+"""New streams are often idle. So their reservations lapse sooner, by this factor unless large requests are arriving,
+and in proportion when more than this many wait."""
 DECAY = 0.99
-"""Factor by which the estimate for new streams falls with each request."""
+"""Factor by which the recorded size of the largest recent request falls with each request."""
 
 
 class Intake:
     """The budget of a store's publishers, in bytes.
 
     gRPC receives a whole request as soon as it is asked for one, and its size is not known before. So a stream reserves
-    the size of its previous request, and a new one that of the largest recent request.
+    the size of its previous request. New streams have a budget of their own, so that idle ones do not delay the
+    others, and reserve the size of a large message.
     """
 
     def __init__(self, limit: int, largest: int) -> None:
         self._budget = TransferBudget(limit)
         self._openings = TransferBudget(limit)
-        """For first requests, so that new streams that send nothing do not delay the established ones."""
         self._largest = largest
         self._recent = 0.0
         self._reading: dict[Hashable, Callable[[], None]] = {}
@@ -36,15 +39,17 @@ class Intake:
     def pin(self, size: int) -> None:
         """Count bytes that have been read and are not yet confirmed. A negative size returns them."""
         self._budget.pin(size)
+        self._openings.pin(size)
 
     async def begin_read(self, stream: Hashable, previous: int | None, end: Callable[[], None]) -> None:
         """Wait until a stream may read. `previous` is the size of its last request, and `end` ends the stream."""
-        budget = self._budget
-        if previous is None:
-            await self._openings.acquire(stream, max(int(self._recent), FIRST_REQUEST_BYTES))
-        expected = previous or int(self._recent)
-        if expected >= SMALL_BYTES or budget.pinned >= budget.limit:
-            await budget.acquire(stream, 0 if previous is None else expected)
+        budget, openings = self._budget, self._openings
+        if not previous:
+            factor = 1.0 if self._recent >= SMALL_BYTES else OPENING_LAPSE
+            openings.lapse_factor = min(factor, OPENING_WAITERS / (openings.waiters + 1))
+            await openings.acquire(stream, min(max(int(self._recent), FIRST_REQUEST_BYTES), self._largest))
+        elif previous >= SMALL_BYTES or budget.pinned >= budget.limit:
+            await budget.acquire(stream, previous)
         self._reading[stream] = end
 
     def end_read(self, stream: Hashable, size: int) -> None:

@@ -98,7 +98,6 @@ class PublishStream:
 
     async def _read(self, requests: AsyncIterator[PublishBatch]) -> None:
         size: int | None = None
-        requests = aiter(requests)
         while (size := await self._read_one(requests, size)) is not None:
             pass
 

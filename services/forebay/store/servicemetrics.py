@@ -11,7 +11,7 @@ from forebay.runtime.metrics import ColumnMetric, LabelSets
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 
 PREFIX = "forebay_store"
-KINDS = ("MEMORY", "DISK")
+KINDS = ("MEMORY", "DISK", "REPLICAS")
 """Alarm kinds."""
 _GAUGES = {
     "ready": "Messages ready for delivery.",

@@ -104,12 +104,13 @@ async def test_unary_calls_have_their_own_limit_which_spares_administration(serv
 
 
 async def test_streams_leave_connections_for_other_calls_and_refused_clients_are_disconnected(service, monkeypatch):
-    monkeypatch.setattr(host, "connection_limit", lambda: 2)
+    monkeypatch.setattr(host, "connection_limit", lambda: 1000)
+    monkeypatch.setattr(open_calls, "STREAM_CONNECTIONS", 0.001)
     async with hosted(service) as running, connected(running) as first, connected(running) as second:
         chats = [await open_chat(first) for _ in range(3)]
         assert "connections with streams" in (await failure(second.chat()().read())).message
         assert await second.call(b"unary") == b"unary"
-        monkeypatch.setattr(open_calls, "MAX_REFUSED_CONNECTIONS", 1)
+        running._calls.too_many_refused.set()
         async with asyncio.timeout(60):
             await second.channel.get().wait_for_state_change(grpc.ChannelConnectivity.READY)
         for chat in chats:

@@ -47,7 +47,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 TICK_SECONDS = 2.5
 """Interval between checks of rates, memory and disk."""
-PROCESS_SECONDS = 0.1
+PROCESS_SECONDS = 0.025
 """Interval between checks of the process's size."""
 PRELOAD_MESSAGES = 32_768
 """Messages that all queues together load while they open, if there is enough memory."""

@@ -15,6 +15,8 @@ ALARM_SECONDS = 1.0
 """Time for which the pressure must last before it raises the alarm, or be absent before it clears it."""
 SHRINK_SECONDS = 0.25
 """Minimum interval between attempts to page out all queues."""
+PRESSURE_LAPSE = 4
+"""Under pressure an unread response counts longer, so that its connection is closed before the next one is sent."""
 
 
 class MemoryControl:
@@ -38,6 +40,7 @@ class MemoryControl:
 
     def grew(self, size: int) -> None:
         """Note bytes that were added to a queue, loaded or delivered."""
+        self.process.expect(size)
         before, self._grown = self._grown, self._grown + size
         if before < self.shares.check_after <= self._grown:
             asyncio.get_running_loop().call_soon(self._check_if_due)
@@ -61,6 +64,7 @@ class MemoryControl:
             self.queues.shrink(self.shares.deliveries)
         self.intake.configure(0 if pressure else self.shares.intake, self.shares.largest_message)
         self.deliveries.limit = 1 if pressure else self.shares.deliveries
+        self.deliveries.lapse_factor = PRESSURE_LAPSE if pressure else 1
         if pressure:
             self.intake.shed(reading=pressure is Pressure.CRITICAL)
         if bool(pressure) == bool(self.problem):

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.runtime.memory import headroom
 
-MESSAGE_COPIES = 8
-"""Copies of one message that may exist at once: in gRPC, the parser, the queue, and the streams to mirrors."""
+MESSAGE_COPIES = 12
+"""Headroom per byte of the largest message. Receiving, storing, replicating and sending it each take copies."""
 STREAM_BYTES = 48 << 10
 """Headroom per stream, which leaves about as much again for other uses when all streams are idle."""
 MAX_CHECK_BYTES = 8 << 20
