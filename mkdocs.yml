@@ -46,6 +46,8 @@ nav:
   - Store:
       - store/index.md
       - store/queues.md
+      - store/memory.md
+      - store/disk.md
       - store/replication.md
       - store/spark.md
       - store/archive.md
