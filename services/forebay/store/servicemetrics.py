@@ -111,6 +111,10 @@ def _storage(snapshot: StoreSnapshot) -> Iterable[Metric]:
     )
     yield _gauge("live_bytes", "Size of the referenced bodies in the message store.", stats.live_bytes)
     yield _gauge("garbage_bytes", "Size of the unreferenced bodies that await garbage collection.", stats.garbage_bytes)
+    indexes = snapshot.indexes
+    yield _gauge("index_bytes", "Size of the queue indexes, including embedded bodies and garbage.", indexes.size)
+    yield _gauge("index_garbage_bytes", "Size of the index records that are no longer needed.", indexes.garbage)
+    yield _gauge("disk_reserve_bytes", "Space that is set aside for draining a full volume.", snapshot.reserve)
     yield _gauge("files", "Message files.", stats.files)
     yield _counter("reads", "Messages read from files.", stats.reads)
     yield _counter("cold_reads", "Message reads that missed the page cache.", stats.cold_reads)

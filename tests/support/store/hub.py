@@ -20,6 +20,7 @@ from forebay.store.service import degradations
 from support.common.eventually import eventually
 
 if TYPE_CHECKING:
+    from forebay.msgstore.reserve import Reserve
     from forebay.store.alarms import Alarms
     from forebay.store.mirroring.followers import Followers
 
@@ -143,12 +144,13 @@ class Queues:
         self.alarms: Alarms | None = None
         self.followers: Followers | None = None
         self.process = ProcessMemory()
+        self.reserve: Callable[[Disk], Reserve | None] = lambda disk: None
         self.specs: list[QueueSpec] = []
 
     async def open(self, *specs: QueueSpec) -> QueueHub:
         self.specs = list(specs)
         self.tasks = Supervisor(self.clock)
-        storage = await Storage.open_on(self.disk, self.clock, checked=self.checked)
+        storage = await Storage.open_on(self.disk, self.clock, checked=self.checked, reserve=self.reserve(self.disk))
         self.hub = await QueueHub.open(
             storage, self.store, specs, self.tasks, self.clock, self.alarms, self.followers, self.process
         )
@@ -189,6 +191,7 @@ class Queues:
         await self.tasks.close()
         self.hub._committer._writer.close()
         storage = self.hub._storage
+        await storage.reclaimer.stop()
         for store in (storage.persistent, storage.transient):
             store._collector.close()
             store._committer.close()

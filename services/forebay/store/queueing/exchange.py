@@ -146,7 +146,7 @@ class Exchange:
                 for position, number in references.items()
             ]
             if puts:
-                self._committer.put(puts, persistent=persistent)
+                self._committer.put(puts, persistent=persistent, letters=incoming.letters)
 
     def _new_ids(self, number: int) -> list[bytes]:
         first = self._ids

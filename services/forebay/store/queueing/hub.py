@@ -254,6 +254,8 @@ class QueueHub:
             publisher_bytes=self._memory.queues.publishers,
             publishers_forgotten=self._memory.queues.forgotten,
             alarms=self._alarms.raised(),
+            indexes=self._storage.indexes.total,
+            reserve=self._storage.reserve.size,
         )
 
     def _named(self, queue: str) -> QueueProcess:
@@ -355,6 +357,7 @@ class QueueHub:
     def _apply_settings(self, spec: StoreSpec) -> None:
         self._spec = spec
         self._committer.policy = fsync_policy(spec)
+        self._storage.configure(spec)
         self._memory.shares = MemoryShares.of(spec)
         self._memory.check_process()
         self._alarms.set_limits(self._memory.shares.messages, spec.storage.free_limit)

@@ -22,7 +22,7 @@ from forebay.store.queueing.claim import QueueClaim
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher, Forward
 from forebay.store.queueing.dedup import PublisherSequences
 from forebay.store.queueing.delivery_dispatcher import DeliveryDispatcher
-from forebay.store.queueing.group_committer import CommitWaiter, FutureWaiter, GroupCommitter
+from forebay.store.queueing.group_committer import CommitWaiter, FutureWaiter, GroupCommitter, RemovalFuture
 from forebay.store.queueing.incoming_batch import IncomingBatch
 from forebay.store.queueing.length_limiter import LengthLimiter
 from forebay.store.queueing.pending_confirm import (
@@ -81,6 +81,7 @@ class LiveQueue:
         self.sequences = PublisherSequences(backing.mark)
         self._letters_arrived = self._letters_taken = False
         """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
+        self._publishes_arrived = self.has_publishes = False
         self._committing: list[CommitWaiter] = []
         self._taken = (0, 0)
         """Count and size of the new messages in the commit in progress."""
@@ -165,6 +166,7 @@ class LiveQueue:
             size = sum(arrivals.sizes)
             self._grew(size + MESSAGE_OVERHEAD * len(arrivals) + RUN_OVERHEAD)
             self._letters_arrived |= incoming.letters
+            self._publishes_arrived |= not incoming.letters
             core.uncommitted += len(arrivals)
             core.uncommitted_bytes += size
             self._limiter.largest = max(self._limiter.largest, incoming.largest)
@@ -235,7 +237,8 @@ class LiveQueue:
             self._committing += core.take_waiters()
             self._taken = (core.uncommitted, core.uncommitted_bytes)
             self._letters_taken |= self._letters_arrived
-            self._letters_arrived = False
+            self.has_publishes |= self._publishes_arrived
+            self._letters_arrived = self._publishes_arrived = False
             batch = core.backing.take()
 
         self._guarded(work)
@@ -266,7 +269,7 @@ class LiveQueue:
         core.uncommitted -= count
         core.uncommitted_bytes -= size_bytes
         self._taken = (0, 0)
-        self._letters_taken = False
+        self._letters_taken = self.has_publishes = False
         waiters, self._committing = self._committing, []
         for waiter in waiters:
             waiter.committed()
@@ -275,6 +278,24 @@ class LiveQueue:
             self._limiter.trim()
             # The streams that were just woken run first, so the messages are dispatched while their confirms travel.
             asyncio.get_running_loop().call_soon(self._guarded, self._dispatch)
+
+    @property
+    def has_letters(self) -> bool:
+        """See `CommitParticipant`."""
+        return self._letters_taken
+
+    def settle_removals(self, batch: Batch) -> None:
+        """See `CommitParticipant`."""
+        self._guarded(lambda: self._settle_removals(batch))
+
+    def _settle_removals(self, batch: Batch) -> None:
+        self.core.backing.settle(batch)
+        waiters, self._committing = self._committing, []
+        for waiter in waiters:
+            if type(waiter) in (ConfirmWaiter, FutureWaiter):
+                self._committing.append(waiter)
+            else:
+                waiter.committed()
 
     def _dispatch(self) -> None:
         self.dispatcher.serve()
@@ -366,9 +387,12 @@ class LiveQueue:
         """Restart the idle period after which the queue expires."""
         self._used = self.core.clock.monotonic()
 
-    async def committed(self) -> None:
-        """Wait until everything so far is durable. Raises `UnavailableError` if the queue ends first."""
-        call = FutureWaiter(asyncio.get_running_loop().create_future())
+    async def committed(self, *, removals_only: bool = False) -> None:
+        """Wait until everything so far is durable. Raises `UnavailableError` if the queue ends first.
+
+        With `removals_only`, it does not wait for new messages that a full disk has postponed.
+        """
+        call = (RemovalFuture if removals_only else FutureWaiter)(asyncio.get_running_loop().create_future())
         if self._ended:
             call.failed(f"queue {self.core.spec.name} stopped: try again")
         else:

@@ -283,7 +283,7 @@ class QueueProcess:
             runs = await live.get(count, receive_limit)
             response = pb.GetResponse.FromString(deliveries(runs, 1, live.core.backing.position))
             response.left = len(live.core.backing)
-            await live.committed()
+            await live.committed(removals_only=True)
             return response
 
     async def browse(self, position: int, count: int) -> pb.BrowseResponse:
@@ -299,7 +299,7 @@ class QueueProcess:
         with self._call() as live:
             live.claim.check_unclaimed()
             removed = await live.purge()
-            await live.committed()
+            await live.committed(removals_only=True)
             return removed
 
     async def claim(self, owner: str) -> int:
@@ -347,7 +347,7 @@ class QueueProcess:
         """Remove the messages before these positions and return their number; the removal is durable on return."""
         with self._call() as live:
             removed = await live.claim.commit(token, positions)
-            await live.committed()
+            await live.committed(removals_only=True)
             return removed
 
     def inspect(self) -> StoredQueue:

@@ -151,8 +151,8 @@ async def test_when_too_much_is_delayed_deliveries_resume_with_the_delayed_messa
     assert (await consumer.bodies(21))[-1] == b"delayed"
 
 
-@pytest.mark.parametrize("priority", [0, 2])
-async def test_the_oldest_publishers_are_forgotten_in_the_index_too(small, monkeypatch, priority):
+@pytest.mark.parametrize(("priority", "clean"), [(0, False), (2, True)])
+async def test_the_oldest_publishers_are_forgotten_in_the_index_too(small, monkeypatch, priority, clean):
     monkeypatch.setattr("forebay.store.queueing.dedup.NAME_BYTES", SHARES.publishers // 100)
 
     async def publish(name):
@@ -167,8 +167,10 @@ async def test_the_oldest_publishers_are_forgotten_in_the_index_too(small, monke
     assert snapshot.publisher_bytes < 1.1 * SHARES.publishers
     assert snapshot.publishers_forgotten > 100
     await small.hub.flush()
-    await small.restart(clean=False)
-    assert len(small.hub._named("q").backing.marks()) < 150
+    await small.restart(clean=clean)
+    marks = small.hub._named("q").backing.marks()
+    assert [name for name in marks if name.endswith(b"job-0")] == []
+    assert b"job-199" in marks
     assert (await publish("job-199"), await publish("job-0")) == ([DUPLICATE], [CONFIRMED])
 
 

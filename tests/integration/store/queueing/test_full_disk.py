@@ -1,0 +1,107 @@
+"""A Store whose disk is completely full is drained through ordinary consumption, dead-lettering or a purge."""
+
+import pytest
+
+from forebay.msgstore import reclaimer
+from forebay.msgstore.reserve import Reserve
+from forebay.store.queueing import group_committer
+from forebay.store.servicer import store_status
+from support.common.ballast import FakeBallast, fill
+from support.common.powerloss import PowerLossDisk
+from support.store.hub import CONFIRMED, REJECT, Queues, Source, Tap, message, queue
+
+EMBEDDED, STORED = 3000, 20_000
+COUNT = 100
+
+
+@pytest.fixture
+async def queues(monkeypatch):
+    monkeypatch.setattr(reclaimer, "ROUND_SECONDS", 0.02)
+    monkeypatch.setattr(group_committer, "RETRY_SECONDS", 0.02)
+    queues = Queues(PowerLossDisk(limit=100 << 20))
+    queues.ballast = FakeBallast(queues.disk)
+    queues.reserve = lambda disk: Reserve(queues.ballast)
+    yield queues
+    queues.disk.limit = 1 << 40
+    await queues.close()
+
+
+async def fill_after_publishing(queues, size):
+    await queues.publish("q", *[bytes(size)] * COUNT)
+    await queues.until(lambda: queues.ballast.size() >= 2 * size * COUNT)
+    fill(queues.disk)
+
+
+async def postponed_publish(queues, size):
+    source = Source(queues.hub, "publisher")
+    source.send([message("q", b"x" * size)])
+    await queues.until(lambda: queues.hub.blocked.startswith("DISK"))
+    return source
+
+
+@pytest.mark.parametrize("max_priority", [0, 3])
+@pytest.mark.parametrize("size", [EMBEDDED, STORED])
+async def test_consumers_free_space_while_a_publish_does_not_fit(queues, size, max_priority):
+    await queues.open(queue("q", max_priority=max_priority))
+    await fill_after_publishing(queues, size)
+    source = await postponed_publish(queues, size)
+    tap = Tap(queues.hub, "q")
+    await tap.deliveries(COUNT)
+    await tap.settle_safely(1, 10)
+    assert source.look() == []
+    await tap.settle_safely(12, COUNT - 11)
+    await queues.until(lambda: queues.disk.used() < 10 * size)
+    queues.disk.limit += 50 << 20
+    assert await source.outcomes(1) == [CONFIRMED]
+    await queues.until(lambda: not queues.hub.blocked)
+    await queues.restart(clean=False)
+    assert await queues.contents("q") == [bytes(size), b"x" * size]
+
+
+async def test_a_power_loss_keeps_acknowledgements_and_omits_the_postponed_message(queues):
+    await queues.open(queue("q"))
+    await fill_after_publishing(queues, STORED)
+    await postponed_publish(queues, STORED)
+    assert len((await queues.hub.get("q", COUNT - 1)).deliveries) == COUNT - 1
+    await queues.restart(clean=False)
+    assert (await queues.contents("q"), queues.problems()) == ([bytes(STORED)], set())
+
+
+@pytest.mark.parametrize("size", [EMBEDDED, STORED])
+async def test_dead_letters_use_the_reserve_while_a_publish_does_not_fit(queues, size):
+    await queues.open(queue("q", dead_letter_address="dead"), queue("dead"))
+    await fill_after_publishing(queues, size)
+    await postponed_publish(queues, size)
+    tap = Tap(queues.hub, "q")
+    await tap.deliveries(COUNT)
+    await tap.settle_safely(1, COUNT, REJECT)
+    assert await queues.hub.purge("dead") == COUNT
+    await queues.until(lambda: queues.disk.used() < 10 * size)
+
+
+@pytest.mark.parametrize("clean", [True, False])
+@pytest.mark.parametrize("size", [EMBEDDED, STORED])
+async def test_a_purge_frees_space_after_a_restart_on_the_full_disk(queues, size, clean):
+    await queues.open(queue("q"), queue("temporary", durable=False))
+    await fill_after_publishing(queues, size)
+    if clean:
+        await queues.close()
+    else:
+        await queues.abandon()
+        queues.disk = queues.ballast.disk = queues.disk.after_power_loss()
+    fill(queues.disk)
+    await queues.open(*queues.specs)
+    assert queues.problems() == set()
+    assert await queues.hub.purge("q") == COUNT
+    await queues.until(lambda: queues.disk.used() < 10 * size)
+
+
+async def test_the_status_counts_embedded_bodies_and_their_garbage(queues):
+    await queues.open(queue("q"), queue("detached"))
+    await queues.publish("q", *[bytes(EMBEDDED)] * 10)
+    await queues.publish("detached", *[bytes(EMBEDDED)] * 10)
+    await queues.apply(queue("q"))
+    await queues.hub.get("q", 2)
+    status = store_status(queues.hub.snapshot())
+    assert status.index_bytes == queues.disk.used() > 20 * EMBEDDED
+    assert 2 * EMBEDDED < status.garbage_bytes < 3 * EMBEDDED
