@@ -1,6 +1,7 @@
 """The publishers and consumers of a workload. They use the plain stubs, and reconnect after any error."""
 
 import asyncio
+import gc
 import time
 from collections import Counter
 from contextlib import suppress
@@ -50,6 +51,7 @@ class Clients:
         """Close the connections whose names start with a prefix."""
         for channel in [self._channels.pop(key) for key in list(self._channels) if key[0].startswith(prefix)]:
             await channel.close()
+        gc.collect()  # A connection stays open until its calls are freed.
 
     async def failed(self, error: Exception) -> None:
         """Note an error for the report, and wait before the next attempt."""
@@ -59,6 +61,11 @@ class Clients:
 
     async def consume(self, connection: str, queue: str, prefetch: int, behavior: str = "fast") -> None:
         """Consume until cancelled."""
+        # The traceback in a cancelled task would keep the call, and with it the connection.
+        with suppress(asyncio.CancelledError):
+            await self._consume(connection, queue, prefetch, behavior)
+
+    async def _consume(self, connection: str, queue: str, prefetch: int, behavior: str) -> None:
         start = pb.ConsumeStart(queue=queue, consumer=behavior, prefetch=prefetch, credit=(1 << 32) - 1)
         while True:
             call = self.stub(connection).Consume()
@@ -166,7 +173,8 @@ class Publishing:
         for confirm in response.confirms:
             self._progress_at = time.monotonic()
             if confirm.outcome == pb.OUTCOME_CONFIRMED:
-                self._clients.audit.confirm(self._publishers.address, ids[confirm.first - 1 :][: confirm.count])
+                start = confirm.first - 1
+                self._clients.audit.confirm(self._publishers.address, ids[start : start + confirm.count])
                 self.confirmed += confirm.count
             else:
                 assert confirm.outcome == pb.OUTCOME_REFUSED, f"a new, routable message got the outcome {confirm}"

@@ -5,9 +5,14 @@ from pprint import pformat
 from random import Random
 from typing import Any, Literal
 
+from forebay.runtime.memory import headroom
+from forebay.store.queueing.memory_shares import MESSAGE_COPIES
+
 MIB = 1 << 20
 LARGEST_BODY = 16 * MIB - 1024
 """Leaves room for the address within the default `messages.maxSize`."""
+FEW_DESCRIPTORS, FLOOD = 256, 300
+"""A limit of open files, and a number of connections that exceeds it."""
 FAN_OUT, DEAD, IDLE = "all", "dead", "idle"
 """The address of all work queues, the queue for their dead letters, and a queue that stays empty."""
 MESSAGE_BUDGET, BYTE_BUDGET, NAME_BUDGET = 120_000, 260 * MIB, 40_000
@@ -83,8 +88,10 @@ class Plan:
 def make_plan(seed: int) -> Plan:
     random = Random(seed)
     mirrors = random.choice([0, 0, 0, 0, 0, 0, 1, 2])
+    memory = random.choice([128, 160, 192, 256]) * MIB
+    largest = min(LARGEST_BODY, headroom(memory) // MESSAGE_COPIES - 1024)
     store = {
-        "memory": {"limit": random.choice([128, 160, 192, 256]) * MIB},
+        "memory": {"limit": memory},
         "storage": {"freeLimit": 64 * MIB},
         "fsync": {"mode": random.choice(["always", "always", "always", "interval", "none"])},
         "index": random.choice(["memory", "memory", "disk"]),
@@ -92,7 +99,7 @@ def make_plan(seed: int) -> Plan:
     if mirrors:
         store |= {"mirrors": mirrors, "minInSyncReplicas": random.choice([1, 2])}
     queues = {f"q{n}": _queue(random) if n < 3 else {} for n in range(random.choice([1, 1, 2, 3, 3, 40]))}
-    descriptors = random.choice([160, 1024, 1024, 20_000])
+    descriptors = random.choice([FEW_DESCRIPTORS, 1024, 1024, 20_000])
     groups = random.choice([1, 1, 2, 3])
     kinds = ["kill", "kill", "purge", "fill", "slow syncs", *(["kill mirror", "fill one", "stall"] if mirrors else [])]
     return Plan(
@@ -102,7 +109,7 @@ def make_plan(seed: int) -> Plan:
         descriptors=descriptors,
         via_mirror=bool(mirrors) and random.random() < 0.3,
         queues=queues,
-        publishers=[_publishers(random, list(queues), groups * (mirrors + 2) / 2) for _ in range(groups)],
+        publishers=[_publishers(random, list(queues), largest, groups * (mirrors + 2) / 2) for _ in range(groups)],
         consumers=[_consumers(random, list(queues), descriptors) for _ in range(random.randrange(4))],
         faults=sorted(
             (Fault(kind, random.choice([0.2, 0.5, 0.8, 1])) for kind in random.sample(kinds, random.randrange(3))),
@@ -128,11 +135,11 @@ def _queue(random: Random) -> dict[str, Any]:
     return {key: value for chance, fields in options if random.random() < chance for key, value in fields.items()}
 
 
-def _publishers(random: Random, queues: list[str], shares: float) -> Publishers:
+def _publishers(random: Random, queues: list[str], largest: int, shares: float) -> Publishers:
     """Return publishers that use one of so many shares of the budgets."""
     address = FAN_OUT if random.random() < (0.8 if len(queues) > 3 else 0.3) else random.choice(queues[:3])
     shares *= len(queues) if address == FAN_OUT else 1
-    size = random.choice([0, 100, 100, 3000, 3000, 20_000, 500_000, 500_000, 4 * MIB, LARGEST_BODY])
+    size = random.choice([0, 100, 100, 3000, 3000, 20_000, 500_000, 500_000, 4 * MIB, largest])
     count = max(1, int(min(MESSAGE_BUDGET, BYTE_BUDGET / (size + 1)) / shares))
     batch = max(1, min(random.choice([50, 500, 5000]), random.choice([1, 1, 8]) * MIB // (size + 1)))
     names = random.choice(["none", "stream", "batch"])
@@ -146,7 +153,7 @@ def _publishers(random: Random, queues: list[str], shares: float) -> Publishers:
 def _consumers(random: Random, queues: list[str], descriptors: int) -> Consumers:
     behavior = random.choice(["fast", "slow", "rejecting", "blocked", "deaf", "idle"])
     if behavior == "idle":
-        count, connections = random.choice([(1200, 12), (200, 200 if descriptors < 200 else 20)])
+        count, connections = random.choice([(1200, 12), (FLOOD, FLOOD if descriptors < FLOOD else 20)])
         return Consumers(behavior, IDLE, count, 1000, connections, late=False)
     count = random.choice([1, 8, 40])
     prefetch = random.choice([10, 1000, 65_535])

@@ -41,10 +41,10 @@ async def run(plan: Plan) -> str:
                 error = group.exceptions[0]
                 error.add_note(workload.describe())
                 raise error from None
-            cpu = site.cpu_seconds() + time.process_time() - started
+            cpu = f"{site.cpu_seconds():.1f} + {time.process_time() - started:.1f} CPU-seconds (Store + clients)"
     peak, limit = max(each.peak for each in site.replicas) // MIB, plan.store["memory"]["limit"] // MIB
     blocked = f", blocked by {'+'.join(sorted(workload.blocked))}" if workload.blocked else ""
-    return f"{workload.audit.confirmed} confirmed, {peak} of {limit} MiB, {cpu:.1f} CPU-seconds{blocked}"
+    return f"{workload.audit.confirmed} confirmed, {peak} of {limit} MiB, {cpu}{blocked}"
 
 
 class Workload:
@@ -244,10 +244,10 @@ class Workload:
         status, primary = await self._status(), self._site.primary
         reported, used = status.live_bytes + status.garbage_bytes + status.index_bytes, primary.used
         problem = f"the status reports {reported // MIB} MiB on disk, and the volume has {used // MIB} MiB"
-        assert used - primary.empty - UNREPORTED_BYTES <= reported <= used + UNREPORTED_BYTES, problem
+        assert abs(reported - used) <= UNREPORTED_BYTES, problem
         free = shutil.disk_usage(primary.volume).free
         problem = f"the status reports {status.disk_free // MIB} MiB free, and the volume has {free // MIB} MiB"
-        assert abs(status.disk_free - free) <= primary.empty + UNREPORTED_BYTES, problem
+        assert abs(status.disk_free - free) <= UNREPORTED_BYTES, problem
 
     async def _check_recovered(self) -> None:
         status = await self._status()
@@ -257,7 +257,7 @@ class Workload:
         assert live > 8 * MIB or not status.alarms, f"an alarm does not clear: {status.alarms[0].message}"
         for number, replica in enumerate(self._site.replicas):
             assert await _is_ready(replica), f"replica {number} is not ready"
-            kept = replica.used - replica.empty
+            kept = replica.used
             assert kept <= RETAINED_BYTES + 3 * live, f"replica {number} keeps {kept // MIB} MiB for {live} bytes"
 
     async def _probe(self) -> None:

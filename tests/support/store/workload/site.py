@@ -13,7 +13,6 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from forebay.api.v1alpha1.store import StoreSpec
 from forebay.msgstore import disk
 from forebay.runtime import Service
 from support.common import processes
@@ -50,8 +49,6 @@ class Replica(StoreServer):
     descriptors = 0
     peak = 0
     """The most anonymous resident memory that any of its processes was seen to have."""
-    empty = 0
-    """Bytes on the volume before the first message."""
 
     def factory(self) -> Factory:
         return partial(_create, super().factory(), self.descriptors, self.folder / "sync-delay")
@@ -66,9 +63,12 @@ class Replica(StoreServer):
 
     @property
     def used(self) -> int:
-        """Bytes of the Store's own files."""
-        other = self.volume / "other"
-        return shutil.disk_usage(self.volume).used - (other.stat().st_blocks * 512 if other.exists() else 0)
+        """Bytes on the volume, except for the other file and the Store's reserve, which has a fixed size."""
+        used = shutil.disk_usage(self.volume).used
+        for path in (self.volume / "other", self.data / "reserve"):
+            with suppress(FileNotFoundError):
+                used -= path.stat().st_blocks * 512
+        return used
 
     def fill_volume(self) -> None:
         """Give all free space to another file."""
@@ -105,9 +105,7 @@ class Site:
 
     def __init__(self, plan: Plan, folder: Path) -> None:
         self._plan = plan
-        spec = dict(plan.store)
-        if "min_in_sync_replicas" not in StoreSpec.model_fields:
-            spec.pop("minInSyncReplicas", None)
+        spec = plan.store
         self.pods = StorePods(folder, spec["mirrors"], LEASE_SECONDS) if "mirrors" in spec else None
         folders = [folder / name for name in self.pods.names] if self.pods else [folder]
         self.replicas = [Replica(each, **spec) for each in folders]
@@ -138,8 +136,6 @@ class Site:
             await (self.pods or self.replicas[0]).start()
             if self.pods:
                 await self.pods.whole()
-            for replica in self.replicas:
-                replica.empty = replica.used
             yield
 
     async def _stop(self) -> None:
