@@ -22,6 +22,7 @@ from forebay.cli.router import commands as router
 from forebay.cli.shovel import commands as shovel
 from forebay.cli.spark import commands as spark
 from forebay.cli.spill import commands as spill
+from forebay.cli.status.command import status
 from forebay.cli.store import commands as store
 from forebay.cli.version import version
 from forebay.commandline import CONTEXT_SETTINGS, VersionOption, import_structlog_without_rich
@@ -84,6 +85,7 @@ app = Application(
 app.command(epilog="Example: `forebay init outfeed store demo`")(init)
 app.command(epilog="Example: `forebay up -f demo --offer demo/articles`")(up)
 app.add_typer(serve, name="serve")
+app.command(epilog="Example: `forebay status --output json`")(status)
 app.command(epilog="Example: `forebay apply -f demo`")(apply)
 app.command(epilog="Example: `forebay validate -f demo`")(validate)
 app.command("import", epilog="Example: `forebay import innfeed.conf newsfeeds --to manifests`")(import_)

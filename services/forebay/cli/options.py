@@ -6,6 +6,8 @@ from typing import Annotated
 
 import typer
 
+from forebay.cli.durations import duration_option
+
 
 class Output(StrEnum):
     """Output format of a command."""
@@ -115,4 +117,10 @@ MessageIdsArgument = Annotated[
 ReasonOption = Annotated[
     str, typer.Option("--reason", metavar="TEXT", help="Only entries whose reason contains this text, ignoring case.")
 ]
-LimitOption = Annotated[int, typer.Option("--limit", min=1, help="Maximum number of entries to show, oldest first.")]
+LimitOption = Annotated[
+    int, typer.Option("--limit", metavar="NUMBER", min=1, help="Maximum number of entries to show, oldest first.")
+]
+RetryTimeoutOption = Annotated[
+    float, duration_option("--retry-timeout", "How long to retry while the service is unavailable or full.")
+]
+PatienceOption = Annotated[float | None, duration_option("--patience", "Former name of --retry-timeout.", hidden=True)]

@@ -1,6 +1,7 @@
 """Prints text and message bodies. Commands print through this module, so that no data can control the terminal."""
 
 import sys
+from io import RawIOBase
 
 from forebay.printable import printable_json, printable_text
 
@@ -12,7 +13,10 @@ def echo(*values: object, sep: str = " ", err: bool = False) -> None:
 
 def echo_json(text: str) -> None:
     """Print JSON and a line feed. Control characters are escaped in a way that keeps the value."""
-    print(printable_json(text), flush=True)  # noqa: T201 this module is the one that prints
+    if isinstance(getattr(sys.stdout, "buffer", None), RawIOBase):
+        _write_all(f"{printable_json(text)}\n".encode(sys.stdout.encoding))
+    else:
+        print(printable_json(text), flush=True)  # noqa: T201 this module is the one that prints
 
 
 def echo_body(body: bytes) -> None:
@@ -20,5 +24,18 @@ def echo_body(body: bytes) -> None:
     if sys.stdout.isatty():
         echo(body.decode(errors="backslashreplace").replace("\r\n", "\n"))
     else:
-        sys.stdout.buffer.write(body + b"\n")
-        sys.stdout.buffer.flush()
+        _write_all(body + b"\n")
+
+
+def _write_all(data: bytes) -> None:
+    """Write to standard output. With PYTHONUNBUFFERED, a signal cuts a write short, and its message would be lost."""
+    rest = memoryview(data)
+    while rest:
+        rest = rest[sys.stdout.buffer.write(rest) :]
+    sys.stdout.buffer.flush()
+
+
+def echo_status(text: str) -> None:
+    """Replace the current line of the terminal on standard error. The next output overwrites it."""
+    sys.stderr.write(f"\x1b[K{printable_text(text)}\r")
+    sys.stderr.flush()

@@ -2,7 +2,6 @@
 
 import asyncio
 import math
-import sys
 from collections import deque
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
@@ -12,6 +11,7 @@ from typing import NamedTuple, Protocol
 
 import structlog
 
+from forebay.cli.blocking_input import STANDARD_INPUT, read_input
 from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.lines import ArticleRef, Instruction, is_instruction, read_line
 from forebay.cli.channel.newsspool import NewsSpool
@@ -27,7 +27,7 @@ READ_BATCH = 100
 """Number of articles to read from the spool at once."""
 IGNORED_INSTRUCTIONS = frozenset({"newgroup", "rmgroup", "reload"})
 """Commands about groups and newsfeeds, for which a channel has no state."""
-RETRY_FOREVER = OfferSettings(patience=math.inf)
+RETRY_FOREVER = OfferSettings(retry_timeout=math.inf)
 """While the outfeed is unavailable, input is not read, and innd spools the articles itself."""
 log = structlog.stdlib.get_logger(__name__)
 
@@ -266,8 +266,8 @@ async def _stop_upon(signals: Signals, lines: StandardInput) -> None:
 
 async def offer_article(target: ChannelTarget) -> None:
     """Offer standard input as a single article. Raises `IncompleteError` if it is rejected."""
-    article = normalize_article(await asyncio.to_thread(sys.stdin.buffer.read))
+    article = normalize_article(await read_input(STANDARD_INPUT))
     async with OutfeedClient.connect(target.address, target.tls) as client:
-        async for verdict in client.offer([article], OfferSettings(patience=target.grace)):
+        async for verdict in client.offer([article], OfferSettings(retry_timeout=target.grace)):
             if verdict.outcome == Outcome.OUTCOME_REJECTED:
                 raise IncompleteError(f"the article was rejected: {verdict.reason}")

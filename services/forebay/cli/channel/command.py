@@ -5,6 +5,7 @@ from typing import Annotated
 
 import typer
 
+from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_ADDRESS, AddressOption, TlsOption
 
@@ -23,7 +24,7 @@ def channel(
     ] = None,
     grace: Annotated[
         float,
-        typer.Option("--grace", metavar="SECONDS", min=0, help="How long to wait for a reply after the input ends."),
+        duration_option("--grace", "How long to wait for a reply after the input ends."),
     ] = 30.0,
     articles: Annotated[
         Path,
@@ -62,6 +63,7 @@ def channel(
     """
     import uvloop
 
+    from forebay.cli.calling import run_call
     from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel
     from forebay.cli.channel.innfeedbacklog import take_over
     from forebay.cli.channel.newsspool import NewsSpool
@@ -74,8 +76,8 @@ def channel(
     configure_logs("warning")
     target, spool = ChannelTarget(address, tls, grace), NewsSpool(sm, articles)
     if one:
-        uvloop.run(offer_article(target))
+        run_call(offer_article(target))
     elif backlog:
-        uvloop.run(take_over(target, spool, backlog))
+        run_call(take_over(target, spool, backlog))
     else:
         uvloop.run(run_channel(target, spool, journal, follow_sites=follow_sites))

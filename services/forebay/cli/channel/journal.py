@@ -1,12 +1,14 @@
 """The channel's journal: a file of input lines that the outfeed has not yet confirmed."""
 
-import asyncio
 import fcntl
 import os
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Self
+
+from forebay.cli.blocking_input import in_daemon_thread
 
 COMPACT_BYTES = 8 << 20
 """Size above which the journal is rewritten with only the unconfirmed lines."""
@@ -27,7 +29,7 @@ class Journal:
         """Lock and open the journal. Raises `OSError`."""
         lock = self._path.with_name(f"{self._path.name}.lock")
         self._lock = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
-        await asyncio.to_thread(fcntl.flock, self._lock, fcntl.LOCK_EX)
+        await in_daemon_thread(partial(fcntl.flock, self._lock, fcntl.LOCK_EX))
         self._open()
         return self
 

@@ -7,6 +7,7 @@ from typing import Annotated, Any
 import typer
 
 from forebay.cli.conduit.choices import CongestionChoice, KindChoice, ModeChoice, OverflowChoice, SlowChoice
+from forebay.cli.durations import duration_option
 from forebay.cli.options import DEFAULT_CONDUIT, ConduitAddressOption, Output, OutputOption, TlsOption
 
 HELP = """Publish and subscribe to samples, and inspect peers and declarations.
@@ -207,12 +208,7 @@ def pub(
     ] = None,
     deadline: Annotated[
         float | None,
-        typer.Option(
-            "--deadline",
-            metavar="SECONDS",
-            min=0,
-            help="Maximum wait while the transmit window is full; 0 is unlimited.",
-        ),
+        duration_option("--deadline", "Maximum wait while the transmit window is full; 0 is unlimited."),
     ] = None,
     switching: Annotated[
         bool, typer.Option("--switching", help="Send by unicast instead of multicast while only one peer subscribes.")
@@ -225,7 +221,7 @@ def pub(
     ] = 0,
     wait: Annotated[
         float,
-        typer.Option("--wait", metavar="SECONDS", min=0, help="With --join: maximum wait for a subscriber."),
+        duration_option("--wait", "With --join: maximum wait for a subscriber."),
     ] = 10.0,
     join: JoinOption = None,
     listen: ListenOption = "0.0.0.0:0",
@@ -349,9 +345,7 @@ def declarations(
 def query(
     pattern: PatternArgument,
     payload: Annotated[str, typer.Argument(metavar="[QUESTION]", help="Query payload, as UTF-8 text.")] = "",
-    deadline: Annotated[
-        float, typer.Option("--deadline", metavar="SECONDS", min=0.001, max=300, help="Maximum wait for replies.")
-    ] = 10.0,
+    deadline: Annotated[float, duration_option("--deadline", "Maximum wait for replies.", low=0.001, high=300)] = 10.0,
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,

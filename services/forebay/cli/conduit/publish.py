@@ -98,7 +98,7 @@ async def publish_by_service(
     congestion = CONGESTIONS[options.congestion] if options.congestion else None
     async with (
         ConduitClient.connect(address, tls) as client,
-        client.attach("forebay conduit pub", patience=0) as attachment,
+        client.attach("forebay conduit pub", retry_timeout=0) as attachment,
     ):
         publisher = await attachment.publisher(
             options.uri,

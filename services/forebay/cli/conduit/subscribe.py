@@ -85,7 +85,7 @@ async def subscribe_by_service(options: SubscribeOptions, address: str, tls: Pat
     printer = SamplePrinter(options, output)
     async with (
         ConduitClient.connect(address, tls) as client,
-        client.attach("forebay conduit sub", patience=0) as attachment,
+        client.attach("forebay conduit sub", retry_timeout=0) as attachment,
     ):
         subscription = await attachment.subscribe(
             options.pattern,

@@ -21,6 +21,11 @@ def grpc_address(resource: ServiceResource) -> str:
     return join_host_port(connect_address(listener.address or ""), listener.port)
 
 
+def names_by_address(resources: Iterable[ServiceResource]) -> dict[str, str]:
+    """Return the kind and name of local services, by gRPC address."""
+    return {grpc_address(each): f"{each.kind} {each.metadata.name}" for each in resources}
+
+
 def cluster_address(resource: ServiceResource, replica: int | None) -> str:
     """Return the in-cluster gRPC address of a service, or of one of its pods with the name in its certificate."""
     main, namespace = f"{resource.metadata.name}-{resource.kind.lower()}", resource.metadata.namespace

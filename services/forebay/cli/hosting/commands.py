@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from forebay.cli.console_options import ADDRESS_HELP, DEFAULT_ADDRESS, console_address
+from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
 from forebay.cli.options import (
     AnyFilesOption,
@@ -42,7 +43,7 @@ def up(
         list[str] | None,
         typer.Option(
             "--start-later",
-            metavar="NAME=SECONDS",
+            metavar="NAME=DURATION",
             help="Delay the start of a service. May be repeated.",
         ),
     ] = None,
@@ -54,9 +55,7 @@ def up(
             "exit status is 1 if any was not delivered.",
         ),
     ] = False,
-    deadline: Annotated[
-        float, typer.Option("--deadline", metavar="SECONDS", min=0, help="Timeout for --until-delivered.")
-    ] = 300.0,
+    deadline: Annotated[float, duration_option("--deadline", "Timeout for --until-delivered.")] = 300.0,
     pace: Annotated[
         float | None,
         typer.Option(
@@ -116,20 +115,15 @@ HttpOption = Annotated[
 ]
 EndpointsOption = Annotated[
     float,
-    typer.Option(
-        "--drain-endpoints",
-        metavar="SECONDS",
-        min=0,
-        help="At shutdown: time to keep serving while load balancers remove this endpoint.",
+    duration_option(
+        "--drain-endpoints", "At shutdown: time to keep serving while load balancers remove this endpoint."
     ),
 ]
 CallsOption = Annotated[
     float,
-    typer.Option("--drain-calls", metavar="SECONDS", min=0, help="At shutdown: time to wait for active calls."),
+    duration_option("--drain-calls", "At shutdown: time to wait for active calls."),
 ]
-TotalOption = Annotated[
-    float, typer.Option("--drain-total", metavar="SECONDS", min=0, help="Timeout for the whole shutdown.")
-]
+TotalOption = Annotated[float, duration_option("--drain-total", "Timeout for the whole shutdown.")]
 
 
 @serve.callback()

@@ -7,6 +7,7 @@ from typing import TypeVar
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Compaction, Outfeed, Peerfeed, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.cli.durations import parse_seconds
 from forebay.cli.errors import InputError
 from forebay.cli.hosting.service_kind import KINDS, service_resources
 
@@ -73,11 +74,11 @@ def parse_delays(texts: Sequence[str]) -> dict[str, float]:
 def _delay(text: str) -> tuple[str, float]:
     name, _, seconds = text.partition("=")
     try:
-        delay = float(seconds)
+        delay = parse_seconds(seconds)
     except ValueError:
         delay = -1
     if not name or not 0 <= delay < float("inf"):
-        raise InputError(f"--start-later {text}: expected NAME=SECONDS, e.g. west=5")
+        raise InputError(f"--start-later {text}: expected NAME=DURATION, e.g. west=5s")
     return name, delay
 
 

@@ -13,7 +13,7 @@ from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1 import Shovel, Spill, Store
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.addresses import nntp_host, service_aliases
+from forebay.cli.hosting.addresses import names_by_address, nntp_host, service_aliases
 from forebay.cli.hosting.data_directories import warn_of_unused
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.managed_spills import EmbeddedValkeys
@@ -21,6 +21,7 @@ from forebay.cli.hosting.service_kind import service_kind, service_resources
 from forebay.cli.hosting.summary import print_summary
 from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
+from forebay.cli.status.local_services import recorded
 from forebay.outfeed import Surroundings
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
 
@@ -184,7 +185,8 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
         group = ServiceGroup(config, select, valkeys)
         if not config.redis:
             await valkeys.start(referenced_spills(group.manifests, group.resources.values()))
-        yield group
+        with recorded(data, names_by_address(group.resources.values())):
+            yield group
     finally:
         await valkeys.stop()
         await lock.release("")

@@ -8,6 +8,7 @@ import typer
 
 from forebay.cli.backup.commands import NewArchiveArgument
 from forebay.cli.console_options import ADDRESS_HELP, DEFAULT_ADDRESS, console_address
+from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.options import (
     AllNamespacesOption,
@@ -275,9 +276,7 @@ def peers(
 def top(
     outfeed: OutfeedArgument,
     names: NamesArgument = None,
-    interval: Annotated[
-        float, typer.Option("--interval", metavar="SECONDS", min=0.1, max=3600, help="Seconds between samples.")
-    ] = 1.0,
+    interval: Annotated[float, duration_option("--interval", "Sampling interval.", low=0.1, high=3600)] = 1.0,
     once: Annotated[bool, typer.Option("--once", help="Sample twice, print the rates and exit.")] = False,
     client: ClientOption = "kubectl",
     namespace: NamespaceOption = "",

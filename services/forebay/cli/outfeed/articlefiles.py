@@ -1,14 +1,11 @@
 """Finds article files and reads their articles in order."""
 
-import asyncio
-import sys
 from bisect import bisect_right
 from collections.abc import AsyncIterable, AsyncIterator, Iterable, Iterator, Sequence
-from contextlib import nullcontext
-from io import BufferedIOBase
+from functools import partial
 from pathlib import Path
-from typing import cast
 
+from forebay.cli.blocking_input import STANDARD_INPUT, in_daemon_thread, open_input
 from forebay.cli.errors import InputError
 from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.articleformats import ArticleFormatError, is_wire_form, split_articles
@@ -16,7 +13,6 @@ from forebay.cli.terminal import echo
 from forebay.client.settings import OfferSettings
 from forebay.runtime.clock import Clock
 
-STANDARD_INPUT = Path("-")
 READ_BATCH = 64
 """Maximum number of articles to read at once."""
 READ_BATCH_BYTES = 4 * 1024**2
@@ -50,7 +46,7 @@ class ArticleSource:
     async def __aiter__(self) -> AsyncIterator[bytes]:
         articles = self._read()
         while True:
-            batch, error = await asyncio.to_thread(_read_batch, articles)
+            batch, error = await in_daemon_thread(partial(_read_batch, articles))
             for article in batch:
                 yield article
             if error:
@@ -71,9 +67,9 @@ class ArticleSource:
 def _read_file(path: Path, form: ArticleForm) -> Iterator[bytes]:
     plain_by_name = form is ArticleForm.AUTO and path.suffix.lower() == SUFFIX
     form = ArticleForm.PLAIN if plain_by_name else form
-    with nullcontext(sys.stdin.buffer) if path == STANDARD_INPUT else path.open("rb") as file:
+    with open_input(path) as file:
         try:
-            for article in split_articles(cast("BufferedIOBase", file), form, OfferSettings().article_octets):
+            for article in split_articles(file, form, OfferSettings().article_bytes):
                 if plain_by_name and is_wire_form(article.partition(b"\r\n\r\n")[2]):
                     echo(f"Warning: {path} ends with a dot line, which is sent as text; see --format.", err=True)
                 yield article

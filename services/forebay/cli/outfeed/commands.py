@@ -6,6 +6,7 @@ from typing import Annotated, Any
 
 import typer
 
+from forebay.cli.durations import duration_option
 from forebay.cli.options import (
     DEFAULT_ADDRESS,
     AddressOption,
@@ -16,8 +17,10 @@ from forebay.cli.options import (
     NamesArgument,
     Output,
     OutputOption,
+    PatienceOption,
     PeerArgument,
     ReasonOption,
+    RetryTimeoutOption,
     TlsOption,
 )
 
@@ -37,19 +40,15 @@ def offer(
     ],
     address: AddressOption = DEFAULT_ADDRESS,
     tls: TlsOption = None,
-    retry_timeout: Annotated[
-        float,
-        typer.Option(
-            "--patience", metavar="SECONDS", min=0, help="How long to retry if the service is unavailable or full."
-        ),
-    ] = 30.0,
+    retry_timeout: RetryTimeoutOption = 30.0,
+    patience: PatienceOption = None,
     form: ArticleFormOption = ArticleForm.AUTO,
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Offer articles and print the results. Exits with status 1 if any article is rejected."""
     from forebay.cli.outfeed.offer import offer_articles
 
-    _run(offer_articles(paths, form, address, tls, retry_timeout, output))
+    _run(offer_articles(paths, form, address, tls, retry_timeout if patience is None else patience, output))
 
 
 @group.command(epilog="Example: `forebay outfeed peers --output json`")
@@ -68,9 +67,7 @@ def peers(
 @group.command(epilog="Example: `forebay outfeed top --interval 0.5`")
 def top(
     names: NamesArgument = None,
-    interval: Annotated[
-        float, typer.Option("--interval", metavar="SECONDS", min=0.1, max=3600, help="Sampling interval.")
-    ] = 1.0,
+    interval: Annotated[float, duration_option("--interval", "Sampling interval.", low=0.1, high=3600)] = 1.0,
     once: Annotated[
         bool, typer.Option("--once", help="Sample twice, print the rates and exit. Exits with 3 if unreachable.")
     ] = False,

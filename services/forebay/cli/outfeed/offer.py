@@ -9,7 +9,7 @@ from forebay.cli.options import ArticleForm, Output
 from forebay.cli.outfeed.articlefiles import ArticleFileError, ArticleSource, article_files
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.client import Offering, OfferSettings, Outcome, OutfeedClient, Tally
+from forebay.client import OfferCounts, OfferSettings, OfferStream, Outcome, OutfeedClient
 
 
 class Rejected(NamedTuple):
@@ -25,10 +25,10 @@ class OfferReport:
 
     def __init__(self, source: ArticleSource) -> None:
         self.source = source
-        self.tally = Tally()
+        self.tally = OfferCounts()
         self.rejected: list[Rejected] = []
 
-    async def follow(self, offering: Offering) -> None:
+    async def follow(self, offering: OfferStream) -> None:
         """Record all verdicts.
 
         Raises `ServiceError`, `ClientError`, `OSError`, or `IncompleteError` if a file cannot be split into articles.
@@ -51,7 +51,7 @@ class OfferReport:
         return {**verdict_counts(self.tally), "rejections": [each._asdict() for each in self.rejected]}
 
 
-def verdict_counts(tally: Tally) -> dict[str, int]:
+def verdict_counts(tally: OfferCounts) -> dict[str, int]:
     """Return article counts by verdict."""
     return {
         "offered": tally.offered,
@@ -68,7 +68,7 @@ async def offer_articles(
     """Offer files and print the results. Raises `IncompleteError` if any article is rejected."""
     report = OfferReport(ArticleSource(article_files(paths), form))
     async with OutfeedClient.connect(address, tls) as client:
-        await report.follow(client.offer(report.source, OfferSettings(patience=retry_timeout)))
+        await report.follow(client.offer(report.source, OfferSettings(retry_timeout=retry_timeout)))
     if output is Output.JSON:
         print_json(report.plain())
     else:

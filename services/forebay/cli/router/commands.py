@@ -5,6 +5,7 @@ from typing import Annotated, Any
 
 import typer
 
+from forebay.cli.durations import duration_option
 from forebay.cli.options import DEFAULT_ROUTER, Output, OutputOption, RouterAddressOption, TlsOption
 
 HELP = """Send messages through a router, and inspect its threads, alarms and traffic.
@@ -43,7 +44,7 @@ def send(
     ] = False,
     handled: Annotated[
         float | None,
-        typer.Option("--handled", metavar="SECONDS", min=0, help="Wait up to SECONDS until the message is handled."),
+        duration_option("--handled", "Wait up to this long until the message is handled."),
     ] = None,
     urgent: Annotated[bool, typer.Option("--urgent", help="Have the message handled before non-urgent ones.")] = False,
     ttl: Annotated[
@@ -54,9 +55,7 @@ def send(
     ] = 4,
     reply: Annotated[
         float | None,
-        typer.Option(
-            "--reply", metavar="SECONDS", min=0, help="Send a request, wait up to SECONDS for the reply, and print it."
-        ),
+        duration_option("--reply", "Send a request, wait up to this long for the reply, and print it."),
     ] = None,
     sender: Annotated[
         str, typer.Option("--from", metavar="NAME", help="Name of the sending thread. Default: a generated name.")

@@ -3,11 +3,11 @@
 import asyncio
 import os
 import secrets
-import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from forebay.cli.blocking_input import STANDARD_INPUT, read_input
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
@@ -27,7 +27,7 @@ from forebay.client.router import (
 
 CONNECT_TIMEOUT = 5.0
 """Seconds to wait for the router."""
-SETTINGS = ProcessSettings(patience=CONNECT_TIMEOUT)
+SETTINGS = ProcessSettings(retry_timeout=CONNECT_TIMEOUT)
 
 
 @dataclass(frozen=True)
@@ -61,9 +61,9 @@ class SendOptions:
         if self.reply is not None and self.handled is not None:
             raise InputError("--reply and --handled exclude each other", "Remove one of them.")
 
-    def body_bytes(self) -> bytes:
+    async def body_bytes(self) -> bytes:
         """Return the body, reading standard input if requested."""
-        return sys.stdin.buffer.read(MAX_MESSAGE_BYTES + 1) if self.body == "-" else self.body.encode()
+        return await read_input(STANDARD_INPUT, MAX_MESSAGE_BYTES + 1) if self.body == "-" else self.body.encode()
 
     def parsed_fields(self) -> dict[str, str]:
         """Return the fields by name. Raises `InputError`."""
@@ -80,7 +80,7 @@ def _parse_field(text: str) -> tuple[str, str]:
 async def send_message(options: SendOptions, address: str, tls: Path | None, output: Output) -> None:
     """Send the message and print the outcome. Raises `InputError`, or `IncompleteError` if it was dropped."""
     options.check()
-    body, fields = options.body_bytes(), options.parsed_fields()
+    body, fields = await options.body_bytes(), options.parsed_fields()
     if len(body) > MAX_MESSAGE_BYTES:
         raise InputError(f"the body exceeds the limit of {MAX_MESSAGE_BYTES} bytes", "Split it into several messages.")
     name = options.sender or f"cli-{os.getpid()}-{secrets.token_hex(3)}"
@@ -93,7 +93,7 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
                     options.name,
                     body,
                     fields,
-                    within=options.reply,
+                    timeout=options.reply,
                     ttl=options.ttl,
                     balanced=options.balanced,
                     urgent=options.urgent,
@@ -121,7 +121,7 @@ async def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[
     if options.group:
         thread.multicast(options.recipient, options.name, body, fields, flags=urgent, ttl=options.ttl)
         return
-    async with asyncio.timeout(SETTINGS.farewell if options.handled is None else options.handled):
+    async with asyncio.timeout(SETTINGS.shutdown_timeout if options.handled is None else options.handled):
         await thread.send_confirmed(
             options.recipient,
             options.name,

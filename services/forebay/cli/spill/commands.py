@@ -5,6 +5,7 @@ from typing import Annotated
 
 import typer
 
+from forebay.cli.durations import duration_option
 from forebay.cli.options import Output, OutputOption
 
 group = typer.Typer(no_args_is_help=True, help="Manage the data that services store in Redis.")
@@ -27,12 +28,7 @@ def purge(
     ] = None,
     wait: Annotated[
         float,
-        typer.Option(
-            "--wait",
-            metavar="SECONDS",
-            min=0,
-            help="Time to wait for Redis, and for the service's leases to expire.",
-        ),
+        duration_option("--wait", "Time to wait for Redis, and for the service's leases to expire."),
     ] = 60.0,
     output: OutputOption = Output.TABLE,
     url_options: Annotated[

@@ -6,11 +6,21 @@ from typing import Annotated, Any
 
 import typer
 
+from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
-from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, StoreAddressOption, TlsOption
+from forebay.cli.options import (
+    DEFAULT_STORE,
+    Output,
+    OutputOption,
+    PatienceOption,
+    RetryTimeoutOption,
+    StoreAddressOption,
+    TlsOption,
+)
 from forebay.cli.store.settle_action import SettleAction
 
 group = typer.Typer(no_args_is_help=True, help="Publish and consume messages, and inspect or purge a store's queues.")
+FORMER_LIMIT = "Former name of --limit."
 QueueArgument = Annotated[str, typer.Argument(metavar="QUEUE", help="Name of the StoreQueue.")]
 AcceptDataLossOption = Annotated[
     bool, typer.Option("--accept-data-loss", help="Promote the pod, although confirmed messages may be lost.")
@@ -37,7 +47,7 @@ def publish(
         list[str] | None,
         typer.Option("--header", metavar="NAME=VALUE", help="Header to add to each message. May be repeated."),
     ] = None,
-    ttl: Annotated[str, typer.Option("--ttl", metavar="DURATION", help="Time to live of each message, e.g. 30s.")] = "",
+    ttl: Annotated[float | None, duration_option("--ttl", "Time to live of each message, e.g. 30s.")] = None,
     priority: Annotated[
         int,
         typer.Option(
@@ -68,38 +78,41 @@ def publish(
     ] = 1,
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
-    patience: Annotated[
-        float,
-        typer.Option("--patience", metavar="SECONDS", min=0, help="How long to retry while the store is unavailable."),
-    ] = 30.0,
+    retry_timeout: RetryTimeoutOption = 30.0,
+    patience: PatienceOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Publish messages, wait for confirms and print the outcomes. Exit with status 1 if any was not stored."""
+    """Publish messages, wait for confirms and print the outcomes. Exit with status 1 if any was not stored.
+
+    A long run shows its progress on standard error. After an error or Ctrl-C, the outcomes so far are printed.
+    """
     from forebay.cli.store.publish import (
         MessageTemplate,
         PublisherIdentity,
         parse_headers,
-        parse_seconds,
         publish_messages,
-        read_bodies,
+        read_batches,
     )
 
     if not body and not paths:
         raise InputError("there is nothing to publish", "Specify files, - for standard input, or --body.")
-    template = MessageTemplate(to, parse_headers(header or []), parse_seconds("--ttl", ttl), priority, transient)
-    bodies = read_bodies(body or [], paths or [], lines)
-    _run(publish_messages(template, bodies, PublisherIdentity(publisher, first), address, tls, patience, output))
+    template = MessageTemplate(to, parse_headers(header or []), ttl, priority, transient)
+    bodies = read_batches(body or [], paths or [], lines)
+    timeout = retry_timeout if patience is None else patience
+    identity, reads_stdin = PublisherIdentity(publisher, first), Path("-") in (paths or [])
+    _run(publish_messages(template, bodies, identity, address, tls, timeout, output, reads_stdin))
 
 
-@group.command(epilog="Example: `forebay store consume orders --idle 1`")
+@group.command(epilog="Example: `forebay store consume orders --idle 1s`")
 def consume(
     queue: QueueArgument,
-    count: Annotated[
-        int | None, typer.Option("--count", metavar="NUMBER", min=1, help="Exit after this many messages.")
+    limit: Annotated[
+        int | None, typer.Option("--limit", metavar="NUMBER", min=1, help="Exit after this many messages.")
     ] = None,
+    count: Annotated[int | None, typer.Option("--count", min=1, hidden=True, help=FORMER_LIMIT)] = None,
     idle: Annotated[
         float | None,
-        typer.Option("--idle", metavar="SECONDS", min=0.01, help="Exit after this long without a message."),
+        duration_option("--idle", "Exit after this long without a message.", low=0.01),
     ] = None,
     then: Annotated[
         SettleAction, typer.Option("--then", help="How to settle each message after printing it.")
@@ -122,15 +135,16 @@ def consume(
     """
     from forebay.cli.store.consume import ConsumeLimits, consume_messages
 
-    _run(consume_messages(queue, ConsumeLimits(count, idle, prefetch), then, exclusive, address, tls, output))
+    _run(consume_messages(queue, ConsumeLimits(count or limit, idle, prefetch), then, exclusive, address, tls, output))
 
 
-@group.command(epilog="Example: `forebay store get orders --count 10`")
+@group.command(epilog="Example: `forebay store get orders --limit 10`")
 def get(
     queue: QueueArgument,
-    count: Annotated[
-        int, typer.Option("--count", metavar="NUMBER", min=1, max=1000, help="Maximum number of messages.")
+    limit: Annotated[
+        int, typer.Option("--limit", metavar="NUMBER", min=1, max=1000, help="Maximum number of messages.")
     ] = 1,
+    count: Annotated[int | None, typer.Option("--count", min=1, max=1000, hidden=True, help=FORMER_LIMIT)] = None,
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
@@ -138,7 +152,7 @@ def get(
     """Remove messages from the head of a queue and print them. They are acknowledged automatically."""
     from forebay.cli.store.views import get_messages
 
-    _run(get_messages(queue, count, address, tls, output))
+    _run(get_messages(queue, count or limit, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay store browse orders --limit 20`")
@@ -159,6 +173,30 @@ def browse(
     from forebay.cli.store.views import browse_messages
 
     _run(browse_messages(queue, position, limit, address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store replay rejects --limit 100`")
+def replay(
+    queue: Annotated[str, typer.Argument(metavar="QUEUE", help="Name of the StoreQueue that holds the dead letters.")],
+    to: Annotated[
+        str, typer.Option("--to", metavar="ADDRESS", help="Address to publish to. Default: each one's former address.")
+    ] = "",
+    limit: Annotated[
+        int | None, typer.Option("--limit", metavar="NUMBER", min=1, help="Maximum number of messages. Default: all.")
+    ] = None,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Publish a queue's dead letters again, and remove each from the queue once it is confirmed.
+
+    Every queue that is bound to a message's former address receives it, with its headers, priority and TTL. To reach
+    only one, give --to an address that only that queue is bound to. The command stops at a message that is not stored,
+    which stays in the queue. It needs exclusive access, and replays no more messages than the queue held at its start.
+    """
+    from forebay.cli.store.replay import replay_messages
+
+    _run(replay_messages(queue, to, limit, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay store purge rejects`")

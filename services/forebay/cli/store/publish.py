@@ -1,21 +1,26 @@
 """Implements `forebay store publish`: reads bodies from arguments, files or standard input and publishes them."""
 
 import asyncio
-import sys
-from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import nullcontext
+import os
+import shlex
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
-from forebay.api.quantities import parse_duration
+from forebay.cli.blocking_input import STANDARD_INPUT, in_daemon_thread, open_input, read_input
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
-from forebay.client import Message, NotKeptError, PublishSettings, PublishTally, Store, make_message
+from forebay.cli.store.progress import showing_progress
+from forebay.cli.terminal import echo
+from forebay.client import Message, NotStoredError, PublishCounts, Publisher, Store, make_message
 from forebay.client.store.publisher import MAX_MESSAGE_BYTES
 
-STANDARD_INPUT = Path("-")
+B = TypeVar("B", bytes, bytearray)
+
+READ_BYTES = 256 * 1024
 
 
 @dataclass(frozen=True)
@@ -62,39 +67,41 @@ def _header(text: str) -> tuple[str, str]:
     return name, value
 
 
-def parse_seconds(option: str, text: str) -> float | None:
-    """Parse a duration such as `30s`; return None if it is empty. Raises `InputError`."""
-    if not text:
-        return None
-    try:
-        return parse_duration(text).total_seconds()
-    except ValueError as error:
-        raise InputError(f"{option}: {error}") from error
-
-
 async def read_bodies(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -> AsyncIterator[bytes]:
-    """Yield the literal bodies, then one body per file or per line. Raises `OSError`."""
+    """Yield the bodies of `read_batches` one by one."""
+    async for batch in read_batches(bodies, paths, lines):
+        for body in batch:
+            yield body
+
+
+async def read_batches(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -> AsyncIterator[list[bytes]]:
+    """Yield the literal bodies, then one body per file or per line. Raises `OSError` or `InputError`."""
     # A mistyped path must not leave the earlier messages published.
     await asyncio.to_thread(_check_readable, paths)
-    for body in bodies:
-        yield body.encode(errors="surrogateescape")
+    if bodies:
+        yield [body.encode(errors="surrogateescape") for body in bodies]
     for path in paths:
         if lines:
-            async for line in read_lines(path):
-                yield line
+            batches = _line_batches(path)
+            while batch := await in_daemon_thread(partial(next, batches, [])):
+                yield batch
         else:
-            yield await asyncio.to_thread(_read, path)
+            yield [_checked(await read_input(path, MAX_MESSAGE_BYTES + 1), path)]
 
 
-async def read_lines(path: Path) -> AsyncIterator[bytes]:
-    """Yield a file's lines as they arrive, without line endings. Raises `OSError`."""
-    file = sys.stdin.buffer if path == STANDARD_INPUT else await asyncio.to_thread(path.open, "rb")
-    try:
-        while line := await asyncio.to_thread(file.readline, MAX_MESSAGE_BYTES + 1):
-            yield _checked(line, path).removesuffix(b"\n").removesuffix(b"\r")
-    finally:
-        if path != STANDARD_INPUT:
-            file.close()
+def _line_batches(path: Path) -> Iterator[list[bytes]]:
+    """Yield the complete lines of each read, without line endings, so that none waits for later input."""
+    rest = bytearray()
+    with open_input(path) as file:
+        while data := file.read1(READ_BYTES):
+            start, *lines = data.split(b"\n")
+            rest += start
+            _checked(rest, path)
+            if lines:
+                yield [line.removesuffix(b"\r") for line in (bytes(rest), *lines[:-1])]
+                rest = bytearray(lines[-1])
+    if rest:
+        yield [bytes(rest).removesuffix(b"\r")]
 
 
 def _check_readable(paths: Sequence[Path]) -> None:
@@ -104,12 +111,7 @@ def _check_readable(paths: Sequence[Path]) -> None:
             path.open("rb").close()
 
 
-def _read(path: Path) -> bytes:
-    with nullcontext(sys.stdin.buffer) if path == STANDARD_INPUT else path.open("rb") as file:
-        return _checked(file.read(MAX_MESSAGE_BYTES + 1), path)
-
-
-def _checked(body: bytes, path: Path) -> bytes:
+def _checked(body: B, path: Path) -> B:
     if len(body) > MAX_MESSAGE_BYTES:
         raise InputError(f"{path}: a message exceeds the limit of any store, {MAX_MESSAGE_BYTES} bytes", "Split it.")
     return body
@@ -117,38 +119,69 @@ def _checked(body: bytes, path: Path) -> bytes:
 
 async def publish_messages(
     template: MessageTemplate,
-    bodies: AsyncIterator[bytes],
+    batches: AsyncIterator[list[bytes]],
     identity: PublisherIdentity,
     address: str,
     tls: Path | None,
     retry_timeout: float,
     output: Output,
+    reads_stdin: bool = False,
 ) -> None:
-    """Publish messages and print the outcome counts. Raises `IncompleteError` if any was not stored."""
-    settings = PublishSettings(patience=retry_timeout)
-    problem = ""
-    async with Store.connect(address, tls) as store:
-        publisher = store.publisher(identity.publisher, identity.first, settings)
+    """Publish messages and print the outcome counts, also after an error or Ctrl-C.
+
+    Raises `IncompleteError` if any was not stored.
+    """
+    async with Store.connect(address, tls, retry_timeout=retry_timeout) as store:
+        publisher = store.publisher(identity.publisher, identity.first)
+        progress = showing_progress(
+            lambda: f"{publisher.counts.confirmed} confirmed", typing=reads_stdin and os.isatty(0)
+        )
         try:
-            async with publisher:
-                async for body in bodies:
-                    await publisher.send([template.build(body)])
-        except NotKeptError as error:
-            problem = str(error)
+            async with progress, publisher:
+                await _send_all(publisher, template, batches)
+        except NotStoredError as error:
+            _print_outcomes(publisher, str(error), output)
+            raise IncompleteError(str(error)) from error
+        except (Exception, asyncio.CancelledError) as error:
+            if sent := publisher.next_number - identity.first:
+                _print_outcomes(publisher, str(error) or "interrupted", output)
+                echo(_describe_progress(publisher, sent, identity.first), err=True)
+            raise
+    _print_outcomes(publisher, "", output)
+
+
+async def _send_all(publisher: Publisher, template: MessageTemplate, batches: AsyncIterator[list[bytes]]) -> None:
+    try:
+        async for batch in batches:
+            await publisher.send([template.build(body) for body in batch])
+    except (InputError, OSError):
+        # The counts should cover all that was read before.
+        await publisher.settled(publisher.next_number - 1)
+        raise
+
+
+def _describe_progress(publisher: Publisher, sent: int, first: int) -> str:
+    counts = publisher.counts
+    text = f"{counts.confirmed + counts.duplicate} messages were confirmed."
+    if unknown := sent - sum(outcome_counts(counts).values()):
+        text += f" The last {unknown} that were read may or may not be stored."
+    options = shlex.join(["--publisher", publisher.name, *(["--first", str(first)] if first != 1 else [])])
+    return f"{text} To continue without duplicates, publish the same input with {options}."
+
+
+def _print_outcomes(publisher: Publisher, problem: str, output: Output) -> None:
+    counts = outcome_counts(publisher.counts)
     if output is Output.JSON:
-        print_json(outcome_counts(publisher.tally) | {"publisher": publisher.name, "problem": problem})
+        print_json(counts | {"publisher": publisher.name, "problem": problem})
     else:
-        counts = outcome_counts(publisher.tally)
         print_table("", [f">{name}" for name in counts], [tuple(counts.values())])
-    if problem:
-        raise IncompleteError(problem)
 
 
-def outcome_counts(tally: PublishTally) -> dict[str, Any]:
+def outcome_counts(counts: PublishCounts) -> dict[str, Any]:
     """Return the number of messages for each outcome."""
     return {
-        "confirmed": tally.confirmed,
-        "duplicate": tally.duplicate,
-        "unrouted": tally.unrouted,
-        "refused": tally.refused,
+        "confirmed": counts.confirmed,
+        "duplicate": counts.duplicate,
+        "unrouted": counts.unrouted,
+        "refused": counts.refused,
     }

@@ -93,7 +93,7 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
         print_json(message_to_dict(status))
         return
     names = [field.name for field in pb.GetStoreResponse.DESCRIPTOR.fields if not field.is_repeated]
-    print_table("", [f">{name.replace('_', ' ')}" for name in names], [[getattr(status, name) for name in names]])
+    print_table("", ("", ">"), ((name.replace("_", " "), getattr(status, name)) for name in names))
     if status.members:
         echo(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
     for alarm in status.alarms:

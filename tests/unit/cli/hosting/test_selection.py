@@ -111,7 +111,7 @@ def test_delays_are_read_by_name():
 
 @pytest.mark.parametrize("text", ["west", "=5", "west=", "west=soon", "west=-1", "west=inf", "west=nan"])
 def test_a_delay_that_is_none_is_an_error(text):
-    with pytest.raises(InputError, match="expected NAME=SECONDS"):
+    with pytest.raises(InputError, match="expected NAME=DURATION"):
         parse_delays([text])
 
 

@@ -1,5 +1,4 @@
 import asyncio
-from io import BytesIO, TextIOWrapper
 from pathlib import Path
 
 import pytest
@@ -43,9 +42,11 @@ async def test_articles_come_in_the_order_of_the_files(folder):
     assert [article async for article in ArticleSource(files)] == [b"1\r\n", b"2\r\n", b"3\r\n"] * 50
 
 
-async def test_a_dash_is_standard_input(monkeypatch):
-    monkeypatch.setattr("sys.stdin", TextIOWrapper(BytesIO(b"From: me\r\n\r\n")))
-    assert [article async for article in ArticleSource([Path("-")])] == [b"From: me\r\n\r\n"]
+async def test_a_dash_is_standard_input(monkeypatch, tmp_path):
+    (tmp_path / "input").write_bytes(b"From: me\r\n\r\n")
+    with (tmp_path / "input").open() as file:
+        monkeypatch.setattr("sys.stdin", file)
+        assert [article async for article in ArticleSource([Path("-")])] == [b"From: me\r\n\r\n"]
 
 
 async def test_articles_before_a_damaged_one_are_read_and_can_be_traced(folder):

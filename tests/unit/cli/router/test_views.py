@@ -23,8 +23,8 @@ def test_fields_are_texts_by_name():
         letter(fields=["a"]).parsed_fields()
 
 
-def test_a_body_is_utf_8():
-    assert letter(body="é").body_bytes() == "é".encode()
+async def test_a_body_is_utf_8():
+    assert await letter(body="é").body_bytes() == "é".encode()
 
 
 @pytest.mark.parametrize(

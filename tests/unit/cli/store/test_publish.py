@@ -3,8 +3,8 @@ from pathlib import Path
 import pytest
 
 from forebay.cli.errors import InputError
-from forebay.cli.store.publish import MessageTemplate, outcome_counts, parse_headers, parse_seconds, read_bodies
-from forebay.client import PublishTally
+from forebay.cli.store.publish import MessageTemplate, outcome_counts, parse_headers, read_batches, read_bodies
+from forebay.client import PublishCounts
 
 
 async def bodies(*given, paths=(), lines=False):
@@ -46,11 +46,12 @@ def test_a_header_that_is_none_is_an_error(text):
         parse_headers([text])
 
 
-def test_a_duration_has_a_unit():
-    assert parse_seconds("--ttl", "1m30s") == 90
-    assert parse_seconds("--ttl", "") is None
-    with pytest.raises(InputError, match="--ttl: '30' is not a duration; write 30s"):
-        parse_seconds("--ttl", "30")
+async def test_lines_are_read_in_batches_and_may_span_them(tmp_path):
+    lines = [b"%d" % number * (1 + number % 50) for number in range(20_000)] + [bytes(1 << 20), b""]
+    (tmp_path / "a").write_bytes(b"".join(line + b"\r\n" for line in lines))
+    batches = [batch async for batch in read_batches([], [tmp_path / "a"], lines=True)]
+    assert [line for batch in batches for line in batch] == lines
+    assert 1 < len(batches) < 20
 
 
 def test_a_letter_goes_around_each_body():
@@ -61,7 +62,7 @@ def test_a_letter_goes_around_each_body():
 
 
 def test_outcomes_are_counted_by_name():
-    tally = PublishTally(confirmed=3, refused=1)
+    tally = PublishCounts(confirmed=3, refused=1)
     assert outcome_counts(tally) == {"confirmed": 3, "duplicate": 0, "unrouted": 0, "refused": 1}
 
 

@@ -1,0 +1,47 @@
+"""Waits for input in a way that Ctrl-C can interrupt."""
+
+import asyncio
+import sys
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+from io import BufferedReader
+from pathlib import Path
+from typing import TypeVar
+
+T = TypeVar("T")
+
+STANDARD_INPUT = Path("-")
+
+
+def open_input(path: Path) -> BufferedReader:
+    """Open a file, or standard input for `-`.
+
+    Not `sys.stdin` itself: Python aborts if a thread is still reading that when the program ends.
+    """
+    return open(sys.stdin.fileno(), "rb", closefd=False) if path == STANDARD_INPUT else path.open("rb")
+
+
+async def in_daemon_thread(call: Callable[[], T]) -> T:
+    """Like `asyncio.to_thread`, for a call that may block for ever. The program can end without waiting for it."""
+    future: Future[T] = Future()
+
+    def run() -> None:
+        if future.set_running_or_notify_cancel():
+            try:
+                future.set_result(call())
+            except Exception as error:  # noqa: BLE001 the caller raises it
+                future.set_exception(error)
+
+    threading.Thread(target=run, name="input", daemon=True).start()
+    return await asyncio.wrap_future(future)
+
+
+async def read_input(path: Path, limit: int = -1) -> bytes:
+    """Return a file or standard input, up to `limit` bytes. Raises `OSError`."""
+
+    def read() -> bytes:
+        with open_input(path) as file:
+            return file.read(limit)
+
+    return await in_daemon_thread(read)

@@ -1,0 +1,35 @@
+"""Options that take a duration. All commands spell one as the manifests do, or as a number of seconds."""
+
+import math
+from typing import Any
+
+import typer
+
+
+def parse_seconds(text: str) -> float:
+    """Return the seconds of `30s`, `1h30m`, `0.5s` or `30`. Raises `ValueError`, with a remedy in its message."""
+    try:
+        seconds = float(text.removesuffix("s"))
+    except ValueError:
+        from forebay.api.quantities import parse_duration  # lazily, to keep help and shell completion fast
+
+        return parse_duration(text).total_seconds()
+    if not seconds >= 0:
+        raise ValueError(f"{text!r} is not a duration; use 0 or more, e.g. 30s")
+    return seconds
+
+
+def duration_option(name: str, help: str, *, low: float = 0, high: float = math.inf, hidden: bool = False) -> Any:
+    """Return an option whose value is a number of seconds from `low` to `high`."""
+
+    def duration(value: str | float) -> float:
+        try:
+            seconds = parse_seconds(str(value))
+        except ValueError as error:
+            raise typer.BadParameter(str(error)) from None
+        if not low <= seconds <= high:
+            remedy = f"at least {low:g}s" if high == math.inf else f"{low:g}s to {high:g}s"
+            raise typer.BadParameter(f"{value} is out of range; use {remedy}")
+        return seconds
+
+    return typer.Option(name, metavar="DURATION", parser=duration, help=help, hidden=hidden)

@@ -1,0 +1,105 @@
+"""Implements `forebay status`: asks each service for its status, and prints one row for each."""
+
+import asyncio
+import os
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+from forebay.cli import options
+from forebay.cli.errors import IncompleteError, UnreachableError
+from forebay.cli.output import print_json, print_table
+from forebay.cli.status.local_services import read_record
+from forebay.cli.terminal import echo
+from forebay.client import ConfigClient, ServiceError, UnavailableError
+from forebay.pb.config.v1 import config_pb2 as pb
+
+TIMEOUT = 10.0
+READY, DEGRADED, NOT_READY, UNKNOWN, UNREACHABLE = "ready", "degraded", "not ready", "unknown", "unreachable"
+DEFAULT_ADDRESSES = {
+    "FOREBAY_STORE": options.DEFAULT_STORE,
+    "FOREBAY_OUTFEED": options.DEFAULT_ADDRESS,
+    "FOREBAY_ANNOUNCER": options.DEFAULT_ANNOUNCER,
+    "FOREBAY_ROUTER": options.DEFAULT_ROUTER,
+    "FOREBAY_CONDUIT": options.DEFAULT_CONDUIT,
+    "FOREBAY_SHOVEL": options.DEFAULT_SHOVEL,
+}
+"""By the environment variable that replaces each."""
+
+
+@dataclass
+class ServiceStatus:
+    """One row of the report."""
+
+    service: str
+    address: str
+    state: str
+    version: str = ""
+    problems: list[str] = field(default_factory=list)
+
+
+async def show_status(
+    files: Sequence[Path], addresses: Sequence[str], data: Path, tls: Path | None, output: options.Output
+) -> None:
+    """Print the status of the services. Raises `UnreachableError` or `IncompleteError` unless all are ready."""
+    expected = dict.fromkeys(addresses, "") | _from_manifests(files) or read_record(data)
+    names = expected or {os.environ.get(variable) or default: "" for variable, default in DEFAULT_ADDRESSES.items()}
+    rows = await asyncio.gather(*(_ask(name, address, tls) for address, name in names.items()))
+    if not expected:
+        rows = [row for row in rows if row.state != UNREACHABLE or "connection refused" not in row.problems[0]]
+    _print(rows, output)
+    if not rows:
+        raise UnreachableError(
+            "no service is running at a default address",
+            "Start them with `forebay up`, or use --data, -f or --address.",
+        )
+    if unreachable := sum(row.state == UNREACHABLE for row in rows):
+        raise UnreachableError(f"{unreachable} of {len(rows)} services cannot be reached")
+    if unwell := sum(row.state != READY for row in rows):
+        raise IncompleteError(f"{unwell} of {len(rows)} services have problems")
+
+
+def _from_manifests(files: Sequence[Path]) -> dict[str, str]:
+    if not files:
+        return {}
+    # Imported here, because the resource models take longer to load than the rest of the command.
+    from forebay.api import read_files
+    from forebay.cli.hosting.addresses import names_by_address
+    from forebay.cli.hosting.selection import all_services
+
+    return names_by_address(all_services(read_files(files)))
+
+
+async def _ask(name: str, address: str, tls: Path | None) -> ServiceStatus:
+    try:
+        async with ConfigClient.connect(address, tls) as client:
+            return summarize(name, address, await asyncio.wait_for(client.status(), TIMEOUT))
+    except TimeoutError:
+        return ServiceStatus(name, address, UNREACHABLE, problems=[f"no answer within {TIMEOUT:g} s"])
+    except ServiceError as error:
+        state = UNREACHABLE if isinstance(error, UnavailableError) else UNKNOWN
+        return ServiceStatus(name, address, state, problems=[error.message])
+
+
+def summarize(name: str, address: str, status: pb.GetStatusResponse) -> ServiceStatus:
+    """Return the row of a service that has answered. Without a `name`, the service's own is used."""
+    problems = [f"{each.kind} {each.name}: {each.message}".lstrip(" :") for each in status.degradations]
+    problems += [
+        f"{result.kind} {result.name} was not applied: {violation.field}: {violation.description}"
+        for result in status.resources
+        for violation in result.violations
+    ]
+    own = (f"{each.kind} {each.name}" for each in status.resources if each.kind.lower() == status.service.lower())
+    state = NOT_READY if not status.ready else DEGRADED if problems else READY
+    return ServiceStatus(name or next(own, status.service), address, state, status.version, problems)
+
+
+def _print(rows: Sequence[ServiceStatus], output: options.Output) -> None:
+    if output is options.Output.JSON:
+        print_json([asdict(row) for row in rows])
+    elif rows:
+        cells = ((row.service, row.address, row.state, row.version) for row in rows)
+        print_table("", ("service", "address", "state", "version"), cells)
+        for row in rows:
+            for problem in row.problems:
+                echo(f"{row.service or row.address}: {problem}")

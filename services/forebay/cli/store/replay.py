@@ -1,0 +1,109 @@
+"""Implements `forebay store replay`: publishes dead letters again, and removes each once it is confirmed."""
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import takewhile
+from pathlib import Path
+
+from forebay.cli.errors import IncompleteError
+from forebay.cli.options import Output
+from forebay.cli.output import print_json
+from forebay.cli.store.progress import showing_progress
+from forebay.cli.terminal import echo
+from forebay.client import Consumer, Delivery, Message, Publisher, Store
+
+BATCH_MESSAGES = 256
+IDLE_SECONDS = 1.0
+"""Silence after which the queue is checked, because its messages may have expired."""
+RETRY_SECONDS = 30.0
+
+
+def original_message(letter: Message, to: str) -> Message:
+    """Return a dead letter as it was before its last death, or with the address `to` if that is not empty."""
+    message = Message(address=to, body=letter.body, priority=letter.priority, transient=letter.transient)
+    message.headers.update(letter.headers)
+    if letter.deaths:
+        death = letter.deaths[0]
+        message.address = to or death.address
+        if death.HasField("original_ttl_ms"):
+            message.ttl_ms = death.original_ttl_ms
+    return message
+
+
+class Replay:
+    """Moves the messages of one queue."""
+
+    def __init__(self, store: Store, queue: str, to: str) -> None:
+        self.replayed = 0
+        self._store = store
+        self._queue = queue
+        self._to = to
+
+    async def run(self, limit: int | None) -> None:
+        """Replay up to `limit` messages. Raises `IncompleteError`, `NotStoredError` or `ServiceError`."""
+        # Only as many as there are now: a message that fails again comes back to this queue.
+        ready = await self._ready()
+        total = min(ready, limit or ready)
+        if not total:
+            return
+        consumer = self._store.consume(
+            self._queue, prefetch=min(total, BATCH_MESSAGES), consumer="forebay store replay", exclusive=True
+        )
+        async with consumer, self._store.publisher() as publisher:
+            while self.replayed < total and (letters := await self._read(consumer)):
+                try:
+                    await self._move(letters[: total - self.replayed], publisher)
+                finally:
+                    # What was not replayed must not use up the queue's own delivery limit.
+                    for letter in takewhile(lambda each: not each.settled, reversed(letters)):
+                        consumer.unread(letter)
+                if not await consumer.flush():
+                    raise IncompleteError(
+                        f"the connection was lost, so some replayed messages may still be in {self._queue}",
+                        "Replaying them again duplicates them.",
+                    )
+
+    async def _ready(self) -> int:
+        return (await self._store.queue(self._queue)).status.ready
+
+    async def _read(self, consumer: Consumer) -> list[Delivery]:
+        while True:
+            with suppress(TimeoutError):
+                return await asyncio.wait_for(consumer.read(), IDLE_SECONDS)
+            status = (await self._store.queue(self._queue)).status
+            if not status.ready and not status.unacked:
+                return []
+
+    async def _move(self, letters: Sequence[Delivery], publisher: Publisher) -> None:
+        known = list(takewhile(lambda each: self._to or each.message.deaths, letters))
+        publishing = (publisher.publish(original_message(each.message, self._to)) for each in known)
+        outcomes = await asyncio.gather(*publishing, return_exceptions=True)
+        for letter, outcome in zip(known, outcomes, strict=True):
+            if not isinstance(outcome, BaseException):
+                letter.ack()
+                self.replayed += 1
+        for outcome in outcomes:
+            if isinstance(outcome, BaseException):
+                raise outcome
+        if len(known) < len(letters):
+            raise IncompleteError(
+                f"the message at position {letters[len(known)].position} of {self._queue} is not a dead letter",
+                "Give it an address with --to and --limit, or remove it with `forebay store get`.",
+            )
+
+
+async def replay_messages(
+    queue: str, to: str, limit: int | None, address: str, tls: Path | None, output: Output
+) -> None:
+    """Replay dead letters, and print their number, also after an error."""
+    async with Store.connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
+        replay = Replay(store, queue, to)
+        try:
+            async with showing_progress(lambda: f"{replay.replayed} replayed"):
+                await replay.run(limit)
+        finally:
+            if output is Output.JSON:
+                print_json({"replayed": replay.replayed})
+            else:
+                echo(f"{replay.replayed} {'message' if replay.replayed == 1 else 'messages'} replayed from {queue}")

@@ -1,0 +1,198 @@
+"""`forebay status`, `store replay` and `store publish` against a real Store, and Ctrl-C."""
+
+import fcntl
+import signal
+import subprocess
+import sys
+import termios
+from contextlib import contextmanager
+
+import pytest
+
+from forebay.cli.status.report import DEFAULT_ADDRESSES, summarize
+from forebay.client import make_message
+from forebay.pb.config.v1 import config_pb2
+from support.common.commands import run_command
+from support.common.environment import FOREBAY
+from support.common.eventually import eventually
+from support.common.ports import free_port
+
+
+@pytest.fixture
+def forebay(shared_store, broker):
+    """Run a command, for which every service but the Store has a closed port as its default address."""
+    closed = dict.fromkeys(DEFAULT_ADDRESSES, f"127.0.0.1:{free_port()}")
+
+    async def run(*words, stdin=b"", **environment):
+        defaults = closed | {"FOREBAY_STORE": shared_store.address}
+        return await run_command(["forebay", *words], defaults | environment, stdin)
+
+    return run
+
+
+def bodies(broker, queue):
+    return [each.message.body for each in broker.browse(queue)]
+
+
+def dead_letter(broker, count, **options):
+    broker.publish_many(make_message("limited", b"%d" % number, **options) for number in range(count))
+    with broker.consume("limited") as consumer:
+        for _ in range(count):
+            consumer.receive().reject()
+    return eventually(lambda: broker.queue("failed").status.ready >= count and not bodies(broker, "limited"))
+
+
+@pytest.mark.slow
+async def test_replay_returns_dead_letters_to_their_address_in_order(forebay, broker):
+    await dead_letter(broker, 600, headers={"kind": "mail"}, ttl=3600)
+    assert (await forebay("store", "replay", "failed", "--limit", 300, "-o", "json")).json() == {"replayed": 300}
+    assert {each.deliveries for each in broker.browse("failed")} == {0}
+    assert await forebay("store", "replay", "failed") == (0, "300 messages replayed from failed\n", "")
+    assert (bodies(broker, "limited"), bodies(broker, "failed")) == ([b"%d" % number for number in range(600)], [])
+    message = next(broker.browse("limited")).message
+    assert (dict(message.headers), message.ttl_ms, list(message.deaths)) == ({"kind": "mail"}, 3_600_000, [])
+
+
+async def test_replay_keeps_what_was_not_stored(forebay, broker):
+    await dead_letter(broker, 3)
+    result = await forebay("store", "replay", "failed", "--to", "nowhere")
+    assert (result.status, result.out) == (1, "0 messages replayed from failed\n")
+    assert "no queue is bound to its address 'nowhere'" in result.err
+    assert [each.deliveries for each in broker.browse("failed")] == [0, 0, 0]
+
+
+async def test_replay_stops_at_a_message_that_is_not_a_dead_letter(forebay, broker):
+    await dead_letter(broker, 2)
+    broker.publish("failed", b"direct")
+    result = await forebay("store", "replay", "failed")
+    assert (result.status, bodies(broker, "limited")) == (1, [b"0", b"1"])
+    assert "is not a dead letter" in result.err
+    assert (await forebay("store", "replay", "failed", "--to", "jobs")).status == 0
+    assert bodies(broker, "jobs") == [b"direct"]
+
+
+async def test_replay_into_the_same_queue_ends(forebay, broker):
+    await dead_letter(broker, 3)
+    assert (await forebay("store", "replay", "failed", "--to", "failed", "-o", "json")).json() == {"replayed": 3}
+    assert bodies(broker, "failed") == [b"0", b"1", b"2"]
+
+
+async def test_a_failed_publish_says_what_was_confirmed_and_how_to_continue(forebay, broker):
+    result = await forebay("store", "publish", "jobs", "--lines", "-", "/dev/zero", stdin=b"a\nb\n")
+    assert result.status == 2
+    assert "2 messages were confirmed" in result.err
+    name = result.err.partition("--publisher ")[2].partition(".")[0]
+    assert (
+        await forebay("store", "publish", "jobs", "--lines", "-", "--publisher", name, stdin=b"a\nb\nc")
+    ).status == 0
+    assert bodies(broker, "jobs") == [b"a", b"b", b"c"]
+
+
+async def test_a_long_publish_shows_its_progress(shared_store, broker):
+    words = ["forebay", "store", "publish", "jobs", "--lines", "-", "--address", shared_store.address]
+    patch = "from forebay.cli.store import progress; progress.LINE_SECONDS = 0"
+    result = await run_command(words, {}, b"line\n" * 20_000, patch=patch)
+    counts = [int(line.removesuffix(" confirmed")) for line in result.err.splitlines()]
+    assert (result.status, counts) == (0, sorted(counts))
+    assert 0 < counts[0] < 20_000
+
+
+async def test_the_former_options_still_work(forebay, broker):
+    broker.publish_many(make_message("jobs", b"x") for _ in range(9))
+    for option in ("--limit", "--count"):
+        assert len((await forebay("store", "get", "jobs", option, 2, "-o", "json")).json()) == 2
+        assert (await forebay("store", "consume", "jobs", option, 2)).out == "x\nx\n"
+    for option in ("--retry-timeout", "--patience"):
+        closed = f"127.0.0.1:{free_port()}"
+        result = await forebay("store", "publish", "jobs", "--body", "x", option, "0s", "--address", closed)
+        assert (result.status, "will be retried" in result.err) == (3, False)
+
+
+async def test_store_status_shows_index_and_resident_bytes(forebay):
+    output = (await forebay("store", "status")).out
+    assert all(name in output for name in ("index bytes", "resident bytes", "resident limit"))
+
+
+async def test_status_finds_the_services_of_a_data_directory_a_manifest_or_the_default_addresses(
+    forebay, shared_store, tmp_path
+):
+    directory = shared_store._path()
+    elsewhere = {"FOREBAY_STORE": f"127.0.0.1:{free_port()}"}
+    for result in (
+        await forebay("status", "--data", directory / "data", "-o", "json", **elsewhere),
+        await forebay("status", "-f", directory / "store.yaml", "-o", "json", **elsewhere),
+        await forebay("status", "--data", tmp_path, "-o", "json"),
+    ):
+        [row] = result.json()
+        assert (result.status, row["service"], row["state"]) == (0, "Store test", "ready")
+        assert row["address"] == shared_store.address
+    nothing = await forebay("status", "--data", tmp_path, **elsewhere)
+    assert (nothing.status, "no service is running" in nothing.err) == (3, True)
+
+
+async def test_status_names_a_service_that_is_unreachable(forebay, shared_store):
+    closed = f"127.0.0.1:{free_port()}"
+    result = await forebay("status", "--address", shared_store.address, "--address", closed)
+    assert (result.status, result.err) == (3, "Error: 1 of 2 services cannot be reached\n")
+    assert f"cannot connect to {closed}: connection refused" in result.out
+
+
+def test_status_lists_degradations_and_refused_resources():
+    status = config_pb2.GetStatusResponse(ready=True, degradations=[{"message": "the disk is full"}])
+    status.resources.add(kind="StoreQueue", name="jobs", violations=[{"field": "spec.ttl", "description": "is bad"}])
+    row = summarize("Store main", "host:1", status)
+    assert row.state == "degraded"
+    assert row.problems == ["the disk is full", "StoreQueue jobs was not applied: spec.ttl: is bad"]
+
+
+@contextmanager
+def started(*words):
+    pipe = subprocess.PIPE
+    with subprocess.Popen([FOREBAY, *words], stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def is_reading_input(process):
+    """Return whether the process has consumed what was written to its standard input."""
+    return int.from_bytes(fcntl.ioctl(process.stdin, termios.FIONREAD, bytes(4)), sys.byteorder) == 0
+
+
+def interrupt(process):
+    process.send_signal(signal.SIGINT)
+    assert process.wait(60) == 130
+    errors = process.stderr.read()
+    assert "Traceback" not in errors
+    assert "Fatal" not in errors
+    return errors
+
+
+@pytest.mark.slow
+async def test_ctrl_c_ends_a_publish_that_waits_for_more_lines(shared_store, broker):
+    with started("store", "publish", "jobs", "--lines", "-", "--address", shared_store.address) as process:
+        print("one boat hook", file=process.stdin, flush=True)
+        await eventually(lambda: bodies(broker, "jobs"))
+        assert "To continue without duplicates" in interrupt(process)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "words", ["store publish jobs -", "outfeed offer -", "router send alice greet -", "channel --article"]
+)
+async def test_ctrl_c_ends_a_command_that_waits_for_standard_input(words):
+    with started(*words.split(), "--address", f"127.0.0.1:{free_port()}") as process:
+        print("Subject: incomplete", file=process.stdin, flush=True)
+        await eventually(lambda: is_reading_input(process))
+        interrupt(process)
+
+
+@pytest.mark.slow
+async def test_ctrl_c_ends_a_command_whose_output_nobody_reads(shared_store, broker, monkeypatch):
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+    broker.publish("jobs", bytes(1 << 20))
+    with started("store", "consume", "jobs", "--address", shared_store.address) as process:
+        assert process.stdout.read(1)
+        interrupt(process)
+    assert len(bodies(broker, "jobs")) == 1
