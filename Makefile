@@ -54,7 +54,7 @@ test-explore: venv ## Run the property tests with new random examples, ten times
 		-o faulthandler_timeout=0
 
 .PHONY: test-package
-test-package: venv ## Install the wheel and a git URL outside the checkout, without the lock file, and run them
+test-package: venv ## Install both distributions from wheels and git URLs outside the checkout, without the lock file, and run them
 	$(BIN)/pytest tests/package
 
 .PHONY: fuzz

@@ -20,6 +20,11 @@ TARGET = PROTOS.parent / "services" / "forebay" / "pb"
 PACKAGE = "forebay"
 INIT = '"""Generated from protos/ by `make protos`."""\n'
 MODULE = re.compile(rf"\b{PACKAGE}((?:\.\w+)+)(?= import \w+_pb2\b|\.\w+_pb2')|\b{PACKAGE}((?:\.\w+)+_pb2)(?=')")
+VERSION_CHECKS = (
+    r"^from google\.protobuf import runtime_version as _runtime_version\n",
+    r"^_runtime_version\.ValidateProtobufRuntimeVersion\(\n.*?^\)\n",
+    r"^GRPC_GENERATED_VERSION = .*?^    \)\n",
+)
 
 # (client streams, server streams) -> the client's callable, the server's argument, the server's answer
 SHAPES = {
@@ -51,7 +56,7 @@ def generated() -> dict[str, str]:
         out = Path(directory)
         compile_protos(out)
         files = {
-            path.relative_to(out / PACKAGE).as_posix(): moved(path.read_text())
+            path.relative_to(out / PACKAGE).as_posix(): without_version_checks(moved(path.read_text()))
             for path in (out / PACKAGE).rglob("*_pb2*.py*")
         }
         files |= service_stubs(FileDescriptorSet.FromString((out / "descriptors").read_bytes()))
@@ -68,6 +73,11 @@ def compile_protos(out: Path) -> None:
 def moved(text: str) -> str:
     """Rewrite the imports of a generated module for the target package."""
     return MODULE.sub(lambda match: f"{PACKAGE}.pb{match[1] or match[2]}", text)
+
+
+def without_version_checks(text: str) -> str:
+    """Remove the checks that refuse libraries older than the generator. tests/package proves the real minimums."""
+    return re.sub("|".join(VERSION_CHECKS), "", text, flags=re.MULTILINE | re.DOTALL)
 
 
 def directories(files: dict[str, str]) -> set[str]:

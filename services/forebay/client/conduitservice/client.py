@@ -83,7 +83,7 @@ class ConduitClient(ServiceClient):
             call.cancel()
 
     async def declarations(
-        self, prefix: str = "", *, peer_id: bytes = b"", kind: pb.DeclarationKind | None = None
+        self, prefix: str = "", *, peer_id: bytes = b"", kind: "pb.DeclarationKind | None" = None
     ) -> AsyncIterator[pb.Declaration]:
         """List the declarations of the node and its peers, fetching pages as needed.
 
@@ -158,7 +158,7 @@ class ConduitClient(ServiceClient):
             return (await self._stub().CloseSession(request, timeout=TIMEOUT)).peer_id
 
     async def create_subscription(
-        self, name: str, uri: str, *, max_samples: int = 0, max_bytes: int = 0, overflow: pb.Overflow | None = None
+        self, name: str, uri: str, *, max_samples: int = 0, max_bytes: int = 0, overflow: "pb.Overflow | None" = None
     ) -> pb.SubscriptionStatus:
         """Create a durable subscription, or change the limits of an existing one.
 

@@ -1,0 +1,90 @@
+"""The forebay-client distribution, installed without the rest of Forebay. These tests need a package index."""
+
+import json
+import tomllib
+
+import pytest
+
+from support.common.environment import CHECKOUT, FOREBAY
+from support.common.eventually import eventually
+
+from .test_installed import Shell
+
+pytestmark = pytest.mark.timeout(900)
+PROJECT = CHECKOUT / "services"
+PACKAGES = {"forebay-client", "googleapis-common-protos", "grpcio", "protobuf", "typing-extensions"}
+
+
+@pytest.fixture(scope="module")
+def wheel(tmp_path_factory):
+    shell = Shell(tmp_path_factory.mktemp("build"))
+    shell(f'uv build --quiet --python "$PYTHON" --out-dir dist {PROJECT}')
+    [path] = shell.folder.glob("dist/*.whl")
+    return path
+
+
+@pytest.fixture
+def shell(tmp_path):
+    """A shell with an empty environment, and the `forebay` command of another."""
+    shell = Shell(tmp_path)
+    (tmp_path / "tools" / "forebay").symlink_to(FOREBAY)
+    shell('uv venv --python "$PYTHON" venv')
+    return shell
+
+
+def installed(shell):
+    return {each["name"]: each["version"] for each in json.loads(shell("uv pip list --format json").stdout)}
+
+
+def project(directory):
+    return tomllib.loads((directory / "pyproject.toml").read_text())["project"]
+
+
+def test_both_distributions_have_one_version_and_license_and_neither_needs_the_other():
+    assert project(PROJECT)["version"] == project(CHECKOUT)["version"]
+    assert (PROJECT / "LICENSE").read_text() == (CHECKOUT / "LICENSE").read_text()
+    assert not [each for top in (PROJECT, CHECKOUT) for each in project(top)["dependencies"] if "forebay" in each]
+
+
+@pytest.mark.parametrize("platform", ["linux", "aarch64-apple-darwin", "x86_64-apple-darwin", "windows"])
+def test_the_dependencies_have_wheels_for_every_platform(shell, platform):
+    command = f"uv pip compile --quiet --only-binary :all: --no-annotate --no-header --python-platform {platform}"
+    lines = shell(f"{command} {PROJECT}/pyproject.toml").stdout.split()
+    assert {"grpcio", "protobuf"} <= {line.partition("==")[0] for line in lines} <= PACKAGES
+
+
+def test_pip_installs_it_from_a_git_url(tmp_path):
+    shell = Shell(tmp_path)
+    shell.environment["PIP_COMPILE"] = "no"
+    shell('"$PYTHON" -m venv venv && pip install --quiet "git+file://$CHECKOUT#subdirectory=services"')
+    assert {"forebay-client"} <= installed(shell).keys() <= PACKAGES | {"pip", "setuptools"}
+    program = (
+        "from forebay.testing import *\ntry: TemporaryStore([]).__enter__()\nexcept StoreStartError as e: print(e)"
+    )
+    assert "forebay-client has no server" in shell(f"python -c '{program}'").stdout
+
+
+@pytest.mark.parametrize("versions", ["minimum", "newest"])
+async def test_the_clients_work(shell, wheel, versions):
+    minimums = dict(each.split(">=") for each in project(PROJECT)["dependencies"]) if versions == "minimum" else {}
+    shell(f"uv pip install {wheel} {' '.join(map('=='.join, minimums.items()))}")
+    assert minimums.items() <= installed(shell).items()
+    assert installed(shell).keys() <= PACKAGES
+    shell("forebay init demo")
+    services = shell.start("forebay up -f demo --no-console", "up.log")
+    try:
+        await eventually(lambda: "ConduitNode oven" in services.log.read_text() or not services.running)
+        assert services.running, services.tail()
+        shell('python "$CHECKOUT/tests/support/programs/applications/all_clients.py"')
+    finally:
+        services.stop()
+    shell("uv pip install pytest pytest-asyncio")
+    options = "-q --noconftest -c /dev/null -p no:cacheprovider -o asyncio_mode=auto -p support.store.temporary"
+    tests = "integration/client/test_worker.py unit/client/test_arguments.py unit/client/test_former_names.py"
+    shell(f'cd "$CHECKOUT/tests" && python -m pytest {options} {tests}')
+
+
+def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, wheel):
+    shell(f'uv pip install --no-deps "$CHECKOUT" && uv pip install {wheel} && uv pip uninstall forebay')
+    shell(f"uv pip install --reinstall-package forebay-client {wheel}")
+    shell("python -c 'from forebay.client import Store, run_worker'")
