@@ -42,7 +42,7 @@ QUICK = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05))
 
 
 class FakeStore:
-    """Answers Consume with `errors` in turn, and then with one delivery per request. Notes the callers' names."""
+    """Answers Consume with `errors` in turn, and then with one delivery per request. Blocks publishers."""
 
     def __init__(self, *errors):
         self.errors = list(errors)
@@ -57,9 +57,15 @@ class FakeStore:
         async for _ in requests:
             yield pb.ConsumeResponse(active=True).SerializeToString()
 
+    async def publish(self, requests, context):
+        yield pb.PublishResponse(blocked="the disk is full").SerializeToString()
+        await asyncio.Event().wait()
+
     @asynccontextmanager
     async def serving(self, certificates=None):
-        handlers = {"Consume": grpc.stream_stream_rpc_method_handler(self.consume)}
+        handlers = {
+            name: grpc.stream_stream_rpc_method_handler(getattr(self, name.lower())) for name in ("Consume", "Publish")
+        }
         server = grpc.aio.server(
             handlers=[grpc.method_handlers_generic_handler("forebay.store.v1.StoreService", handlers)]
         )
@@ -150,6 +156,17 @@ async def test_the_timeout_of_a_blocking_call_names_the_cause(kind, call):
 
     with kind(address, timeout=0.1) as client:
         await eventually(names_the_cause)
+
+
+async def test_the_timeout_of_a_blocked_publish_names_the_alarm():
+    def names_the_alarm():
+        with pytest.raises(DeadlineExceededError) as caught:
+            store.publish("jobs", b"")
+        return f"publishing is blocked: the disk is full (service at 127.0.0.1:{port})" in str(caught.value)
+
+    async with FakeStore().serving() as port:
+        with SyncStore(f"127.0.0.1:{port}", timeout=0.1) as store:
+            await eventually(lambda: asyncio.to_thread(names_the_alarm))
 
 
 def test_the_blocking_clients_take_retry_settings():

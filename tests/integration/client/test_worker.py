@@ -266,10 +266,12 @@ async def test_a_delivery_describes_itself_without_its_contents(store):
     assert repr(job) == f"<Delivery address='jobs' position={job.position} deliveries=0 bytes=6 settled=False>"
 
 
-async def test_a_consumer_can_take_more_than_its_byte_limit_before_acknowledging(store):
+async def test_the_byte_limit_bounds_the_buffer_and_not_what_is_unacknowledged(store):
     await fill(store, 200, size=10_000)
-    taken = []
+    taken, largest = [], 0
     async with store.consume("jobs", settings=ConsumeSettings(prefetch_bytes=50_000)) as jobs:
         while len(taken) < 200:
-            taken += await jobs.read()
+            batch = await jobs.read()
+            taken, largest = taken + batch, max(largest, len(batch))
     assert [int(job.body) for job in taken] == list(range(200))
+    assert largest <= 6

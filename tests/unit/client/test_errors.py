@@ -44,9 +44,9 @@ def test_an_error_survives_pickling(kind):
 
 
 def test_an_unknown_host_is_named():
-    details = "errors resolving stroe:7672: [field:hostname lookup error:address lookup failed: Domain name not found]"
-    error = explain(failed(details), open_channel("stroe:7672"))
-    assert str(error) == "cannot connect to stroe:7672: the host name is unknown: check its spelling"
+    details = "errors resolving absent:7672: [field:hostname lookup error:address lookup failed: Domain name not found]"
+    error = explain(failed(details), open_channel("absent:7672"))
+    assert str(error) == "cannot connect to absent:7672: the host name is unknown: check its spelling"
     assert error.facts == {"cause": "UNKNOWN_HOST", "details": details}
 
 

@@ -28,7 +28,7 @@ EXAMPLES = {
     ),
     "store": Example(
         {"store": ""},
-        ("forebay store publish orders.eu.new --lines {dir}/orders.txt", "forebay store consume orders --idle 1"),
+        ("forebay store publish orders.eu.new --lines {dir}/orders.txt", "forebay store consume orders --idle 1s"),
     ),
     "announcer": Example(
         {"announcer": ""},
@@ -42,7 +42,7 @@ EXAMPLES = {
         {"shovel": ""},
         (
             "forebay store publish sales.north --lines {dir}/sales.txt --address 127.0.0.1:7682",
-            "forebay store consume ledger --idle 1 --address 127.0.0.1:7684",
+            "forebay store consume ledger --idle 1s --address 127.0.0.1:7684",
             "forebay shovel status",
         ),
     ),
@@ -53,6 +53,11 @@ EXAMPLES = {
             "forebay spark archive --store 127.0.0.1:7672 --queue readings --output lake",
             "{python} {dir}/report.py lake",
         ),
+        default=False,
+    ),
+    "worker": Example(
+        {"worker": ""},
+        ("{python} {dir}/worker.py &", 'forebay store publish invoices --body \'{{"customer": "ada"}}\''),
         default=False,
     ),
 }

@@ -7,14 +7,14 @@ from typing import Any, NamedTuple
 
 from grpc.aio import AioRpcError
 
-from forebay.client.channels import service_errors
+from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
 from forebay.client.errors import ClosedError, ProtocolError
+from forebay.client.failures import explain
 from forebay.conduit.core.errors import SamplesLostError
 from forebay.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime import from_rpc_error
 from forebay.runtime.cancellation import failed, raise_if_interrupted
 
 log = LibraryLogger(__name__)
@@ -140,7 +140,7 @@ class Publisher:
         """
         await self._until_ready()
         request = pb.GetPublisherRequest(client=self.client, publisher=self.number)
-        with service_errors():
+        with service_errors(channel_of(self._stub)):
             return (await self._stub.GetPublisher(request, timeout=TIMEOUT)).matched
 
     async def drained(self) -> None:
@@ -221,7 +221,7 @@ class Publisher:
             response = await self._stub.DrainPublisher(pb.DrainPublisherRequest(client=client, publisher=self.number))
         except AioRpcError as error:
             if not is_lost(error):
-                raise from_rpc_error(error) from error
+                raise explain(error, channel_of(self._stub)) from error
             if client == self.client:
                 self.lost()
                 self._on_stream_lost(client, error)
@@ -251,7 +251,7 @@ class Publisher:
                 self.lost()
                 self._on_stream_lost(client, error)
             else:
-                self.fail(from_rpc_error(error))
+                self.fail(explain(error, channel_of(self._stub)))
         finally:
             beginning.cancel()
             call.cancel()

@@ -7,12 +7,12 @@ from typing import Any, Self
 
 from grpc.aio import AioRpcError
 
-from forebay.client.channels import service_errors
+from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
 from forebay.client.errors import ClosedError
+from forebay.client.failures import explain
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime import from_rpc_error
 from forebay.runtime.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpclimits import LARGE_MESSAGE_LIMIT
 
@@ -73,7 +73,7 @@ class Subscription:
         Raises:
             ServiceError: No peer supports pulls, or the call failed.
         """
-        with service_errors():
+        with service_errors(channel_of(self._stub)):
             request = pb.PullRequest(client=self.client, subscriber=self.number, limit=limit)
             await self._stub.Pull(request, timeout=TIMEOUT)
 
@@ -125,7 +125,7 @@ class Subscription:
                 raise failed("the service has ended the stream")
         except AioRpcError as error:
             if not is_lost(error):
-                self.fail(from_rpc_error(error))
+                self.fail(explain(error, channel_of(self._stub)))
             elif call is self._call:
                 self.lost()
                 self._on_stream_lost(client, error)

@@ -21,8 +21,6 @@ R = TypeVar("R")
 
 TURN_SECONDS = 0.005
 """Time slice for which one thread handles messages before it yields."""
-CLOCK_CHECK_MESSAGES = 16
-"""Messages handled between checks of the time slice."""
 
 
 class BlockingThread:
@@ -236,7 +234,6 @@ async def _take_turn(thread: Thread, handler: Handler) -> None:
     """Handle messages until the time slice ends, an event arrives, or the thread pauses or stops."""
     queue, gate, monotonic = thread.queue, thread.gate, time.monotonic
     end = monotonic() + TURN_SECONDS
-    number = 0
     unsettled = None if thread.settlements.manual else thread.settlements.open
     while not (gate.held or thread.ending or queue.internal):
         message = queue.take()
@@ -247,8 +244,7 @@ async def _take_turn(thread: Thread, handler: Handler) -> None:
         await handler(thread, message)
         if unsettled:
             thread.ack(message)
-        number += 1
-        if not number % CLOCK_CHECK_MESSAGES and monotonic() > end:
+        if monotonic() > end:
             return
 
 

@@ -1,0 +1,3 @@
+"""Enables the fixture `forebay_store`."""
+
+pytest_plugins = ["forebay.testing.plugin"]
