@@ -47,8 +47,6 @@ class Mirror:
         self.following = ""
         """The primary whose stream is open."""
         self.disk_problem = ""
-        self.max_unsaved_bytes = 0
-        """See `Replica.checkpoint`. It is set with the configuration."""
         self.stream_ended = asyncio.Event()
         self._name = name
         self._lease = lease
@@ -154,7 +152,7 @@ class Mirror:
             async for step in self._steps(volume.replica, requests, respond):
                 await finished(self._apply(begin, step))
                 await respond(pb.FollowResponse(step=step.last.step))
-                await volume.replica.checkpoint(self.max_unsaved_bytes)
+                await volume.replica.checkpoint()
 
     async def follow_legacy(self, begin: pb.FollowBegin, requests: Requests, respond: Respond) -> None:
         """Serve `Follow`: a full copy, then live changes, from a primary that relies on its Lease alone."""
@@ -170,7 +168,7 @@ class Mirror:
                     await finished(volume.commit_incoming(state, retain=bool(volume.state.cluster)))
                     self._complete, self._in_sync_at = True, self._clock.monotonic()
                 await respond(pb.FollowResponse(step=step.last.step))
-                await copy.checkpoint(self.max_unsaved_bytes)
+                await copy.checkpoint()
 
     def _inventory(self, replica: Replica) -> pb.FollowResponse:
         return pb.FollowResponse(
@@ -296,7 +294,7 @@ class Mirror:
         async for step in self._steps(copy, requests, respond):
             await finished(copy.apply(step, sync=False))
             await respond(pb.FollowResponse(step=step.last.step))
-            await copy.checkpoint(self.max_unsaved_bytes)
+            await copy.checkpoint()
             if step.last.complete:
                 await finished(self._swap(begin, retain=retain))
                 return

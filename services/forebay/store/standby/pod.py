@@ -23,8 +23,6 @@ from forebay.store.standby.volume import Volume, boot_id
 RETRY_SECONDS = 1.0
 WINDOW_FRACTION = 1 / 16
 """The part of the memory limit that a primary keeps for a mirror that is behind."""
-UNSAVED_FRACTION = 1 / 32
-"""The part of the memory limit that a mirror uses for index entries that await a checkpoint."""
 PROMOTE = "bring the missing pods back, or see what a promotion would lose: kubectl forebay promote STORE POD"
 
 
@@ -46,8 +44,7 @@ class Pod:
 
     async def configure(self, spec: StoreSpec) -> None:
         """Apply the settings that concern replication, before the queues get them."""
-        self.volume.index_location = spec.index
-        self.mirror.max_unsaved_bytes = int(spec.memory.limit * UNSAVED_FRACTION)
+        self.volume.configure(spec)
         self._window_bytes = min(MAX_WINDOW_BYTES, int(spec.memory.limit * WINDOW_FRACTION))
         self.forwarder.publishers.shares = MemoryShares.of(spec)
         self._candidate.peers = self._cluster.peers(spec.mirrors)

@@ -7,12 +7,14 @@ import asyncio
 from array import array
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
 from forebay.api.v1alpha1 import IndexStorage
 from forebay.lifecycle import catalog_file
 from forebay.msgstore import DiskFullError, EntryBatch, JournalPosition, Put, QueueIndex
+from forebay.msgstore.shared_marks import share_marks
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
@@ -27,7 +29,6 @@ from forebay.store.queueing.storage import Storage
 
 ID_BYTES = len(EMBEDDED_ID)
 READ_MESSAGES = 1024
-CHECKPOINTS_PER_STEP = 4
 
 
 class Replica:
@@ -45,9 +46,6 @@ class Replica:
         """A step has failed, so the replica has to be reopened."""
         self._changed: dict[QueueIndex, None] = {}
         self._unsynced: dict[QueueIndex, None] = {}
-        self._unsaved: Counter[QueueIndex] = Counter()
-        """Bytes that each index holds in memory until its next checkpoint."""
-        self._unsaved_bytes = 0
         self._released: list[bytes] = []
 
     @classmethod
@@ -69,6 +67,7 @@ class Replica:
             # A crash while a queue with priorities was created may have left only level 0.
             directories = _directories(uid, levels, nested=bool(queuefolder.level_names(disk, path)))
             self.queues[uid] = [self._index_in(directory) for directory in directories]
+            share_marks(self.queues[uid])
 
     def _index_in(self, directory: str) -> QueueIndex:
         preloaded = self.storage.preloaded
@@ -151,9 +150,9 @@ class Replica:
             index.deliver(_range(change.delivered.first, change.delivered.count), change.delivered.deliveries)
             self._changed[index] = None
         elif kind == "marked":
-            for level in self.queues[change.uid]:
-                level.mark(change.marked.name, change.marked.value)
-                self._changed[level] = None
+            home = self.queues[change.uid][0]
+            home.mark(change.marked.name, change.marked.value)
+            self._changed[home] = None
         elif kind == "marks":
             await in_thread(partial(index.replace_marks, {mark.name: mark.value for mark in change.marks.marks}))
         elif kind == "removed":
@@ -169,6 +168,7 @@ class Replica:
 
         def open_levels() -> list[QueueIndex]:
             levels = [self._index_in(directory) for directory in directories]
+            share_marks(levels)
             for index, next_seq in zip(levels, next_seqs, strict=True):
                 if next_seq > index.next_seq:  # so that this replica, once promoted, does not reuse a number
                     index.next_seq = next_seq
@@ -215,7 +215,6 @@ class Replica:
                 self._released += (id for id, _ in index.references())
                 self._changed.pop(index, None)
                 self._unsynced.pop(index, None)
-                self._unsaved_bytes -= self._unsaved.pop(index, 0)
                 index.erase()
             queuefolder.erase(self.storage.disk, path)
 
@@ -235,25 +234,13 @@ class Replica:
         released, self._released = self._released, []
         self.storage.persistent.remove(released)
 
-    async def checkpoint(self, max_unsaved_bytes: int) -> None:
-        """Checkpoint the indexes that need it, or that hold too much memory together. Call it after an answer."""
+    async def checkpoint(self) -> None:
+        """Checkpoint the indexes that need it. Call it after a step has been answered."""
         changed, self._changed = self._changed, {}
         for index in changed:
             if index.checkpoint_due:
-                await finished(in_thread(index.checkpoint))
-            self._count_unsaved(index)
-        if self._unsaved_bytes > max_unsaved_bytes:
-            # Only a few after each step, because the primary may be waiting for the next answer.
-            for index, _ in self._unsaved.most_common(max(CHECKPOINTS_PER_STEP, len(changed))):
-                await finished(in_thread(index.checkpoint))
-                self._count_unsaved(index)
-                if self._unsaved_bytes <= max_unsaved_bytes:
-                    break
-
-    def _count_unsaved(self, index: QueueIndex) -> None:
-        size = index.unsaved_bytes
-        self._unsaved_bytes += size - self._unsaved[index]
-        self._unsaved[index] = size
+                with suppress(DiskFullError):  # the stream goes on, because its acknowledgements free the space
+                    await finished(in_thread(partial(index.checkpoint, taken_only=True)))
 
 
 def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:

@@ -9,7 +9,7 @@ from uuid import uuid4
 
 import structlog
 
-from forebay.api.v1alpha1 import IndexStorage
+from forebay.api.v1alpha1 import IndexStorage, StoreSpec
 from forebay.lifecycle import catalog_file
 from forebay.msgstore import MessageStoreError, RealDisk
 from forebay.msgstore.recovery import kept_name, snapshot_name
@@ -46,6 +46,7 @@ class Volume:
         self.directory = directory
         self.disk = disk
         self.index_location = IndexStorage.MEMORY
+        self._spec = StoreSpec()
         self.state = pb.ReplicaState()
         self.is_open = False
         self.verified = False
@@ -57,6 +58,12 @@ class Volume:
         self._incoming_cluster = ""
         self._saving = asyncio.Lock()
 
+    def configure(self, spec: StoreSpec) -> None:
+        """Apply a Store's settings. The location of the index applies from the next `open`."""
+        self._spec, self.index_location = spec, spec.index
+        if self.is_open:
+            self.replica.storage.configure(spec)
+
     async def open(self) -> None:
         """Recover the replica, and record any sign that it has lost data."""
         stored = await in_thread(lambda: statefile.read(self.directory))
@@ -66,6 +73,7 @@ class Volume:
         await self.save(suspect=True)
         await in_thread(lambda: _finish_swap(self.directory, state))
         self.replica = await Replica.open(self.directory, self._clock, self.index_location)
+        self.replica.storage.configure(self._spec)
         catalog = await in_thread(lambda: catalog_file.read(self.directory, self._service))
         lacks_queue = any(
             entry.expected and len(self.replica.queues.get(entry.id, ())) <= entry.immutable.get("maxPriority", 0)
@@ -127,6 +135,7 @@ class Volume:
         if self._incoming is None or self._incoming.failed or not cluster or cluster != self._incoming_cluster:
             await self.discard_incoming()
             self._incoming = await Replica.open(self.directory / INCOMING, self._clock, self.index_location)
+            self._incoming.storage.configure(self._spec)
             self._incoming_cluster = cluster
         return self._incoming
 

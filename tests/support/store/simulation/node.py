@@ -36,7 +36,10 @@ SIZES = {
     "forebay.msgstore.queueindex.JOURNAL_LIMIT": 24,
     "forebay.store.mirroring.catchup.BATCH_MESSAGES": 3,
     "forebay.store.mirroring.catchup.WINDOW_FRACTION": 1 / 32_000,
-    "forebay.store.standby.pod.UNSAVED_FRACTION": 1 / 500_000,
+    "forebay.store.queueing.storage.UNSAVED_MEMORY_DIVISOR": 150_000,
+    "forebay.msgstore.reserve.MIN_BYTES": 4096,
+    "forebay.msgstore.index_usage.MIN_GARBAGE_BYTES": 500,
+    "forebay.msgstore.index_usage.IDLE_GARBAGE_BYTES": 500,
     "forebay.store.mirroring.steps.REQUEST_BYTES": 2000,
 }
 """So small that a few dozen messages take several segments, checkpoints and steps."""
