@@ -106,9 +106,9 @@ class StoreService(BaseService[Store, Selection]):
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
-        await super().start(tasks)
         tasks.spawn("disk monitor", self._disk.run)
         tasks.spawn("slowness log", partial(log_degradations, self._slowness))
+        await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
 

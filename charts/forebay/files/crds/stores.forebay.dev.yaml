@@ -1173,7 +1173,7 @@ spec:
                 properties:
                   limit:
                     description: Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
-                      64 MiB of it are set aside for the program. An eighth of the rest is the largest message that the Store
+                      64 MiB of it are set aside for the program. A twelfth of the rest is the largest message that the Store
                       accepts.
                     anyOf:
                     - type: integer
@@ -1203,7 +1203,7 @@ spec:
                 properties:
                   maxSize:
                     description: 'Maximum size of a message, including its headers. Larger messages are refused. So are messages
-                      above (`memory.limit` - 64 MiB) / 8: the default size needs a limit of at least 192 MiB.'
+                      above (`memory.limit` - 64 MiB) / 12: the default size needs a limit of at least 256 MiB.'
                     anyOf:
                     - type: integer
                     - type: string

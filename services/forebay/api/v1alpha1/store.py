@@ -84,7 +84,7 @@ class StoreMemory(Model):
     limit: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
     """Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
 
-    64 MiB of it are set aside for the program. An eighth of the rest is the largest message that the Store accepts.
+    64 MiB of it are set aside for the program. A twelfth of the rest is the largest message that the Store accepts.
     """
     high_watermark: Annotated[float, Number(0.1, 0.9, "")] = 0.4
     """Fraction of `limit` that messages may use.
@@ -100,7 +100,7 @@ class MessageLimits(Model):
     max_size: Annotated[int, Size("1KB", "64MiB")] = 16 * MEBIBYTE
     """Maximum size of a message, including its headers. Larger messages are refused.
 
-    So are messages above (`memory.limit` - 64 MiB) / 8: the default size needs a limit of at least 192 MiB.
+    So are messages above (`memory.limit` - 64 MiB) / 12: the default size needs a limit of at least 256 MiB.
     """
 
 

@@ -12,7 +12,7 @@ from forebay.runtime.memory import PROCESS, Pressure, ProcessMemory
 from forebay.store.intake import SMALL_BYTES, Intake
 from forebay.store.queueing.memory_shares import MemoryShares
 
-CHECK_SECONDS = 0.1
+CHECK_SECONDS = 0.025
 """Interval between checks of the process's memory, while there are streams."""
 
 Box = list[bytes]
@@ -32,7 +32,7 @@ class PublishRelay:
     @contextmanager
     def relay(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> Iterator[None]:
         """Write a client's requests to a call during the block. `shed` has to end the stream when memory runs out."""
-        sending = asyncio.ensure_future(self._send(aiter(requests), call, shed))
+        sending = asyncio.ensure_future(self._send(requests, call, shed))
         self._streams += 1
         if self._timer is None:
             self._check_memory()
@@ -57,6 +57,7 @@ class PublishRelay:
         with suppress(AioRpcError, asyncio.InvalidStateError):  # the call has ended, and its responses say why
             while box := await self._read(requests, call, previous, shed):
                 size = len(box[0])
+                self._process.expect(size)
                 # A small first request may only name the publisher, and says nothing about the next.
                 previous = 0 if previous is None and size < SMALL_BYTES else size
                 self._intake.park(call, size, shed)

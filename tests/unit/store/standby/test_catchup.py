@@ -157,7 +157,8 @@ def test_a_crash_at_any_disk_operation_of_a_swap_leaves_the_old_or_the_new_data(
         assert node.process.pod.volume.replica.messages == 16
         world.network.cut.clear()
         await world.check_replicas()
-        assert {path.name for path in node.directory.iterdir()} <= {"catalog.json", "data", "lock", statefile.NAME}
+        names = {path.name for path in node.directory.iterdir()}
+        assert names <= {"catalog.json", "data", "lock", "reserve", statefile.NAME}
         return True
 
     operations = 1

@@ -47,7 +47,7 @@ def relay_streams(stack, process, reading, count):
 async def test_requests_that_the_primary_does_not_read_stay_within_the_budget():
     reading = asyncio.Event()
     with ExitStack() as stack:
-        relay, calls = relay_streams(stack, SimpleNamespace(pressure=lambda: Pressure.NORMAL), reading, 50)
+        relay, calls = relay_streams(stack, SimpleNamespace(expect=int, pressure=lambda: Pressure.NORMAL), reading, 50)
         await asyncio.sleep(0.3)
         assert 0 < sum(call.taken for call in calls) <= 2 * relay.shares.intake
         reading.set()
@@ -59,13 +59,13 @@ async def test_streams_continue_under_high_pressure():
     reading = asyncio.Event()
     reading.set()
     with ExitStack() as stack:
-        _, calls = relay_streams(stack, SimpleNamespace(pressure=lambda: Pressure.HIGH), reading, 5)
+        _, calls = relay_streams(stack, SimpleNamespace(expect=int, pressure=lambda: Pressure.HIGH), reading, 5)
         await eventually(lambda: all(call.done for call in calls))
     assert not any(call.shed for call in calls)
 
 
 async def test_streams_that_hold_a_request_are_ended_under_critical_pressure():
-    process = SimpleNamespace(pressure=lambda: Pressure.NORMAL)
+    process = SimpleNamespace(expect=int, pressure=lambda: Pressure.NORMAL)
     with ExitStack() as stack:
         _, (call,) = relay_streams(stack, process, asyncio.Event(), 1)
         await eventually(lambda: call.taken)
