@@ -3,8 +3,11 @@
 import pytest
 
 from forebay.client import NotKeptError
-from forebay.runtime import NotFoundError
+from forebay.runtime import ConfigDocument, NotFoundError, Supervisor
+from forebay.store.queueing.hub import open_hub
+from forebay.store.service import StoreService
 from support.common.eventually import eventually
+from support.common.manifests import NAMESPACE, store
 
 
 async def test_a_new_queue_takes_messages_at_once(server, client):
@@ -81,3 +84,20 @@ async def test_the_largest_message_changes_live(server, client):
     await server.apply()
     with pytest.raises(Exception, match="1000"):
         await client.publish("orders.eu", bytes(2000))
+
+
+async def test_valid_access_rules_apply_although_another_field_is_refused(tmp_path):
+    def document(**spec):
+        return ConfigDocument(1, (store(**spec),))
+
+    service, tasks = StoreService((NAMESPACE, "main"), tmp_path, open_hub), Supervisor()
+    await service.start(tasks)
+    await service.apply(document(access=[{"principal": "old"}]))
+    (result,) = await service.apply(document(access=[{"principal": "new"}], mirrors="many"))
+    assert not result.applied
+    assert [rule.principal for rule in service.access()] == ["new"]
+    for invalid in ({"access": [{"principal": 7}]}, {"mirrors": "many"}):
+        await service.apply(document(**invalid))
+        assert [rule.principal for rule in service.access()] == ["new"]
+    await service.drain()
+    await tasks.close()
