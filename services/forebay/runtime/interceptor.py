@@ -18,6 +18,7 @@ from forebay.runtime.errors import (
     DeadlineExceededError,
     InternalError,
     ServiceError,
+    UnavailableError,
     UnimplementedError,
 )
 from forebay.runtime.handlers import Context, Handler, wrap_handler
@@ -139,6 +140,8 @@ def to_service_error(error: Exception) -> ServiceError:
         return error
     if isinstance(error, NotImplementedError):
         return UnimplementedError("the service does not implement this method")
+    if isinstance(error, grpc.aio.InternalError):  # gRPC's report of a write to a connection that has closed
+        return UnavailableError("the connection has closed")
     error_id = secrets.token_hex(8)
     log.error("call failed unexpectedly", error_id=error_id, exc_info=error)
     return InternalError(

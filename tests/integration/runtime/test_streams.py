@@ -21,6 +21,7 @@ from forebay.runtime import (
     stream_monitor,
 )
 from forebay.runtime.connections import close_connections
+from forebay.runtime.interceptor import to_service_error
 from forebay.runtime.memory import PROCESS, Pressure
 from support.common.authority import Authority, mount
 from support.common.eventually import eventually
@@ -146,6 +147,10 @@ async def test_critical_memory_pressure_closes_only_the_connection_that_does_not
         assert await echo(healthy) == b"hello"
         for each in (monitor, healthy, unread):
             each.cancel()
+
+
+def test_a_write_to_a_closed_connection_is_not_an_internal_error():
+    assert to_service_error(grpc.aio.InternalError("execute_batch failed")).code is grpc.StatusCode.UNAVAILABLE
 
 
 @pytest.fixture
