@@ -6,13 +6,16 @@ from random import Random
 from typing import Any, Literal
 
 from forebay.runtime.memory import headroom
-from forebay.store.queueing.memory_shares import MESSAGE_COPIES
+from forebay.store.queueing.memory_shares import MESSAGE_COPIES, STREAM_BYTES
+from forebay.store.standby import forwarding
 
 MIB = 1 << 20
 LARGEST_BODY = 16 * MIB - 1024
 """Leaves room for the address within the default `messages.maxSize`."""
 FEW_DESCRIPTORS, FLOOD = 256, 300
 """A limit of open files, and a number of connections that exceeds it."""
+OTHER_STREAMS = 80
+"""Upper bound of the streams of publishers and workers."""
 FAN_OUT, DEAD, IDLE = "all", "dead", "idle"
 """The address of all work queues, the queue for their dead letters, and a queue that stays empty."""
 MESSAGE_BUDGET, BYTE_BUDGET, NAME_BUDGET = 120_000, 260 * MIB, 40_000
@@ -79,6 +82,13 @@ class Plan:
         queues = {name: spec for name, spec in self.queues.items() if spec}
         shown = vars(self) | {"queues": (len(self.queues), queues)}
         return pformat(shown, width=160, sort_dicts=False)
+
+    def floods(self, consumers: Consumers) -> bool:
+        """Return whether idle consumers leave other clients no connections or streams."""
+        stream_bytes = forwarding.STREAM_BYTES if self.via_mirror else STREAM_BYTES
+        streams = sum(each.count for each in self.consumers) + OTHER_STREAMS
+        has_room = streams * stream_bytes < headroom(self.store["memory"]["limit"])
+        return consumers.behavior == "idle" and (consumers.connections > self.descriptors or not has_room)
 
     def targets(self, address: str) -> list[str]:
         """Return the queues that an address is routed to."""

@@ -112,12 +112,12 @@ class Workload:
                 )
                 tasks = list(map(self._group.create_task, calls))
                 running += tasks
-                if each.connections > self._plan.descriptors:
+                if self._plan.floods(each):
                     self._group.create_task(self._end_flood(tasks, prefix))
         return running
 
     async def _end_flood(self, consumers: list[asyncio.Task], prefix: str) -> None:
-        """Withdraw consumers that have taken all connections. Until then, the Store may refuse other clients."""
+        """Withdraw consumers that have taken all connections or streams. Until then, the Store may refuse other clients."""
         await asyncio.sleep(FLOOD_SECONDS)
         await cancel(consumers)
         await self._clients.disconnect(prefix)

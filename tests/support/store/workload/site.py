@@ -10,11 +10,13 @@ import threading
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from forebay.cli.hosting.service_kind import STORE
 from forebay.msgstore import disk
-from forebay.runtime import Service
+from forebay.runtime import HostSettings, Service
 from support.common import processes
 from support.common.harness import Factory
 from support.common.processes import LIBC
@@ -52,6 +54,10 @@ class Replica(StoreServer):
 
     def factory(self) -> Factory:
         return partial(_create, super().factory(), self.descriptors, self.folder / "sync-delay")
+
+    def _settings(self) -> HostSettings:
+        settings = super()._settings()
+        return replace(settings, grpc=replace(settings.grpc, concurrent_calls=STORE.concurrent_calls))
 
     def delay_syncs(self, seconds: float) -> None:
         (self.folder / "next-delay").write_text(str(seconds))
