@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
@@ -12,6 +13,9 @@ from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
 from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreSettings
 from forebay.msgstore.bufferedindex import BufferedIndex
+from forebay.msgstore.index_usage import IndexUsage
+from forebay.msgstore.reclaimer import Reclaimer
+from forebay.msgstore.reserve import Reserve
 from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.incoming.history import History
 from forebay.outfeed.log.feedlog import FeedLog, FeedLogSettings
@@ -19,6 +23,7 @@ from forebay.outfeed.log.outcomefiles import DIRECTORY as OUTCOMES
 from forebay.outfeed.log.outcomefiles import OutcomeLogSettings
 from forebay.outfeed.log.outcomelog import OutcomeLog
 from forebay.runtime.clock import Clock
+from forebay.runtime.tasks import finished
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -39,6 +44,8 @@ class ArticleStorage:
     history: History
     outcomes: OutcomeLog
     bodies: BodyCache
+    reserve: Reserve
+    reclaimer: Reclaimer
 
     @classmethod
     async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
@@ -48,7 +55,9 @@ class ArticleStorage:
     @classmethod
     def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
         feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit))
-        store = MessageStore.open(RealDisk(directory / "messages"), index=BufferedIndex)
+        disk, reserve = RealDisk(directory / "messages"), Reserve.in_directory(directory)
+        store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve)
+        reserve.adjust(store.size_bytes)
         store.hold(UNAUDITED)
         missing = store.recount(feedlog.references())
         history = History.open(directory / HISTORY, remember)
@@ -59,7 +68,8 @@ class ArticleStorage:
         log.info(
             "article storage opened", articles=store.stats.messages, missing=len(missing), damage=list(feedlog.damage)
         )
-        return cls(directory, store, feedlog, history, outcomes, BodyCache(store))
+        reclaimer = Reclaimer(disk, [store], IndexUsage(), reserve)
+        return cls(directory, store, feedlog, history, outcomes, BodyCache(store), reserve, reclaimer)
 
     @property
     def disk_free(self) -> int:
@@ -83,7 +93,8 @@ class ArticleStorage:
     async def flush(self, checkpoints: Mapping[int, int]) -> None:
         """Make releases and checkpoints durable, then release the bodies that are no longer needed.
 
-        If the disk is full, the work is left to the next flush. Raises `StoreFailedError`.
+        If the disk is full, the work is left to the next flush, which gets space from the reserve. Raises
+        `StoreFailedError`.
         """
         for peer, seq in checkpoints.items():
             self.feedlog.advance(peer, seq)
@@ -91,13 +102,14 @@ class ArticleStorage:
             keys = await self.feedlog.flush()
         except DiskFullError as error:
             log.warning("cannot record delivered articles in the feed log; will retry", reason=str(error))
+            await asyncio.to_thread(self.reserve.release)
             return
         for first in range(0, len(keys), RELEASE_BATCH):
             self.store.remove(keys[first : first + RELEASE_BATCH])
             await asyncio.sleep(0)
 
     async def maintain(self, front: int, now: int) -> None:
-        """Expire and sync the history, then compact the feed log.
+        """Expire and sync the history, then compact the feed log and the last files of bodies.
 
         All articles before `front` must already be in the history. Raises `StoreFailedError`.
         """
@@ -105,6 +117,8 @@ class ArticleStorage:
         await asyncio.to_thread(self.history.flush)
         self.feedlog.history_mark = front - 1
         await self.feedlog.maintain()
+        with suppress(OSError):  # a failing disk is reported by the next write
+            await finished(asyncio.to_thread(self.reclaimer.reclaim))
 
     async def close(self) -> None:
         """Flush and close all stores."""

@@ -6,6 +6,7 @@ from contextlib import suppress
 import grpc
 import pytest
 
+from forebay.msgstore import reserve
 from forebay.runtime import UnavailableError
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
@@ -46,9 +47,9 @@ async def cramped(small_disk, redis, peer):
     await outfeed.close()
 
 
-def fill(folder):
+def fill(folder, name="ballast"):
     """Leave nothing."""
-    with (folder / "ballast").open("wb") as file:
+    with (folder / name).open("wb") as file:
         size = 0
         for step in (1 << 20, 1 << 12):
             with suppress(OSError):
@@ -83,8 +84,18 @@ async def test_a_full_disk_stops_the_intake_alone(cramped, small_disk, peer, res
     await cramped.emptied()
 
 
+async def test_sending_articles_frees_space_on_a_full_disk(cramped, small_disk, peer):
+    [bodies] = cramped.data.glob("messages/persistent/*.messages")
+    fill(small_disk)
+    await peer.start()
+    await cramped.drained("away")
+    await eventually(lambda: not bodies.exists(), within=60)
+
+
 async def test_peers_change_on_a_full_disk_as_far_as_they_can(cramped, small_disk, peer, recording_peer):
     fill(small_disk)
+    os.truncate(cramped.data / reserve.NAME, 0)
+    fill(small_disk, "more ballast")
     second = await recording_peer()
     cramped.peer("east", second.port)
     faults = [each for each in (await cramped.apply()).values() if each.violations]
