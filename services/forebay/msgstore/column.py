@@ -1,11 +1,43 @@
 """A sparse array by sequence number, so that a queue with few messages needs little memory."""
 
-from typing import TYPE_CHECKING, Generic, TypeVar
-
-if TYPE_CHECKING:
-    from array import array
+import zlib
+from array import array
+from contextlib import suppress
+from functools import lru_cache
+from itertools import accumulate, chain
+from operator import sub
+from typing import Any, Generic, NamedTuple, TypeVar
 
 V = TypeVar("V", bytearray, "array[int]")
+
+
+class _Packed(NamedTuple):
+    """Compressed values. Those of an array are stored as differences, because offsets and times rise steadily."""
+
+    typecode: str
+    """Empty for a bytearray."""
+    data: bytes
+
+
+def _pack(values: "bytearray | array[int]") -> _Packed:
+    if isinstance(values, bytearray):
+        return _Packed("", zlib.compress(values, 1))
+    differences = array("q", map(sub, values, chain((0,), values)))
+    # Byte by byte position, because the high bytes are all alike.
+    data = differences.tobytes()
+    return _Packed(values.typecode, zlib.compress(b"".join(data[at::8] for at in range(8)), 1))
+
+
+@lru_cache(maxsize=8)
+def _unpack(packed: _Packed) -> Any:
+    """Return values that must not be changed."""
+    planes = zlib.decompress(packed.data)
+    if not packed.typecode:
+        return bytearray(planes)
+    data, count = bytearray(len(planes)), len(planes) // 8
+    for at in range(8):
+        data[at::8] = planes[at * count : (at + 1) * count]
+    return array(packed.typecode, accumulate(array("q", data)))
 
 
 class Column(Generic[V]):
@@ -19,14 +51,33 @@ class Column(Generic[V]):
     def __init__(self, zero: V) -> None:
         """`zero` holds a single 0, and determines the type of the values."""
         self._zero: V = zero
-        self._span: tuple[int, V] = 0, zero[:0]
+        self._span: tuple[int, V | _Packed] = 0, zero[:0]
         """The first sequence number and the values. They are replaced together, for readers on other threads."""
 
+    def pack(self) -> None:
+        """Compress the values until they are next changed."""
+        base, values = self._span
+        if values and not isinstance(values, _Packed):
+            with suppress(OverflowError):
+                self._span = base, _pack(values)
+
+    def unpack(self) -> tuple[int, V]:
+        """Make the values changeable, and return them with the sequence number of the first."""
+        base, values = self._span
+        if not isinstance(values, _Packed):
+            return base, values
+        plain: V = _unpack(values)[:]
+        self._span = base, plain
+        return base, plain
+
     def locate(self, seqs: range) -> tuple[V, int, int, int]:
-        """Return the values, the sequence number of the first, and the slice bounds of a range's allocated part."""
+        """Return the values, the sequence number of the first, and the slice bounds of a range's allocated part.
+
+        To change the values, `unpack` them first.
+        """
         base, values = self._span
         start, stop = seqs.start - base, seqs.stop - base
-        return values, base, max(start, 0), max(stop, 0)
+        return _unpack(values) if isinstance(values, _Packed) else values, base, max(start, 0), max(stop, 0)
 
     def read(self, seqs: range) -> V:
         """Return a copy of the values of a range."""
@@ -39,6 +90,7 @@ class Column(Generic[V]):
 
     def clear(self, seqs: range) -> int:
         """Set the values of a range to 0, and return their sum."""
+        self.unpack()
         values, _, start, stop = self.locate(seqs)
         found = values[start:stop]
         values[start:stop] = self._zero * len(found)
@@ -46,7 +98,7 @@ class Column(Generic[V]):
 
     def write(self, first: int, new: V) -> None:
         """Set the values of consecutive sequence numbers."""
-        base, values = self._span
+        base, values = self.unpack()
         if first < base or not values:
             base, values = self._span = first, self._zero * (base - first if values else 0) + values
         start = first - base

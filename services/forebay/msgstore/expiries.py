@@ -32,6 +32,10 @@ class Expiries:
             soonest = min(filter(None, expiries[part.start - first : part.stop - first]), default=0)
             self._block_minimums[block] = min(known, soonest) if known and soonest else known or soonest
 
+    def pack(self) -> None:
+        """Compress the times until they are next changed."""
+        self._times.pack()
+
     def next_expiry(self, seqs: range) -> int:
         """Return a lower bound on the earliest expiry of the held entries in a range, or 0 if none expires."""
         found = 0
@@ -48,7 +52,7 @@ class Expiries:
         found: list[int] = []
         for block, part in _blocks(seqs):
             if 0 < self._block_minimums.get(block, 0) <= now:
-                times, base, _, _ = self._times.locate(part)
+                base, times = self._times.unpack()
                 expired = [seq for seq, expiry in self._held(part) if expiry <= now]
                 for seq in expired:
                     times[seq - base] = 0

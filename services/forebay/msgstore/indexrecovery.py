@@ -3,6 +3,8 @@
 from array import array
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import repeat
+from operator import sub
 
 from forebay.msgstore.column import Column
 from forebay.msgstore.entrybatch import to_batches
@@ -31,6 +33,7 @@ from forebay.msgstore.queuerecord import (
 from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import ScannedRecord, Scanner
 from forebay.msgstore.segment import (
+    ENTRY_BYTES,
     JournaledBatch,
     SegmentTable,
     body_lengths,
@@ -55,7 +58,8 @@ class IndexRecovery:
         self._horizon = 0
         self._segment_bytes = 0
         self._replayed_changes = False
-        self._sizes: dict[int, Column[array[int]]] = defaultdict(lambda: Column(array("I", [0])))
+        self._extra_sizes: dict[int, Column[array[int]]] = defaultdict(lambda: Column(array("i", [0])))
+        """By how much each message exceeds its embedded body. A long backlog of embedded messages needs none."""
 
     def run(self, report: RecoveryReport) -> list[int]:
         """Replay all files, and return the journal numbers in ascending order."""
@@ -69,6 +73,7 @@ class IndexRecovery:
                 self._table.segment(file.number).has_file = True
                 for scanner, block in self._files.recover(file, report):
                     self._replay_segment(scanner, block)
+                self._table.pack_next()
         for file in self._files.found:
             if file.kind is Kind.JOURNAL:
                 journals.append(file.number)
@@ -93,9 +98,10 @@ class IndexRecovery:
 
     def total_bytes(self) -> int:
         """Return the total size of the unacknowledged messages."""
-        return sum(
+        embedded = self._table.totals.live_bytes - len(self._table) * ENTRY_BYTES
+        return embedded + sum(
             sum(sizes.read(seqs))
-            for number, sizes in self._sizes.items()
+            for number, sizes in self._extra_sizes.items()
             for seqs in self._table.holding(segment_seqs(number))
         )
 
@@ -115,7 +121,7 @@ class IndexRecovery:
         offsets = array("I", [found.offset for found in run])
         lengths = body_lengths([found.size - PUBLISH_HEAD.size for found in run])
         segment.restore(first, offsets, array("Q", expiries) if any(expiries) else None, lengths)
-        self._note_sizes(first, array("I", sizes))
+        self._note_sizes(first, array("I", sizes), lengths)
         segment.stored |= not all(flag & EMBEDDED for flag in flags)
         for transient in ranges(seq for seq, flag in enumerate(flags, first) if not flag & PERSISTENT):
             segment.acknowledge(transient)
@@ -142,9 +148,10 @@ class IndexRecovery:
         for batch in to_batches(entries):
             first, ids, sizes, expiries, bodies, persistent, _ = batch
             heads = encode_heads(self._files.codec, first, ids, sizes, expiries, bodies, persistent=persistent)
-            self._table.publish(JournaledBatch.of(batch, heads))
+            self._table.publish(journaled := JournaledBatch.of(batch, heads))
             for seqs in split_by_segment(batch.seqs):
-                self._note_sizes(seqs.start, sizes[seqs.start - first : seqs.stop - first])
+                part = slice(seqs.start - first, seqs.stop - first)
+                self._note_sizes(seqs.start, sizes[part], journaled.lengths[part] if journaled.lengths else None)
             if not persistent:
                 self._table.acknowledge(batch.seqs)
 
@@ -166,9 +173,10 @@ class IndexRecovery:
         elif found.kind == ACKNOWLEDGE:
             self._table.acknowledge(decode_acknowledge(found.stamp, body), saved=saved)
 
-    def _note_sizes(self, first: int, sizes: "array[int]") -> None:
+    def _note_sizes(self, first: int, sizes: "array[int]", lengths: "array[int] | None") -> None:
         """Record the sizes of consecutive messages in one segment."""
-        self._sizes[segment_number(first)].write(first, sizes)
+        if sizes != lengths or segment_number(first) in self._extra_sizes:
+            self._extra_sizes[segment_number(first)].write(first, array("i", map(sub, sizes, lengths or repeat(0))))
 
 
 def _vouches(found: ScannedRecord, body: bytes) -> bool:

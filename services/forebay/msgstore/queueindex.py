@@ -474,6 +474,10 @@ class QueueIndex:
             self.shared.carried.clear()
             self.generation += 1
         self._note_synced()
+        for _ in range(len(work) + 1):
+            with self._buffer_lock:  # for a few milliseconds each time
+                if not self._table.pack_next():
+                    break
         self.stats.checkpoints += 1
         self._divisor, self._unmarked_bytes = 1, 0
 

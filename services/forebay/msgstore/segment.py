@@ -2,7 +2,8 @@
 
 An entry is "held" from when it is published until it is acknowledged. A checkpointed entry costs 1 byte of memory for
 its state and 4 for its file offset, plus 2 for the size of an embedded body, 2 for the delivery count and 8 for the
-expiry if its segment uses them. Only the part of a segment that has been used is allocated.
+expiry if its segment uses them. Only the part of a segment that has been used is allocated, and the segments in the
+middle of a long backlog are compressed.
 """
 
 import re
@@ -21,6 +22,9 @@ from forebay.msgstore.record import HEAD_SIZE, Codec
 
 ENTRIES = 16384
 """Sequence numbers per segment."""
+
+UNPACKED_SEGMENTS = 32
+"""Segments of a queue from which further ones are compressed. Shorter backlogs are spared the CPU time."""
 
 MAX_DELIVERIES = 0xFFFF
 """Delivery counts saturate at this value."""
@@ -138,6 +142,7 @@ class Segment:
         "live",
         "live_bytes",
         "number",
+        "packed",
         "stored",
         "unsaved",
     )
@@ -149,6 +154,7 @@ class Segment:
         self.live_bytes = 0
         """The size of their publish records."""
         self.has_file = False
+        self.packed = False
         self.damaged = False
         """Its file has unreadable entries, which a compaction would silently drop."""
         self.stored = False
@@ -198,6 +204,10 @@ class Segment:
 
     def acknowledge(self, seqs: range, *, saved: bool = False) -> None:
         """Acknowledge a range. `saved` means that the segment file already has the change."""
+        if self.packed:
+            self.packed = False
+            self._state.unpack()
+            self._offsets.unpack()
         state, _, start, stop = self._state.locate(seqs)
         held = state.count(_PUBLISHED, start, stop)
         if not held:
@@ -221,6 +231,13 @@ class Segment:
             self._offsets.write(base + start, _NO_OFFSET)
             if self._expiries is not None:
                 self._expiries.set(base + start, array("Q", [0]))
+
+    def pack(self) -> None:
+        """Compress the state of a segment whose entries are all held, until the first is acknowledged."""
+        self.packed = True
+        for part in (self._state, self._offsets, self._lengths, self._expiries):
+            if part is not None:
+                part.pack()
 
     # Queries
     def has_acknowledged(self, seqs: range) -> bool:
@@ -531,6 +548,15 @@ class SegmentTable:
     def saved(self) -> bool:
         """Whether a checkpoint would have no segment file to write or delete."""
         return all(segment.live and not segment.unsaved for segment in self._segments.values())
+
+    def pack_next(self) -> bool:
+        """Compress one more segment of a long backlog, from its end. Return False if there is none."""
+        if len(self._segments) > UNPACKED_SEGMENTS:
+            for segment in reversed(self._segments.values()):
+                if segment.live == ENTRIES and not (segment.packed or segment.unsaved):
+                    segment.pack()
+                    return True
+        return False
 
     # Saving
     def begin_saving(self, stop: int) -> list[SegmentSave]:

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.msgstore import DiskFullError, QueueIndex, StoreFailedError, open_journals, queueindex
+from forebay.msgstore import DiskFullError, QueueIndex, StoreFailedError, column, open_journals, queueindex
 from forebay.msgstore.column import Column
 from forebay.msgstore.open_journals import OpenJournals
 from support.common.powerloss import PowerLossDisk, PowerLossFile
@@ -93,11 +93,36 @@ def test_one_message_takes_little_memory_wherever_it_is_in_its_segment(disk):
     assert used < 15_000
 
 
+def test_a_long_backlog_takes_less_memory_than_its_columns_and_stays_usable(disk, monkeypatch):
+    monkeypatch.setattr("forebay.msgstore.segment.ENTRIES", 4096)
+    monkeypatch.setattr("forebay.msgstore.segment.UNPACKED_SEGMENTS", 0)
+    count = 4 * 4096
+    index = QueueIndex(disk, "a")
+    index.publish([entry(seq)._replace(size=len(entry(seq).body)) for seq in range(count)])
+    index.close()
+    tracemalloc.start()
+    try:
+        index = QueueIndex(disk, "a")
+        used = tracemalloc.take_snapshot().filter_traces([tracemalloc.Filter(True, column.__file__)])
+    finally:
+        tracemalloc.stop()
+    assert sum(trace.size for trace in used.traces) < 2 * count
+    assert index.recovered_bytes == sum(len(each.body) for each in entries(range(count)))
+    assert index.take_expired(range(count), 9) == [1, 2, 3]
+    index.acknowledge(range(10, count - 4100))
+    index.checkpoint()
+    left = [*range(10), *range(count - 4100, count)]
+    assert [each.body for each in index.read(range(count))] == [each.body for each in entries(left)]
+    assert index.take_expired(range(count), 15) == [4, 5]
+
+
 @given(st.lists(st.tuples(st.integers(0, 30), st.lists(st.integers(1, 9), max_size=5))), st.integers(0, 35), st.data())
 def test_a_column_reads_like_a_full_array(writes, start, data):
-    column, full = Column(array("H", [0])), array("H", [0]) * 40
+    numbers, full = Column(array("H", [0])), array("H", [0]) * 40
     for first, values in writes:
-        column.write(first, array("H", values))
+        numbers.write(first, array("H", values))
+        if first % 2:
+            numbers.pack()
         full[first : first + len(values)] = array("H", values)
     stop = data.draw(st.integers(start, 40))
-    assert column.read(range(start, stop)) == full[start:stop]
+    assert numbers.read(range(start, stop)) == full[start:stop]
