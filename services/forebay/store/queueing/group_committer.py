@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from math import inf
 from time import perf_counter
-from typing import Literal, NamedTuple, Protocol, runtime_checkable
+from typing import Literal, NamedTuple, Protocol
 
 import structlog
 
@@ -54,6 +54,20 @@ class CommitParticipant(Protocol):
         """Handle the commit of what `take` returned, which may be None."""
         ...
 
+    @property
+    def has_publishes(self) -> bool:
+        """Whether the changes that `take` has returned include messages from publishers."""
+        ...
+
+    @property
+    def has_letters(self) -> bool:
+        """Whether they include dead letters."""
+        ...
+
+    def settle_removals(self, batch: Batch) -> None:
+        """Like `settle`, for a batch without its new messages and marks, which wait for disk space."""
+        ...
+
     def crash(self, error: Exception) -> None:
         """Handle a write or checkpoint error that is not a disk failure."""
         ...
@@ -74,25 +88,6 @@ class CommitParticipant(Protocol):
 
     def checkpoint(self) -> None:
         """Compact the journal. Blocks, and may raise."""
-        ...
-
-
-@runtime_checkable
-class PartialParticipant(Protocol):
-    """A `CommitParticipant` that can commit its removals while its new messages wait for disk space."""
-
-    @property
-    def has_publishes(self) -> bool:
-        """Whether the changes that `take` has returned include messages from publishers."""
-        ...
-
-    @property
-    def has_letters(self) -> bool:
-        """Whether they include dead letters."""
-        ...
-
-    def settle_removals(self, batch: Batch) -> None:
-        """Like `settle`, for a batch without its new messages and marks."""
         ...
 
 
@@ -359,8 +354,6 @@ class GroupCommitter:
 
     def _must_wait(self, participant: CommitParticipant) -> bool:
         """Return whether a queue's changes wait for the next retry, or may refer to contents that do."""
-        if not isinstance(participant, PartialParticipant):
-            return self._published.waiting or self._letters.waiting
         return (
             participant in self._postponed
             or (self._published.waiting and participant.has_publishes)
@@ -377,18 +370,14 @@ class GroupCommitter:
         urgent = [
             (participant, batch._replace(taken=tuple(Urgent(*each) for each in batch.taken)))
             for participant, batch in batches
-            if batch and isinstance(failed.get(participant), DiskFullError) and not _has_publishes(participant)
+            if batch and isinstance(failed.get(participant), DiskFullError) and not participant.has_publishes
         ]
         for participant, _ in urgent:
             del failed[participant]
         failed |= await self._write(urgent)
         postponed = [*postponed, *(each for each in batches if isinstance(failed.get(each[0]), DiskFullError))]
         self._postponed |= dict.fromkeys(participant for participant, _ in postponed)
-        removals = [
-            (participant, _removals(batch))
-            for participant, batch in postponed
-            if batch and isinstance(participant, PartialParticipant)
-        ]
+        removals = [(participant, _removals(batch)) for participant, batch in postponed if batch]
         unwritten = await self._write(removals)
         failed |= unwritten
         return [partial(each.settle_removals, batch) for each, batch in removals if each not in unwritten]
@@ -475,10 +464,6 @@ class GroupCommitter:
             except DiskFullError:
                 self._written[participant] = None
             self._count_syncs(1, perf_counter() - started)
-
-
-def _has_publishes(participant: CommitParticipant) -> bool:
-    return not isinstance(participant, PartialParticipant) or participant.has_publishes
 
 
 def _removals(batch: Batch) -> Batch:

@@ -1,6 +1,7 @@
 """A queue with priorities: the highest first, oldest first within one; any history against plain Python."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -9,6 +10,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from forebay.msgstore.queuerecord import ranges
 from forebay.store.backing.priorityqueue import RANK
+from forebay.store.backing.registry import Site, open_queue
 from forebay.store.backing.run import Span, spans_of
 from forebay.store.errors import UnknownSpanError
 from support.common.environment import examples
@@ -103,6 +105,21 @@ async def test_insides_are_told_of_each_level_and_counts_are_sums(stores, queue)
     publish(queue, leveled(stores, 0, 2, 2))
     assert [(level.level, level.q4) for level in queue.insides()] == [(2, 2), (1, 0), (0, 1)]
     assert (len(queue), queue.octets) == (3, 30)
+
+
+async def test_a_message_and_its_commit_visit_only_the_levels_in_use(stores):
+    site = Site(stores.disk, "queues/q", stores.bodies, stores.passing, stores.clock)
+    queue = await open_queue("variable", site, 255)
+    settle(queue)
+    for level in set(range(1, 256)) - {7}:
+        queue._levels[level] = None  # any use fails
+    queue.publish([stores.arrival(priority=7)])
+    queue.mark(b"p", 1)
+    assert (settle(queue), len(queue), queue.next_expiry(), queue.checkpoint_due) == (1, 1, 0, False)
+    assert sorted(queue._in_use) == [0, 7]
+    assert len(await drain(queue)) == 1
+    reopened = await open_queue("variable", replace(site, disk=stores.disk.after_power_loss()), 255)
+    assert (reopened.marks(), len(reopened)) == ({b"p": 1}, 0)
 
 
 async def test_marks_are_in_every_level(stores):

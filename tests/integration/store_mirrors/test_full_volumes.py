@@ -1,0 +1,93 @@
+"""Real replicas, each on a small file system that another file fills completely."""
+
+import os
+import shutil
+from contextlib import AsyncExitStack, suppress
+
+import pytest
+from grpc.aio import insecure_channel
+
+from forebay.msgstore import reserve
+from forebay.pb.store.v1 import store_pb2 as pb
+from support.common.eventually import eventually
+from support.common.prerequisites import missing
+from support.peers.process import run
+from support.store.calls import publish, take
+from support.store.pods import StorePods
+
+pytestmark = [pytest.mark.slow, pytest.mark.external]
+MEBIBYTE = 1 << 20
+
+
+def fill(directory):
+    with suppress(OSError), (directory / "foreign").open("ab", buffering=0) as file:
+        while True:
+            file.write(bytes(MEBIBYTE))
+    assert shutil.disk_usage(directory).free == 0
+
+
+@pytest.fixture(params=["memory", "disk"])
+async def pods(tmp_path, request):
+    if os.geteuid() != 0:
+        missing("needs root, to mount a file system")
+    pods = StorePods(tmp_path, mirrors=1, index=request.param, storage={"freeLimit": "64MiB"})
+    pods.queue("small", maxPriority=3)
+    pods.queue("large")
+    async with AsyncExitStack() as stack:
+        for server in pods.pods.values():
+            server.data.mkdir(exist_ok=True)
+            await run("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", server.data)
+            stack.push_async_callback(run, "umount", server.data)
+        stack.push_async_callback(pods.close)
+        await pods.start()
+        await pods.whole()
+        yield pods
+
+
+async def test_all_replicas_restart_and_free_their_space_through_consumption(pods):
+    servers = list(pods.pods.values())
+    async with insecure_channel(pods.primary.address) as channel:
+        for _ in range(4):
+            await publish(channel, "small", [bytes(3000)] * 500, priority=2)
+            await publish(channel, "large", [bytes(30_000)] * 50)
+    for server in servers:
+        await eventually(lambda server=server: (server.data / reserve.NAME).stat().st_size == 16 * MEBIBYTE)
+    for server in servers:
+        await server.kill()
+        fill(server.data)
+    pods.shorten_lease()
+    for server in servers:
+        await pods.ensure_running(server)
+    await pods.opened()
+    await pods.whole()
+
+    async with insecure_channel(pods.primary.address) as channel:
+        for name, count in (("small", 1999), ("large", 199)):
+            while count:
+                count -= len(await take(channel, name, min(count, 100)))
+        for server in servers:
+            await eventually(lambda server=server: shutil.disk_usage(server.data).free > 10 * MEBIBYTE, within=60)
+            (server.data / "foreign").unlink()
+        assert await publish(channel, "large", [b"new"]) == [pb.OUTCOME_CONFIRMED]
+        assert await take(channel, "small") == [bytes(3000)]
+        assert await take(channel, "large") == [bytes(30_000), b"new"]
+    await pods.whole()
+
+
+@pytest.mark.parametrize("pods", ["memory"], indirect=True)
+async def test_a_full_mirror_frees_its_space_and_catches_up(pods):
+    [mirror] = pods.mirrors()
+    async with insecure_channel(pods.primary.address) as channel:
+        for _ in range(8):
+            await publish(channel, "small", [bytes(3000)] * 500)
+        await eventually(lambda: (mirror.data / reserve.NAME).stat().st_size == 16 * MEBIBYTE)
+        fill(mirror.data)
+        assert set(await publish(channel, "small", [b"x" * 3000] * 10)) == {pb.OUTCOME_CONFIRMED}
+        assert len(pods.members) == 1
+        for _ in range(8):
+            assert len(await take(channel, "small", 500)) == 500
+    await pods.whole()
+    old = pods.holder
+    await pods.primary.kill()
+    async with insecure_channel((await pods.led_by_another(old)).address) as channel:
+        assert await take(channel, "small") == [b"x" * 3000] * 10
