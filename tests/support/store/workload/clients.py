@@ -23,6 +23,8 @@ OPTIONS = [
     ("grpc.max_reconnect_backoff_ms", 500),
 ]
 RETRY_SECONDS = 0.5
+IDLE_RETRY_SECONDS = 2.0
+"""Further delay for idle consumers, whose many attempts would take most of the CPU time."""
 BLOCKED_SECONDS = 1.0
 """Time after which blocked publishers give up."""
 STALL_SECONDS = 45.0
@@ -81,6 +83,8 @@ class Clients:
                 await asyncio.sleep(RETRY_SECONDS)
             except BROKEN as error:
                 await self.failed(error)
+                if behavior == "idle":
+                    await asyncio.sleep(IDLE_RETRY_SECONDS)
             finally:
                 call.cancel()
 

@@ -18,7 +18,7 @@ OTHER_STREAMS = 80
 """Upper bound of the streams of publishers and workers."""
 FAN_OUT, DEAD, IDLE = "all", "dead", "idle"
 """The address of all work queues, the queue for their dead letters, and a queue that stays empty."""
-MESSAGE_BUDGET, BYTE_BUDGET, NAME_BUDGET = 120_000, 260 * MIB, 40_000
+MESSAGE_BUDGET, BYTE_BUDGET, NAME_BUDGET = 90_000, 260 * MIB, 40_000
 """What a workload may publish, counted in every queue and replica. These set its CPU time."""
 
 
@@ -154,7 +154,7 @@ def _publishers(random: Random, queues: list[str], largest: int, shares: float) 
     batch = max(1, min(random.choice([50, 500, 5000]), random.choice([1, 1, 8]) * MIB // (size + 1)))
     names = random.choice(["none", "stream", "batch"])
     if names == "batch":
-        count = min(count, int(NAME_BUDGET / shares), 4000)
+        count = min(count, int(NAME_BUDGET / shares), 2500)
         batch = 1
     streams = random.choice([1, 4, 32])
     return Publishers(address, size, count, streams, batch, names, random.random() < 0.15, random.choice([1, 4, 256]))

@@ -117,7 +117,7 @@ class Workload:
         return running
 
     async def _end_flood(self, consumers: list[asyncio.Task], prefix: str) -> None:
-        """Withdraw consumers that have taken all connections or streams. Until then, the Store may refuse other clients."""
+        """Withdraw consumers that take all connections or streams. Until then, the Store may refuse others."""
         await asyncio.sleep(FLOOD_SECONDS)
         await cancel(consumers)
         await self._clients.disconnect(prefix)
