@@ -4,12 +4,12 @@ import time
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import NamedTuple
-
-from cryptography import x509
-from cryptography.exceptions import InvalidSignature
+from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.runtime.errors import UnauthenticatedError, UnavailableError
+
+if TYPE_CHECKING:  # only a service with TLS loads cryptography
+    from cryptography.x509 import Certificate
 
 CACHED = 4096
 
@@ -19,14 +19,14 @@ class PeerCertificate(NamedTuple):
 
     expires: float
     """Expiry of the client's own certificate, in Unix time."""
-    chain: tuple[x509.Certificate, ...]
+    chain: "tuple[Certificate, ...]"
 
 
 @lru_cache(CACHED)
 def parse_peer_certificate(pem: bytes) -> PeerCertificate | None:
     """Parse a chain that has passed the TLS handshake. Returns None if only the TLS library can read it."""
     try:
-        chain = tuple(dict.fromkeys(x509.load_pem_x509_certificates(pem)))
+        chain = tuple(dict.fromkeys(_load(pem)))
     except ValueError:
         return None
     return PeerCertificate(chain[0].not_valid_after_utc.timestamp(), chain)
@@ -38,8 +38,8 @@ class CertificateChecker:
     def __init__(self, authorities: Path | None) -> None:
         self._path = authorities
         self._pem = b""
-        self._trusted: set[x509.Certificate] = set()
-        self._removed: set[x509.Certificate] = set()
+        self._trusted: set[Certificate] = set()
+        self._removed: set[Certificate] = set()
         self._distrusted = lru_cache(CACHED)(self._is_distrusted)
         self.refresh()
 
@@ -47,7 +47,7 @@ class CertificateChecker:
         """Read the CA file again, and return whether it has changed. An unreadable file is ignored."""
         with suppress(OSError, ValueError):
             if self._path and (pem := self._path.read_bytes()) != self._pem:
-                trusted = set(x509.load_pem_x509_certificates(pem))
+                trusted = set(_load(pem))
                 self._pem, self._trusted, self._removed = pem, trusted, (self._removed | self._trusted) - trusted
                 self._distrusted.cache_clear()
                 return True
@@ -62,11 +62,11 @@ class CertificateChecker:
             problem = "the CA of the client certificate is no longer trusted: reconnect with a new certificate"
             raise UnauthenticatedError(problem, reason="CERTIFICATE_UNTRUSTED")
 
-    def _is_distrusted(self, chain: tuple[x509.Certificate, ...]) -> bool:
+    def _is_distrusted(self, chain: "tuple[Certificate, ...]") -> bool:
         return _issued_by_any(chain, self._removed) and not _issued_by_any(chain, self._trusted)
 
 
-def _issued_by_any(chain: tuple[x509.Certificate, ...], authorities: set[x509.Certificate]) -> bool:
+def _issued_by_any(chain: "tuple[Certificate, ...]", authorities: "set[Certificate]") -> bool:
     """Return whether a CA signed the client's certificate, directly or through the rest of the chain."""
     for certificate, issuer in zip(chain, (*chain[1:], None), strict=True):
         if any(_issued_by(certificate, authority) for authority in authorities):
@@ -76,9 +76,17 @@ def _issued_by_any(chain: tuple[x509.Certificate, ...], authorities: set[x509.Ce
     return False
 
 
-def _issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+def _issued_by(certificate: "Certificate", issuer: "Certificate") -> bool:
+    from cryptography.exceptions import InvalidSignature
+
     try:
         certificate.verify_directly_issued_by(issuer)
     except (ValueError, TypeError, InvalidSignature):
         return False
     return True
+
+
+def _load(pem: bytes) -> "list[Certificate]":
+    from cryptography import x509
+
+    return x509.load_pem_x509_certificates(pem)
