@@ -28,7 +28,11 @@ plugins:
             heading_level: 3
             inherited_members: true
             merge_init_into_class: true
-            filters: ["!^_"]
+            filters:
+              - "!^_"
+              # Former names, which still work.
+              - "!^(NotKeptError|OverflowingError|Tally|PublishTally|Offering|Consumption|Answering|Published)$"
+            extensions: [docs/_generate/former_names.py]
             show_root_toc_entry: false
             show_source: false
 
@@ -45,6 +49,7 @@ nav:
   - performance.md
   - Store:
       - store/index.md
+      - store/workers.md
       - store/queues.md
       - store/memory.md
       - store/disk.md

@@ -54,7 +54,7 @@ def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
 
 def section(name: str, command: Any) -> str:
     """Return the section of one command."""
-    rows = [row(parameter) for parameter in command.params if parameter.name != "help"]
+    rows = [row(parameter) for parameter in command.params if parameter.name != "help" and not parameter.hidden]
     table = ["| Parameter | Description | Default |", "|---|---|---|", *(f"| {' | '.join(cells)} |" for cells in rows)]
     return "\n".join([f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n", *table, ""])
 

@@ -16,7 +16,7 @@ from support.common.environment import CACHE, CHECKOUT, FOREBAY
 from support.common.prerequisites import missing
 
 PAGES = ["getting-started", *(f"{name}/index" for name in ("outfeed", "store", "announcer", "router", "conduit"))]
-PAGES += ["clients", "store/spark", "shovel", "telemetry"]
+PAGES += ["clients", "store/workers", "store/spark", "shovel", "telemetry"]
 SECTION = re.compile(r"^## Tutorial$(.*?)(?=^## |\Z)", re.MULTILINE | re.DOTALL)
 BLOCK = re.compile(r'^```(\w+)(?: title="(.+?)")?\n(.*?)^```$', re.MULTILINE | re.DOTALL)
 IN_BACKGROUND = """\
