@@ -14,7 +14,7 @@ from forebay.msgstore.messagefile import MessageFile
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, Codec
 from forebay.msgstore.reserve import NO_SPACE, Reserve
 from forebay.msgstore.scan import ScannedRecord, Scanner
-from forebay.msgstore.writer import MessageFileFactory, Writer, WriteThrottle
+from forebay.msgstore.writer import NO_DESCRIPTOR, MessageFileFactory, Writer, WriteThrottle
 
 YIELD_SECONDS = 50e-6
 """Sleep after each block, so that the event loop gets the GIL promptly."""
@@ -22,7 +22,7 @@ YIELD_SECONDS = 50e-6
 RETRY_SECONDS = 1.0
 """Delay before retrying a collection that ran out of disk space or file descriptors."""
 
-_TRANSIENT_ERRORS = NO_SPACE | {errno.EMFILE, errno.ENFILE}
+_TRANSIENT_ERRORS = NO_SPACE | NO_DESCRIPTOR
 
 log = logging.getLogger(__name__)
 

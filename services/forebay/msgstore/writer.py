@@ -18,6 +18,8 @@ from forebay.msgstore.reserve import NO_SPACE as NO_SPACE
 from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.settings import StoreSettings
 
+NO_DESCRIPTOR = frozenset({errno.EMFILE, errno.ENFILE})
+
 MAX_GC_BACKLOG = 4
 """Writes are throttled when more files than this await garbage collection."""
 
@@ -240,7 +242,7 @@ class Writer:
     def _roll_back(self, before: MessageFile | None, touched: list[_TouchedFile], error: OSError) -> MessageStoreError:
         """Undo the writes of a failed batch, and return the exception to raise."""
         self.current = before
-        if error.errno not in NO_SPACE:
+        if error.errno not in NO_SPACE | NO_DESCRIPTOR:
             return self.fail(error)
         try:
             for file, size in touched:
@@ -251,6 +253,8 @@ class Writer:
                     file.size = size
         except OSError as later:
             return self.fail(later)
+        if error.errno in NO_DESCRIPTOR:
+            return DiskFullError(f"cannot create a message file ({error}): raise the limit of open files")
         self._stats.disk_full += 1
         return DiskFullError(f"disk full while writing messages ({error}): free space or enlarge the volume")
 

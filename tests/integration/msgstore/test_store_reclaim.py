@@ -1,10 +1,12 @@
 """The message store reclaims its last files, and needs no second copy of a large body in memory."""
 
+import errno
 import tracemalloc
+from unittest.mock import patch
 
 import pytest
 
-from forebay.msgstore import MessageStore, Put, RealDisk, StoreSettings
+from forebay.msgstore import DiskFullError, MessageStore, Put, RealDisk, StoreSettings
 from forebay.msgstore.store import IDLE_ROUNDS
 from support.common.ballast import fill, full_reserve
 from support.common.eventually import eventually
@@ -51,6 +53,14 @@ async def test_a_full_disk_is_collected_with_the_reserve():
         assert lost(store, [0], SIZE) == []
     finally:
         store.close()
+
+
+async def test_a_put_without_a_free_descriptor_can_be_retried(disk, store):
+    exhausted = patch.object(disk, "create", side_effect=OSError(errno.EMFILE, "Too many open files"))
+    with exhausted, pytest.raises(DiskFullError, match="limit of open files"):
+        await store.put(puts([1]))
+    await store.put(puts([1]))
+    assert lost(store, [1]) == []
 
 
 async def test_recovery_and_reads_hold_a_large_body_at_most_once(tmp_path):
