@@ -3,6 +3,7 @@ apiVersion: forebay.dev/v1alpha1
 kind: Store
 metadata:
   name: main
+spec: {}
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue

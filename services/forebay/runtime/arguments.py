@@ -3,6 +3,7 @@
 import math
 import operator
 import os
+import sys
 from collections.abc import Callable
 from datetime import timedelta
 from numbers import Real
@@ -34,8 +35,11 @@ def as_seconds(name: str, value: Seconds, low: float = 0, high: float = math.inf
 
 def as_integer(name: str, value: int, low: int = 0, high: float = math.inf) -> int:
     """Return a whole number within a range. Raises `TypeError` or `ArgumentError`."""
+    given: Any = value
+    if isinstance(given, float) and (given.is_integer() or given == math.inf):  # such as 1e6 bytes, or no limit
+        given = int(min(given, sys.maxsize))
     try:
-        number = operator.index(value)
+        number = operator.index(given)
     except TypeError:
         raise TypeError(f"{name} is {value!r}: use an integer") from None
     if not low <= number <= high:

@@ -1,6 +1,7 @@
 """Messages between threads of one process: straight into the queue."""
 
 import asyncio
+import time
 
 import pytest
 
@@ -13,6 +14,7 @@ from forebay.client.router import (
     QueueLimits,
     ThreadEndedError,
 )
+from forebay.router.endpoint.handlers import TURN_SECONDS
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 
@@ -177,3 +179,19 @@ async def test_what_cannot_be_sent_is_refused_at_once(process):
         alice.send("bob", "m", fields={"n": None})
     with pytest.raises(TypeError):
         alice.send("bob", "m", "text")
+
+
+async def test_a_slow_handler_that_never_awaits_lets_the_loop_run_after_each_message(process):
+    order = []
+
+    async def handle(thread, message):
+        time.sleep(2 * TURN_SECONDS)  # noqa: ASYNC251 the point of the test
+        order.append("handled")
+        asyncio.get_running_loop().call_soon(order.append, "loop ran")
+
+    await process.thread("bob", handle)
+    alice = await process.thread("alice")
+    for _ in range(3):
+        alice.send("bob", "job")
+    await eventually(lambda: len(order) == 6)
+    assert order == ["handled", "loop ran"] * 3

@@ -2,6 +2,7 @@
 
 import math
 import pickle
+import sys
 from datetime import timedelta
 
 import pytest
@@ -18,6 +19,7 @@ from forebay.client import (
     Store,
     make_message,
 )
+from forebay.client.conduit import ConduitNodeSettings, ConduitSettings
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import OutboxSettings, Process, ProcessSettings
 from forebay.client.sync import SyncStore
@@ -43,6 +45,13 @@ def test_settings_accept_a_timedelta():
     minute = timedelta(minutes=1)
     assert PublishSettings(retry_timeout=minute, backoff=BackoffSettings(1, minute)).retry_timeout == 60
     assert ProcessSettings(shutdown_timeout=minute).shutdown_timeout == 60
+    node = ConduitNodeSettings(lease=minute, peers="udp/127.0.0.1:1", unicast=ConduitSettings(round_trip=minute))
+    assert (node.lease, node.peers, node.unicast.round_trip) == (60, ("udp/127.0.0.1:1",), 60)
+
+
+def test_a_size_may_be_a_whole_float_or_unlimited():
+    settings = PublishSettings(batch_bytes=1e6, window_bytes=math.inf)
+    assert (settings.batch_bytes, settings.window_bytes) == (1_000_000, sys.maxsize)
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
+from datetime import timedelta
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Self
@@ -272,7 +273,7 @@ class Node:
         *,
         reliable: bool | None = None,
         congestion: Congestion = Congestion.BLOCK,
-        deadline: float = inf,
+        deadline: float | timedelta = inf,
         conduit: int = 0,
         switching: bool = False,
         history: int = 0,
@@ -297,6 +298,7 @@ class Node:
             UnknownPeerError: The conduit does not exist.
             NodeClosedError: The node is not open.
         """
+        deadline = deadline.total_seconds() if isinstance(deadline, timedelta) else deadline
         self._check_open()
         number = self._runtime.participant.declare_publisher(
             resource,

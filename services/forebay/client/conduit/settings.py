@@ -7,7 +7,7 @@ from ipaddress import IPv4Address
 from typing import TYPE_CHECKING
 
 from forebay.aliases import renamed
-from forebay.conduit.core.conduits.settings import ConduitSettings
+from forebay.conduit.core.conduits.settings import ConduitSettings, convert_durations
 from forebay.conduit.core.errors import SettingError
 from forebay.conduit.transport.endpoints import parse_endpoint
 from forebay.conduit.transport.settings import TransportSettings
@@ -74,6 +74,9 @@ class ConduitNodeSettings:
         socket_octets: int = field(default=0, kw_only=True)
 
     def __post_init__(self) -> None:
+        convert_durations(self)
+        if isinstance(self.peers, str):
+            object.__setattr__(self, "peers", (self.peers,))
         for setting, text in (("listen", self.listen), ("group", self.group), ("streams", self.streams)):
             if text is not None:
                 transport = parse_endpoint(text, setting).transport

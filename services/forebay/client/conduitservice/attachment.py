@@ -20,6 +20,7 @@ from forebay.client.conduitservice.subscription import Subscription
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import NotFoundError, ServiceError
+from forebay.runtime.arguments import Seconds, as_seconds
 
 DeclaredId = pb.DeclareSelectionResponse | pb.DeclareBindingResponse
 
@@ -177,7 +178,7 @@ class Attachment:
         *,
         reliable: bool | None = None,
         congestion: "pb.Congestion | None" = None,
-        deadline: float | None = None,
+        deadline: Seconds | None = None,
         conduit: int = 0,
         switching: bool = False,
         history: int = 0,
@@ -206,7 +207,7 @@ class Attachment:
                 conduit=conduit,
                 reliable=reliable,
                 congestion=congestion,
-                deadline=None if deadline is None else _duration(deadline),
+                deadline=None if deadline is None else _duration(as_seconds("deadline", deadline)),
                 switching=switching,
                 history=history,
                 **self._resource(resource),

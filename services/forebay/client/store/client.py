@@ -92,7 +92,7 @@ def make_message(
 
 
 def _set_headers(message: pb.Message, headers: Mapping[str, str]) -> None:
-    for name, value in headers.items():
+    for name, value in dict(headers).items():
         try:
             message.headers[name] = value
         except TypeError:

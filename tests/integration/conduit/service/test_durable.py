@@ -423,3 +423,14 @@ async def test_an_unknown_format_is_left_alone_and_can_be_deleted(make_node, val
     async with press.client() as client:
         await client.delete_subscription("archive")
         assert await client.subscriptions() == []
+
+
+async def test_stop_ends_a_waiting_iteration_and_keeps_acknowledging(client, publisher):
+    await publisher.publish([b"sample"])
+    async with client.consume("archive") as consumer:
+        async for delivery in consumer:
+            asyncio.get_running_loop().call_later(0.01, consumer.stop)
+            last = delivery
+        assert await consumer.read() == []
+        await consumer.ack(last)
+    assert await backlog(client) == 0

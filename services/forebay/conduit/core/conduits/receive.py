@@ -7,7 +7,7 @@ from threading import Lock
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 from forebay.conduit.core.conduits.held_ranges import HeldRanges
-from forebay.conduit.core.conduits.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_OCTETS
+from forebay.conduit.core.conduits.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_BYTES
 from forebay.conduit.core.wire.messages import BatchData, Declare, SelectiveAck
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ RESYNC_AFTER_SYNCHS = 5
 """Consecutive SYNCHs that must contradict the receiver's state before it resynchronises."""
 RESYNC_AFTER_SECONDS = 0.5
 """Minimum time that those SYNCHs must span: longer than any datagram stays in the network."""
-DECLARE_BYTES = GROWN_WINDOW_OCTETS // DEFAULT_REORDER_SAMPLES
+DECLARE_BYTES = GROWN_WINDOW_BYTES // DEFAULT_REORDER_SAMPLES
 """Size that a DECLARE counts as in the reorder buffer."""
 
 
@@ -83,7 +83,7 @@ class ReceiveConduit:
     )
 
     def __init__(
-        self, numbers: SequenceSpace, max_held: int, round_trip: float, max_bytes: int = GROWN_WINDOW_OCTETS
+        self, numbers: SequenceSpace, max_held: int, round_trip: float, max_bytes: int = GROWN_WINDOW_BYTES
     ) -> None:
         """`max_held` and `max_bytes` limit the reorder buffer; `round_trip` is in seconds."""
         self.busy = Lock()

@@ -9,7 +9,7 @@ from forebay.conduit.core.conduits.ack_holds import AckHolds
 from forebay.conduit.core.conduits.reassembly import ReassemblyManager
 from forebay.conduit.core.conduits.receive import ReceiveConduit
 from forebay.conduit.core.conduits.sequence_space import SequenceSpace
-from forebay.conduit.core.conduits.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_OCTETS, GROWN_WINDOW_SAMPLES
+from forebay.conduit.core.conduits.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_BYTES, GROWN_WINDOW_SAMPLES
 from forebay.conduit.core.session.identity import session_incarnation
 from forebay.conduit.core.subscribers import Delivery, deliver, offer
 from forebay.conduit.core.wire.messages import (
@@ -151,7 +151,7 @@ class ReceiveManager:
 
     def _new_conduit(self, peer: Peer, number: int) -> ReceiveConduit:
         settings = self._settings.unicast
-        held, nbytes = settings.reorder_samples, max(settings.growth_limit, GROWN_WINDOW_OCTETS)
+        held, nbytes = settings.reorder_samples, max(settings.growth_limit, GROWN_WINDOW_BYTES)
         if peer.acknowledges_selectively(number) and held >= DEFAULT_REORDER_SAMPLES:
             held = GROWN_WINDOW_SAMPLES
         conduit = ReceiveConduit(

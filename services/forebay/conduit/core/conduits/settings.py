@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from dataclasses import dataclass, field, fields
+from typing import TYPE_CHECKING, Any
 
 from forebay.aliases import renamed
 from forebay.conduit.core.errors import SettingError
 
 HEADER_BYTES = 12
 """Maximum size of a sample header."""
-DEFAULT_WINDOW_OCTETS = 16384
+DEFAULT_WINDOW_BYTES = 16384
 DEFAULT_WINDOW_SAMPLES = 1600
 DEFAULT_REORDER_SAMPLES = 256
-GROWN_WINDOW_OCTETS = 4 << 20
+GROWN_WINDOW_BYTES = 4 << 20
 """Default limit of a growing window: several round trips of 10 Mbit/s and 600 ms, which repairing a loss can take."""
 GROWN_WINDOW_SAMPLES = 1 << 16
+
+
+def convert_durations(settings: Any) -> None:
+    """Replace each `timedelta` in a frozen dataclass with its seconds."""
+    for each in fields(settings):
+        if total_seconds := getattr(getattr(settings, each.name), "total_seconds", None):
+            object.__setattr__(settings, each.name, total_seconds())
 
 
 @renamed(window_octets="window_bytes", max_window_octets="max_window_bytes", synch_longest="max_synch_interval")
@@ -23,7 +30,7 @@ GROWN_WINDOW_SAMPLES = 1 << 16
 class ConduitSettings:
     """Send and receive settings of one conduit. Times are in seconds."""
 
-    window_bytes: int = DEFAULT_WINDOW_OCTETS
+    window_bytes: int = DEFAULT_WINDOW_BYTES
     """Maximum unacknowledged bytes, including sample headers. In a growing window, only unsent bytes count."""
     window_samples: int = DEFAULT_WINDOW_SAMPLES
     """Maximum unacknowledged samples of a fixed window. Must be less than half the sequence number range."""
@@ -66,10 +73,11 @@ class ConduitSettings:
         """Size in bytes to which the window may grow."""
         if self.max_window_bytes is not None:
             return self.max_window_bytes
-        small = self.window_bytes < DEFAULT_WINDOW_OCTETS or self.window_samples < DEFAULT_WINDOW_SAMPLES
-        return self.window_bytes if small else max(self.window_bytes, GROWN_WINDOW_OCTETS)
+        small = self.window_bytes < DEFAULT_WINDOW_BYTES or self.window_samples < DEFAULT_WINDOW_SAMPLES
+        return self.window_bytes if small else max(self.window_bytes, GROWN_WINDOW_BYTES)
 
     def __post_init__(self) -> None:
+        convert_durations(self)
         half = 1 << (self.number_bits - 1)
         if self.number_bits not in {7, 14, 28}:
             raise SettingError(f"number_bits is {self.number_bits}: must be 7, 14 or 28")
