@@ -1,0 +1,49 @@
+"""A few seeded workloads against Stores with little memory and disk; see `support.store.workload`."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from support.common.environment import CHECKOUT
+from support.common.prerequisites import missing
+from support.common.processes import die_with_parent
+from support.store.workload.audit import Audit
+from support.store.workload.plan import make_plan
+from support.store.workload.run import PROBE
+
+SEEDS = (19, 22, 25, 28)
+"""A full volume with retries, slow syncs with large messages, a mirror, and a kill with fan-out and dead letters."""
+
+
+def test_a_seed_repeats_its_plan():
+    assert make_plan(1) == make_plan(1)
+    assert make_plan(1).publishers != make_plan(2).publishers
+
+
+@pytest.mark.slow
+@pytest.mark.external
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_store_stays_within_its_limits_and_recovers(seed):
+    if os.geteuid():
+        missing("mounting a tmpfs needs root")
+    command = [sys.executable, "-m", "support.store.workload", str(seed), "1"]
+    result = subprocess.run(
+        command, cwd=CHECKOUT / "tests", capture_output=True, text=True, check=False, preexec_fn=die_with_parent
+    )
+    assert result.returncode == 0, result.stdout + result.stderr[-4000:]
+
+
+def test_the_audit_notices_a_lost_or_changed_message():
+    plan, request = make_plan(0), pb.PublishRequest()
+    audit = Audit(plan)
+    audit.confirm("q0", audit.fill(request, PROBE, 2))
+    audit.acknowledge(audit.receive("q0", request.messages[0]))
+    assert audit.owed() == {"q0": {1}}
+    with pytest.raises(AssertionError, match="must have 1"):
+        audit.check_status([pb.QueueStatus()])
+    request.messages[1].body = request.messages[1].body[:-1] + b"?"
+    with pytest.raises(AssertionError, match="another body"):
+        audit.receive("q0", request.messages[1])
