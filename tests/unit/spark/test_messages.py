@@ -11,6 +11,7 @@ from forebay.msgstore.disk import RealDisk
 from forebay.msgstore.queueindex import QueueIndex
 from forebay.msgstore.queuerecord import QueueEntry
 from forebay.msgstore.record import FILE_HEAD_SIZE
+from forebay.msgstore.shared_marks import share_marks
 from forebay_spark.errors import OptionError
 from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.messagefiles import DAMAGED, DELETED, INTACT, TORN, MessageFiles
@@ -218,3 +219,22 @@ def test_many_queues_share_a_few_tasks(tmp_path, monkeypatch):
     table = QueueEntries(DataDirectory(tmp_path))
     assert len(table.parts(1)) == 2
     assert sorted(row["queue"] for row in rows(table) if row["seq"] == 0) == [f"queues/{name}" for name in "abcdq"]
+
+
+def test_entries_are_read_from_compacted_levels_that_share_marks(tmp_path):
+    levels = [QueueIndex(RealDisk(tmp_path), f"data/queues/q/p{level}") for level in range(2)]
+    share_marks(levels)
+    index = levels[1]
+    index.publish([QueueEntry(seq, seq.to_bytes(16), 100, body=bytes(100)) for seq in range(50)])
+    index.deliver(range(49, 50), 2)
+    index.checkpoint()
+    index.acknowledge(range(49))
+    index.checkpoint()
+    index.publish([QueueEntry(50, bytes(16), 1, body=b"x")])
+    index.mark(b"publisher", 1)
+    levels[0].sync()
+    found = rows(QueueEntries(DataDirectory(tmp_path)))
+    for level in levels:
+        level.close()
+    assert index.stats.compactions == 1
+    assert [(row["seq"], row["deliveries"], row["damage"]) for row in found] == [(49, 2, None), (50, 0, None)]
