@@ -17,6 +17,7 @@ from pathlib import Path
 from forebay.cli.hosting.service_kind import STORE
 from forebay.msgstore import disk
 from forebay.runtime import HostSettings, Service
+from forebay.store.mirroring import disk_monitor
 from support.common import processes
 from support.common.harness import Factory
 from support.common.processes import LIBC
@@ -102,7 +103,8 @@ def _create(factory: Factory, descriptors: int, delay: Path) -> Service:
 
     most = min(descriptors, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    disk.sync_data, os.fsync = partial(delayed, disk.sync_data), partial(delayed, os.fsync)
+    disk.sync_data = disk_monitor.sync_data = partial(delayed, disk.sync_data)
+    os.fsync = partial(delayed, os.fsync)
     return factory()
 
 
