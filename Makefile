@@ -120,6 +120,10 @@ bench-store: venv ## Measure store against RabbitMQ and NATS JetStream (SCALE=10
 bench-queues: venv ## Measure a Store with 1,000 queues against one with 10
 	$(BENCH) bench.queues_bench $(ARGS)
 
+.PHONY: bench-consumers
+bench-consumers: venv ## Measure a Store with 10,000 idle consumers against one with 10
+	$(BENCH) bench.consumers_bench $(ARGS)
+
 .PHONY: bench-failover
 bench-failover: venv ## Measure handover, failover and catch-up of a Store with two mirrors and 1 GB queued
 	$(BENCH) bench.failover_bench $(ARGS)

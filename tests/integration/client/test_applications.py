@@ -58,9 +58,10 @@ async def get(port, path):
 def has_handled(process, number):
     """Return whether a signal has been delivered, and all threads are waiting again."""
     status = dict(line.split(":", 1) for line in Path(f"/proc/{process.pid}/status").read_text().splitlines())
-    states = {
-        path.read_text().rpartition(")")[2].split()[0] for path in Path(f"/proc/{process.pid}/task").glob("*/stat")
-    }
+    states = set()
+    for path in Path(f"/proc/{process.pid}/task").glob("*/stat"):
+        with suppress(OSError):  # The thread has ended.
+            states.add(path.read_text().rpartition(")")[2].split()[0])
     return not int(status["ShdPnd"], 16) >> (number - 1) & 1 and states == {"S"}
 
 

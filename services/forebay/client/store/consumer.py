@@ -1,7 +1,6 @@
 """Consumes from a queue over a stream that reconnects automatically."""
 
 import asyncio
-import math
 from collections import deque
 from collections.abc import AsyncIterator, Coroutine, Iterable
 from contextlib import suppress
@@ -17,6 +16,7 @@ from forebay.client.retrying import StreamRetry
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
+from forebay.client.store.settlement_pacer import SettlementPacer
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock, from_rpc_error
@@ -26,8 +26,6 @@ Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
 
 CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to commit the settlements and end the stream."""
-BURST_REQUESTS = 64
-"""Number of settlements that can each be sent at once after a quiet period, before batching sets in."""
 
 
 class Consumer(Closing):
@@ -82,8 +80,7 @@ class Consumer(Closing):
         """Byte credit that the current stream's deliveries have used, and that has not been restored."""
         self._sent = asyncio.Event()
         """Set when buffered settlements have been handed to gRPC or the stream ends."""
-        self._next_send = -math.inf
-        """Time from which the iterator may pause to send settlements."""
+        self._pacer = SettlementPacer(self._settings.settle_seconds)
         self._writing: asyncio.Future[None] | None = None
         self._handlers_share_loop = True
         """False if the application runs on other threads, where it cannot hold up the stream."""
@@ -119,10 +116,10 @@ class Consumer(Closing):
                 async for delivery in self:
                     yield delivery
             return
-        ready, now = self._ready, self._clock.monotonic
+        ready, now, pacer = self._ready, self._clock.monotonic, self._pacer
         while await self._wait_for_deliveries():
             yield ready.popleft()
-            while ready and not self._stopped and (now() < self._next_send or not self._settlements.buffered):
+            while ready and not self._stopped and (now() < pacer.due or not self._settlements.buffered):
                 yield ready.popleft()
 
     async def read(self) -> list[Delivery]:
@@ -213,23 +210,20 @@ class Consumer(Closing):
             await self._available.wait()
         finally:
             self._wanted.clear()
+        self._pacer.resume(self._clock.monotonic())
 
     async def _send_if_due(self) -> bool:
         """Send the buffered settlements now, since the next handler may block the loop. Return whether it waited."""
         if self._writing is None or self._writing.done() or self._ending or not self._handlers_share_loop:
             return False
-        if self._clock.monotonic() < self._next_send:
+        if (began := self._clock.monotonic()) < self._pacer.due:
             return False
         self._sent.clear()
         self._due.set()
         await self._sent.wait()
+        now = self._clock.monotonic()
+        self._pacer.paused(now - began, now)
         return True
-
-    def _note_request(self) -> None:
-        """Charge a request to a token bucket, so that `_send_if_due` does not break up the batches of fast handlers."""
-        now, interval = self._clock.monotonic(), self._settings.settle_seconds
-        self._next_send = min(max(self._next_send, now - BURST_REQUESTS * interval), now) + interval
-        self._sent.set()
 
     def flush(self) -> Coroutine[Any, Any, bool]:
         """Wait until all settlements so far are durable, so that only requeued messages can be delivered again.
@@ -361,7 +355,8 @@ class Consumer(Closing):
             await self._due.wait()
             self._due.clear()
             if not self._ending and (request := settlements.take()):
-                self._note_request()
+                self._pacer.sent(sum(run.count for run in request.settlements), self._clock.monotonic())
+                self._sent.set()
                 await call.write(request)
         last = settlements.take() or pb.ConsumeRequest()
         if not start.no_ack:
