@@ -31,7 +31,10 @@ def close_connections(port: int, peers: Collection[str]) -> None:
     Blocks for a time that grows with the number of open files.
     """
     wanted = {unquote(peer).partition(":")[2] for peer in peers}
-    for name in os.listdir("/proc/self/fd"):
+    names: list[str] = []
+    with suppress(OSError):  # without a free descriptor; the next attempt may have one
+        names = os.listdir("/proc/self/fd")
+    for name in names:
         with suppress(OSError):
             # Closing any descriptor of a file would release the process's locks on it, so only sockets are duplicated.
             if os.readlink(f"/proc/self/fd/{name}").startswith("socket:"):

@@ -3,8 +3,10 @@
 import ctypes
 import gc
 import mmap
+import os
 import time
 from enum import IntEnum
+from functools import cache
 
 BASE_BYTES = 64 << 20
 """Memory set aside for the interpreter and the libraries."""
@@ -37,9 +39,14 @@ def headroom(limit: int) -> int:
 
 def resident_bytes() -> int:
     """Return the resident memory of this process, without the file pages that the kernel can reclaim."""
-    with open("/proc/self/statm", "rb", buffering=0) as file:
-        _, resident, shared, *_ = file.read(200).split()
+    _, resident, shared, *_ = os.pread(_statm(os.getpid()), 200, 0).split()
     return (int(resident) - int(shared)) * mmap.PAGESIZE
+
+
+@cache
+def _statm(pid: int) -> int:
+    """Keep the file open, so that measuring works when descriptors have run out. A fork gets its own."""
+    return os.open("/proc/self/statm", os.O_RDONLY)
 
 
 class ProcessMemory:

@@ -1,0 +1,46 @@
+"""The pressure levels of a process's memory."""
+
+import errno
+import os
+
+import pytest
+
+from forebay.runtime import memory
+from forebay.runtime.memory import BASE_BYTES, Pressure, ProcessMemory, resident_bytes
+
+MIB = 1 << 20
+
+
+def pressure_at(monkeypatch, used_mib, expected_mib=0):
+    monkeypatch.setattr(memory, "resident_bytes", lambda: BASE_BYTES + used_mib * MIB)
+    process = ProcessMemory()
+    process.limit = BASE_BYTES + 100 * MIB
+    process.expect(expected_mib * MIB)
+    return process.pressure()
+
+
+@pytest.mark.parametrize(
+    ("used", "expected", "level"),
+    [
+        (69, 0, Pressure.NORMAL),
+        (71, 0, Pressure.HIGH),
+        (86, 0, Pressure.CRITICAL),
+        (50, 8, Pressure.HIGH),
+        (30, 1000, Pressure.NORMAL),
+    ],
+)
+def test_pressure_follows_the_headroom_in_use_and_the_largest_recent_data(monkeypatch, used, expected, level):
+    assert pressure_at(monkeypatch, used, expected) is level
+
+
+def test_a_process_without_a_limit_has_no_pressure():
+    assert ProcessMemory().pressure() is Pressure.NORMAL
+
+
+def test_measuring_needs_no_free_descriptor(monkeypatch):
+    def exhausted(*_):
+        raise OSError(errno.EMFILE, "Too many open files")
+
+    resident_bytes()
+    monkeypatch.setattr(os, "open", exhausted)
+    assert resident_bytes() > MIB
