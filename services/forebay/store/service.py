@@ -196,7 +196,7 @@ class StoreService(BaseService[Store, Selection]):
 
     def quiesce(self) -> None:
         """Stop accepting work, and end streams once their pending responses have been sent."""
-        self._minimum.ended = True
+        self._minimum.end()
         self._servicer.end()
         self._backups.end()
         if self._pod and self._election and not self._handover:

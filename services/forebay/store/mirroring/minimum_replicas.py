@@ -42,6 +42,11 @@ class MinimumReplicas:
         self._minimum = minimum
         self._evaluate()
 
+    def end(self) -> None:
+        """End the streams that wait for held confirms."""
+        self.ended = True
+        self.on_change()
+
     def count(self, in_sync: int) -> None:
         """Set the number of replicas that hold every commit, including the primary."""
         if in_sync != self._in_sync:
@@ -98,6 +103,13 @@ class GuardedHub:
         session = _GuardedPublisher(self._hub.publisher(name), self._minimum, self._publishers)
         self._publishers[session] = None
         return session
+
+    async def last_number(self, publisher: str) -> int | None:
+        """See `QueueHub`. The publisher will not send that message again, so the answer counts as a confirm."""
+        number = await self._hub.last_number(publisher)
+        if number is not None and (problem := self._minimum.problem):
+            raise UnavailableError(problem, reason="TOO_FEW_REPLICAS", retry_after=1.0)
+        return number
 
     def snapshot(self) -> StoreSnapshot:
         """See `QueueHub`."""

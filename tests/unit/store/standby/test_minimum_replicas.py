@@ -6,7 +6,7 @@ import re
 import pytest
 
 from forebay.runtime.errors import UnavailableError
-from support.store.hub import Source, message
+from support.store.hub import DUPLICATE, Source, message
 from support.store.simulation.world import scenario
 
 
@@ -46,6 +46,25 @@ async def test_below_the_minimum_nothing_is_confirmed_and_consumers_continue(wor
 
 
 @scenario
+async def test_neither_a_duplicate_nor_the_last_number_vouches_for_a_single_copy(world):
+    primary = world.primary
+    mirrors, _ = await lose_mirrors(world)
+    Source(primary.hub, "meter", 1).send([message("plain", b"x")])
+    await asyncio.sleep(1)
+    again = Source(primary.hub, "meter", 1)
+    again.send([message("plain", b"x")])
+    await asyncio.sleep(1)
+    assert not again.look()
+    with pytest.raises(UnavailableError, match="only 1 of the 2 required replicas"):
+        await primary.hub.last_number("meter")
+    assert await primary.hub.last_number("unknown") is None
+    mirrors[0].start()
+    await world.until(again.look)
+    assert again.look() == [DUPLICATE]
+    assert await primary.hub.last_number("meter") == 1
+
+
+@scenario
 async def test_lowering_the_minimum_releases_the_confirms(world):
     _, publishing = await lose_mirrors(world)
     await require(world, 1)
@@ -58,7 +77,10 @@ async def test_held_confirms_do_not_delay_a_shutdown(world):
     await lose_mirrors(world)
     source = Source(world.primary.hub)
     source.send([message("plain", b"x")])
+    await asyncio.sleep(1)
+    source.news.clear()
     world.primary.context.run(world.primary.service.quiesce)
+    assert source.news.is_set(), "a stream whose client has finished sending has no other reason to wake"
     with pytest.raises(UnavailableError, match="republish"):
         source.look()
 
