@@ -6,6 +6,7 @@ from forebay.msgstore import MessageStore, Put, QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.mirroring import changes, steps
 from forebay.store.mirroring.insync import InSyncSet
+from forebay.store.mirroring.local_write import LocalWrite
 
 
 class Followers:
@@ -23,6 +24,8 @@ class Followers:
         self.catch_up_bytes = 0
         self.restarts = 0
         """Number of times that a queue was reopened after possibly losing changes that mirrors have."""
+        self.local_write: LocalWrite | None = None
+        """The commit that the primary is writing to its own disk."""
         self._bodies = bodies
         self._running: set[str] = set()
         self._writing: Sequence[Put] = ()
@@ -54,10 +57,11 @@ class Followers:
         if self.pending or puts:
             self.in_sync.broadcast(steps.Step(contents=self._writing, changes=self.pending))
             self.pending.clear()
+        self.local_write = LocalWrite(self.in_sync.position.step)
 
     async def commit(self) -> None:
         """Return when every in-sync mirror has stored what was sent."""
-        self._writing = ()
+        self._writing, self.local_write = (), None
         await self.in_sync.commit()
 
     async def replicate_catalog(self, content: bytes) -> None:

@@ -52,14 +52,24 @@ class Primary:
         raise DeposedError("the primary's data is damaged, so a mirror takes over and repairs it")
 
     async def _watch_disk(self) -> None:
-        while not (self._volume.disk.failing and await self._has_faster_successor()):
+        while not (self._failing_seconds() and await self._has_faster_successor()):
             await self._clock.sleep(HEARTBEAT_SECONDS)
+            if write := self.followers.local_write:
+                write.tick(HEARTBEAT_SECONDS, self.in_sync.links.values())
         await self.in_sync.hand_over()
         raise DeposedError("the primary's disk is stalled or very slow, so a mirror takes over")
 
+    def _failing_seconds(self) -> float:
+        """Return the duration of the sync or commit that calls for a handover, or 0."""
+        disk, write = self._volume.disk, self.followers.local_write
+        if disk.failing:
+            return disk.worst_seconds
+        return write.seconds if write and write.hangs(disk) else 0.0
+
     async def _has_faster_successor(self) -> bool:
-        lease, disk = self._cluster.lease, self._volume.disk
+        lease = self._cluster.lease
         mirrors = await asyncio.gather(
             *(self._cluster.replica(name, MEMBER_SECONDS) for name in lease.record.members[1:])
         )
-        return disk.failing and has_faster_successor(lease.record, list(filter(None, mirrors)), disk.worst_seconds)
+        seconds = self._failing_seconds()
+        return seconds > 0 and has_faster_successor(lease.record, list(filter(None, mirrors)), seconds)

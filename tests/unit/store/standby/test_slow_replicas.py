@@ -47,6 +47,60 @@ async def test_a_stalled_primary_hands_over_and_is_not_elected_again(world, busy
     await world.check_messages()
 
 
+def delay_index_writes(process, seconds):
+    """Delay the primary's own writes, but not its test syncs."""
+    committer = process.hub._committer
+    write = committer._write
+
+    async def delayed(batches):
+        await asyncio.sleep(seconds)
+        return await write(batches)
+
+    committer._write = delayed
+
+
+@scenario
+async def test_a_primary_whose_commit_hangs_on_a_working_disk_hands_over(world):
+    assert await world.publish("both", 20)
+    old, began = world.primary, world.loop.now
+    delay_index_writes(old, 1000)
+    world.publish("plain")
+    await replaced(world, old)
+    assert world.loop.now - began < 15
+    await world.check_replicas()
+    await world.check_messages()
+
+
+@pytest.mark.parametrize(("own", "mirrors"), [(8, 0), (15, 1)])
+@scenario
+async def test_a_primary_keeps_its_role_while_long_commits_finish(world, own, mirrors):
+    before = epoch(world)
+    delay_index_writes(world.primary, own)
+    for node in world.mirrors():
+        node.set_disk(seconds=mirrors)
+    for _ in range(3):
+        assert await world.publish("both", size=5000)
+    assert epoch(world) == before
+
+
+@pytest.mark.parametrize("seconds", [3, 60])
+@scenario
+async def test_a_pause_of_all_pods_is_not_a_stall(world, seconds):
+    processes, before = [node.process for node in world.nodes.values()], epoch(world)
+    publishing = world.publish("plain")
+    await asyncio.sleep(0.001)
+    for process in processes:
+        process.paused = []
+    await asyncio.sleep(seconds)
+    for process in processes:
+        world.loop.resume(process)
+    for _ in range(100):
+        await asyncio.sleep(0.1)
+        assert not {reason for _, reason in world.problems()} & {"DiskSlow", "DiskStalled", "MirrorSlow"}
+    assert await publishing
+    assert epoch(world) == before
+
+
 @scenario
 async def test_a_stalled_primary_hands_over_to_the_only_working_mirror(world):
     old, (stalled, working), began = world.primary, world.mirrors(), world.loop.now
