@@ -15,10 +15,12 @@ from forebay.runtime.errors import UnavailableError
 from forebay.runtime.handlers import LOCAL, Context, Handler, shape_of
 from forebay.runtime.interceptor import REQUEST_ID
 from forebay.runtime.status import DETAILS_KEY
+from forebay.store.standby.delivery_relay import DeliveryRelay
 from forebay.store.standby.publish_relay import Box, PublishRelay
 
 SERVICES = ("forebay.store.v1.StoreService", "forebay.lifecycle.v1.LifecycleService", "forebay.backup.v1.BackupService")
 PUBLISH = f"/{SERVICES[0]}/Publish"
+CONSUME = f"/{SERVICES[0]}/Consume"
 WAIT_SECONDS = 10.0
 """Time that a call waits for a primary to be elected."""
 LOCAL_WAIT_SECONDS = 2.0
@@ -56,6 +58,7 @@ class Forwarder:
         self.primary = ""
         """The pod that calls go to; this pod's own name while it is being promoted."""
         self.publishers = PublishRelay()
+        self._deliveries = DeliveryRelay()
         self._name = name
         self._connect = connect
         self._target = ""
@@ -138,7 +141,8 @@ class Forwarder:
             relay = self.publishers.relay(request, call, shed) if method == PUBLISH else nullcontext()
             with relay, raise_if_interrupted(lambda: interruption()):
                 async for response in call:
-                    yield _unbox(response)
+                    with self._deliveries.sending(response) if method == CONSUME else nullcontext():
+                        yield _unbox(response)
         except AioRpcError as error:
             await _abort(context, error)
         finally:
