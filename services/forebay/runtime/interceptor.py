@@ -4,7 +4,7 @@ import asyncio
 import re
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import ExitStack, asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 
@@ -82,7 +82,8 @@ class CallGuard:
             except AbortError:
                 raise
             except Exception as error:  # noqa: BLE001 unexpected errors must not reach the client
-                await context.abort_with_status(as_status(to_service_error(error), request_id))
+                with suppress(grpc.aio.InternalError):  # the connection has closed, so there is no recipient
+                    await context.abort_with_status(as_status(to_service_error(error), request_id))
 
     def authorize(self, call: OpenCall) -> None:
         """Raise a `ServiceError` unless the caller's certificate is still valid and the access rules allow the call."""

@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
 ADMINISTRATIVE = (
     HEALTH,
-    REFLECTION,
     CONFIG,
     "forebay.backup.v1.BackupService",
     "forebay.lifecycle.v1.LifecycleService",
@@ -39,6 +38,8 @@ class CallKind(Enum):
     STREAM = "streams"
     UNARY = "unary calls"
     ADMINISTRATIVE = "administrative calls"
+    WATCH = "health and reflection streams"
+    """Every client may open these, and some libraries do so for each connection."""
 
 
 @dataclass(slots=True, eq=False)
@@ -119,7 +120,10 @@ class OpenCalls:
     def admit(self, call: OpenCall, *, streaming: bool) -> Iterator[None]:
         """Count a call against its limit for the duration of the block. Raises `ResourceExhaustedError` above it."""
         kind = CallKind.STREAM if streaming else CallKind.UNARY
-        if call.method in self._administrative or call.method.partition("/")[0] in self._administrative:
+        service = call.method.partition("/")[0]
+        if streaming and service in (HEALTH, REFLECTION):
+            kind = CallKind.WATCH
+        elif call.method in self._administrative or service in self._administrative:
             kind = CallKind.ADMINISTRATIVE
         self._check(kind, call.peer)
         self._counts[kind] += 1
@@ -134,7 +138,8 @@ class OpenCalls:
 
     def _check(self, kind: CallKind, peer: str) -> None:
         if kind is not CallKind.STREAM:
-            limit = self._limit if kind is CallKind.UNARY else MAX_ADMINISTRATIVE_CALLS
+            limit = MAX_ADMINISTRATIVE_CALLS if kind is CallKind.ADMINISTRATIVE else self._limit
+            limit = self.stream_limit if kind is CallKind.WATCH else limit
             if self._counts[kind] >= limit:
                 raise _exhausted("TOO_MANY_CALLS", limit, f"{kind.value}: make fewer at a time")
         elif self._counts[kind] >= (limit := self.stream_limit):

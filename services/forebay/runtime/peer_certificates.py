@@ -6,7 +6,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.runtime.errors import UnauthenticatedError, UnavailableError
+from forebay.runtime.errors import UnavailableError
 
 if TYPE_CHECKING:  # only a service with TLS loads cryptography
     from cryptography.x509 import Certificate
@@ -54,13 +54,13 @@ class CertificateChecker:
         return False
 
     def check(self, certificate: PeerCertificate) -> None:
-        """Raise `UnavailableError` for an expired certificate, and `UnauthenticatedError` for a distrusted one."""
+        """Raise `UnavailableError` for an expired or distrusted certificate: the client may already have a new one."""
         if certificate.expires < time.time():
             problem = "the client certificate has expired: reconnect with a renewed one"
             raise UnavailableError(problem, reason="CERTIFICATE_EXPIRED", retry_after=1.0)
         if self._removed and self._distrusted(certificate.chain):
             problem = "the CA of the client certificate is no longer trusted: reconnect with a new certificate"
-            raise UnauthenticatedError(problem, reason="CERTIFICATE_UNTRUSTED")
+            raise UnavailableError(problem, reason="CERTIFICATE_UNTRUSTED", retry_after=1.0)
 
     def _is_distrusted(self, chain: "tuple[Certificate, ...]") -> bool:
         return _issued_by_any(chain, self._removed) and not _issued_by_any(chain, self._trusted)

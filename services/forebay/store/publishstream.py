@@ -103,6 +103,10 @@ class PublishStream:
 
     async def _read_one(self, requests: AsyncIterator[PublishBatch], previous: int | None) -> int | None:
         """Publish the next request and return its size, or None at the end. No request outlives this call."""
+        # Before the read: a client that does not read its confirms must not occupy the budget of all publishers.
+        while self._submitted - self._written >= MAX_UNCONFIRMED:
+            self._has_capacity.clear()
+            await self._has_capacity.wait()
         request = None
         try:
             await self._intake.begin_read(self, previous, self._shed)
@@ -122,11 +126,7 @@ class PublishStream:
 
     @property
     def _has_capacity_now(self) -> bool:
-        return not (
-            self._blocked
-            or self._submitted - self._written >= MAX_UNCONFIRMED
-            or self._session.unconfirmed_bytes >= MAX_UNCONFIRMED_BYTES
-        )
+        return not self._blocked and self._session.unconfirmed_bytes < MAX_UNCONFIRMED_BYTES
 
     async def _wait_for_capacity(self, size: int) -> None:
         self._intake.park(self, size, self._shed)

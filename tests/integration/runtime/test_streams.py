@@ -104,6 +104,16 @@ async def test_unary_calls_have_their_own_limit_which_spares_administration(serv
         slow.cancel()
 
 
+async def test_health_streams_do_not_use_up_the_administrative_calls(service, monkeypatch):
+    monkeypatch.setattr(open_calls, "MAX_ADMINISTRATIVE_CALLS", 1)
+    async with hosted(service) as running, connected(running) as client:
+        health = HealthStub(client.channel.get())
+        watch = health.Watch(HealthCheckRequest())
+        await watch.read()
+        assert (await health.Check(HealthCheckRequest())).status == 1
+        watch.cancel()
+
+
 async def test_streams_leave_connections_for_other_calls_and_refused_clients_are_disconnected(service, monkeypatch):
     monkeypatch.setattr(host, "connection_limit", lambda: 1000)
     monkeypatch.setattr(open_calls, "STREAM_CONNECTIONS", 0.001)
@@ -201,7 +211,8 @@ async def test_removing_a_ca_ends_the_streams_of_its_clients_only(service, autho
     ):
         chats = await open_chat(first), await open_chat(second)
         install("server", authority, authority.pem, LOCALHOST)
-        assert (await failure(chats[1].read())).reason == "CERTIFICATE_UNTRUSTED"
+        error = await failure(chats[1].read())
+        assert (error.code, error.reason) == (grpc.StatusCode.UNAVAILABLE, "CERTIFICATE_UNTRUSTED")
         assert (await failure(second.call(b"hello"))).reason == "CERTIFICATE_UNTRUSTED"
         assert await echo(chats[0]) == b"hello"
         chats[0].cancel()

@@ -248,3 +248,17 @@ async def test_memory_pressure_ends_only_the_streams_that_may_hold_much(session,
         assert reader.task.exception().reason == "MEMORY_EXHAUSTED"
     assert session.batches == []
     reader.task.cancel()
+
+
+async def test_a_client_that_does_not_read_its_confirms_leaves_the_intake_to_others(session, requests, monkeypatch):
+    monkeypatch.setattr(publishstream, "MAX_UNCONFIRMED", 1)
+    intake, other = Intake(1000, 1000), Session()
+    stuck = Reader(PublishStream(session, "", intake).run(requests))
+    for first in (1, 2):
+        requests.send(batch(first, body=bytes(2000)))
+    await settle()
+    served = Reader(PublishStream(other, "", intake).run(Requests(batch(1))))
+    await settle()
+    assert (session.batches, other.batches) == ([(1, 1)], [(1, 1)])
+    stuck.task.cancel()
+    served.task.cancel()

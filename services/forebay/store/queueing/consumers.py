@@ -124,6 +124,8 @@ class ConsumerSet:
         self._heap: list[tuple[int, int, Consumer]] = []
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
+        self.removing: dict[Consumer, None] = {}
+        """Consumers with `no_ack` whose batch has not been sent, mostly because of its commit. They soon take more."""
 
     def __len__(self) -> int:
         return len(self._all)
@@ -150,6 +152,7 @@ class ConsumerSet:
     def remove(self, consumer: Consumer) -> None:
         """Remove a consumer. If it was the single active consumer, the next one takes over."""
         self._all.pop(consumer, None)
+        self.removing.pop(consumer, None)
         self.served(consumer)
         self._set_active(consumer, False)
         if self._all and not self._active:
@@ -167,6 +170,7 @@ class ConsumerSet:
     def want(self, consumer: Consumer) -> None:
         """Mark a consumer as waiting for its next batch."""
         if consumer in self._all and consumer not in self._waiting:
+            self.removing.pop(consumer, None)
             self._waiting[consumer] = next(self._order)
         self.refresh(consumer)
 
@@ -196,7 +200,8 @@ class ConsumerSet:
 
     def demand(self, enough: int) -> int:
         """Return the number of deliveries that the waiting consumers can accept now, or at least `enough`."""
-        return sum(consumer.capacity for consumer in islice(self._able, enough))
+        soon = sum(min(each.credit, each.turns * MAX_BATCH_MESSAGES) for each in islice(self.removing, enough))
+        return soon + sum(consumer.capacity for consumer in islice(self._able, enough))
 
     def _set_active(self, consumer: Consumer, active: bool) -> None:
         if consumer.active == active:

@@ -11,7 +11,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.responsesize import exceeds_receive_limit
 from forebay.store.backing.run import Run, spans_of, total
-from forebay.store.queueing import deadletters
+from forebay.store.queueing import deadletters, limits
 from forebay.store.queueing.consumers import Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.queuecore import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
@@ -108,13 +108,16 @@ class DeliveryDispatcher:
         if self._mostly_waiting:
             waiting = "messages wait for their redelivery delay or their dead-letter target, so no others are delivered"
             return f"{self.redelivery.delayed + self._core.dead_lettering} {waiting}: fix their cause, {remedy}"
-        unacked = "messages are unacknowledged, so each consumer gets one at a time"
+        unacked = "messages are held, so each consumer gets one at a time"
         return f"{self._core.backing.unacked} {unacked}: lower the consumers' prefetch, {remedy}"
 
     @property
     def _mostly_waiting(self) -> bool:
         """Whether most held messages are with no consumer, so that even one delivery at a time would add to them."""
-        return 2 * (self.redelivery.delayed + self._core.dead_lettering) > self._core.backing.unacked
+        core = self._core
+        # A queue that refuses messages may be what the dead letters of another wait for, and the reverse.
+        refuses = core.spec.overflow != "drop-head" and limits.has_limit(core.spec)
+        return 2 * (self.redelivery.delayed + (0 if refuses else core.dead_lettering)) > core.backing.unacked
 
     def serve(self, *, has_turn: bool = False) -> None:
         """Dispatch ready messages to the waiting consumers. With `has_turn`, one batch does not wait for the budget."""
@@ -176,6 +179,7 @@ class DeliveryDispatcher:
             counters.acked += count
             core.ack(consumer.outstanding.take_all())
             consumer.removing = True
+            self.consumers.removing[consumer] = None
             core.wait(RemovalWaiter(consumer))
         else:
             core.grew(MESSAGE_OVERHEAD * count + RUN_OVERHEAD * len(runs))

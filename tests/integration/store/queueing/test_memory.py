@@ -12,7 +12,7 @@ from forebay.store.queueing import hub, memory
 from forebay.store.queueing.memory_shares import MemoryShares
 from forebay.store.queueing.storage import CountedBodies
 from support.common.fakeclock import settle
-from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, REQUEUE, Source, Tap, message, queue
+from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, REJECT, REQUEUE, Source, Tap, message, queue
 
 SMALLEST = StoreSpec.model_validate({"memory": {"limit": "128MiB"}, "storage": {"freeLimit": "64MiB"}})
 SHARES = MemoryShares.of(SMALLEST)
@@ -196,3 +196,20 @@ async def test_a_process_near_its_limit_pages_out_and_blocks_publishers_while_co
     small.process.level = Pressure.NORMAL
     await small.pass_time(hub.TICK_SECONDS)
     assert small.hub.blocked == ""
+
+
+@pytest.mark.usefixtures("_costly_messages")
+async def test_full_queues_that_dead_letter_to_each_other_keep_delivering_when_limited(small):
+    full = {"max_length": 20, "overflow": "reject-publish"}
+    await small.open(queue("a", dead_letter_address="b", **full), queue("b", dead_letter_address="a", **full))
+    consumers = {name: Tap(small.hub, name, credit=20) for name in "ab"}
+    for name, consumer in consumers.items():
+        await small.publish(name, *[b"rejected"] * 20)
+        await consumer.deliveries(20)
+        await small.publish(name, *[b"ready"] * 20)
+    for consumer in consumers.values():
+        consumer.settle(1, 20, REJECT)
+    await small.pass_time(2 * hub.TICK_SECONDS)
+    assert small.status("a").delivery_problem
+    consumers["a"].session.allow(1)
+    assert (await consumers["a"].bodies(21))[-1] == b"ready"

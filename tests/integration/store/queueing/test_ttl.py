@@ -166,3 +166,13 @@ async def test_the_clock_of_the_machine_may_be_set(timed, jump):
     timed.clock.set_wall(timed.clock.wall() + jump)
     await timed.pass_time(70)
     assert timed.status("q").ready == (1 if jump < 0 else 0)
+
+
+async def test_a_ttl_of_zero_reaches_a_no_ack_consumer_whose_last_batch_awaits_its_commit(queues):
+    await queues.open(queue("q", ttl_ms=0))
+    consumer = Tap(queues.hub, "q", no_ack=True)
+    await queues.publish("q", b"first")
+    await queues.until(lambda: queues.status("q").counters.acked == 1)
+    await queues.publish("q", b"second")
+    assert queues.status("q").counters.expired == 0
+    assert await consumer.bodies(2) == [b"first", b"second"]
