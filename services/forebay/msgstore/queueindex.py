@@ -12,7 +12,7 @@ been deleted.
 
 import errno
 import logging
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from threading import Lock
 from time import perf_counter
@@ -32,6 +32,7 @@ from forebay.msgstore.journal import (
     JournalBuffer,
     JournalChange,
     JournalPosition,
+    Removals,
     Urgent,
     coalesce,
 )
@@ -89,6 +90,7 @@ class QueueIndex:
     `checkpoint`, `read`, `references`, `close` and `erase` block, and may run concurrently on other threads. Raises
     `FormatError` for files in a newer format. Indexes that share `journals` share a limit of open files, and those that
     share `usage` are counted together. `reserve` provides the space for acknowledgements on a full disk.
+    `postponed` returns the IDs of the bodies that wait for disk space; an entry that refers to one is not written.
     """
 
     def __init__(
@@ -99,6 +101,7 @@ class QueueIndex:
         *,
         usage: IndexUsage | None = None,
         reserve: Reserve | None = None,
+        postponed: Callable[[], Collection[bytes]] = tuple,
     ) -> None:
         begun = perf_counter()
         self.report = RecoveryReport()
@@ -108,6 +111,7 @@ class QueueIndex:
         """Set if this is one of a queue's priority levels."""
         self._usage = usage or IndexUsage()
         self._reserve = reserve or Reserve()
+        self._postponed = postponed
         self._files = self._reserve.retry(lambda: IndexDirectory(disk, folder))
         self._codec = self._files.codec
         self._table = SegmentTable()
@@ -368,6 +372,8 @@ class QueueIndex:
             carried = None
         if not (changes or copies or carried):
             return
+        if (postponed := self._postponed()) and any(id in postponed for batch in entries for id in batch.ids):
+            raise self._health.translate_error(OSError(errno.ENOSPC, "the bodies of new messages do not fit"))
         buffers = self._carried_records(carried) if carried else []
         if boundary := bool(entries) and self._unmarked_bytes >= MAX_UNMARKED_BYTES:
             buffers.append(encode_empty(self._codec, BOUNDARY))
@@ -573,6 +579,9 @@ class QueueIndex:
             if changed and self._journals.may_checkpoint_on_close():
                 with suppress(DiskFullError):
                     self.checkpoint()
+        except DiskFullError:
+            self.write_level(Removals(*self.taken), sync=True)
+            raise
         finally:
             self._close_journal()
 

@@ -1,6 +1,7 @@
 """A priority queue built from one backing queue per priority level."""
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
 from itertools import groupby
 from math import inf
 from typing import TypeVar
@@ -322,8 +323,9 @@ class PriorityQueue:
 
     def close(self) -> None:
         """See `BackingQueue`."""
-        for queue in reversed(self._levels):  # level 0 has the marks of the others
-            queue.close()
+        with ExitStack() as stack:
+            for queue in self._levels:  # level 0 closes last, because it has the marks of the others
+                stack.callback(queue.close)
 
     def erase(self) -> None:
         """See `BackingQueue`."""

@@ -194,7 +194,7 @@ class GroupCommitter:
         self._retry: asyncio.Task[None] | None = None
         self._retry_due = False
         self._checkpoints_from = -inf
-        """The time before which no checkpoint starts, because one has not fitted."""
+        """The time before which no checkpoint starts, because the disk is full."""
         self._clock = clock
         self.policy = policy
         self.on_full: Callable[[str], None] = lambda _: None
@@ -233,7 +233,7 @@ class GroupCommitter:
         self._work.set()
 
     async def barrier(self) -> None:
-        """Wait until all earlier changes are committed."""
+        """Wait until all earlier changes are committed, except those that a full disk postpones."""
         future = asyncio.get_running_loop().create_future()
         self._waiting.append(future)
         self._work.set()
@@ -296,9 +296,6 @@ class GroupCommitter:
         for settle in settled:
             settle()
         self._finish_commit([participant for participant, _ in batches], failed)
-        if self._published.waiting or self._letters.waiting:
-            self._waiting[:0] = waiting
-            return
         for future in waiting:
             if not future.done():
                 future.set_result(None)
@@ -450,6 +447,8 @@ class GroupCommitter:
         except Exception as error:  # noqa: BLE001 - the queue reports it
             participant.crash(error)
         finally:
+            if participant in self._postponed:  # its unwritten changes can keep a checkpoint due
+                self._checkpoints_from = self._clock.monotonic() + RETRY_SECONDS
             del self._checkpoints[participant]
             self.add(participant)
 

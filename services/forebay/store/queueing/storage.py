@@ -56,9 +56,10 @@ class StoredQueue(NamedTuple):
 
     @classmethod
     def of(cls, queues: Sequence[BackingQueue], max_priority: int) -> "StoredQueue":
-        """Add up the parts of one queue."""
+        """Add up the parts of one queue, priority 0 first."""
         messages = sum(len(queue) + queue.unacked for queue in queues)
-        claimed = any(name.startswith(OWNER_MARK) for queue in queues for name in queue.marks())
+        # Other levels than the first may still have the marks that an earlier release wrote to them.
+        claimed = any(name.startswith(OWNER_MARK) for queue in queues[:1] for name in queue.marks())
         return cls(messages, sum(queue.octets + queue.unacked_octets for queue in queues), max_priority, claimed)
 
 
@@ -141,7 +142,9 @@ class Storage:
         def open_index(disk: Disk, directory: str) -> QueueIndex:
             if directory in preloaded:
                 return preloaded.pop(directory)
-            return QueueIndex(disk, directory, journals, usage=usage, reserve=spare)
+            return QueueIndex(
+                disk, directory, journals, usage=usage, reserve=spare, postponed=lambda: persistent.postponed
+            )
 
         site = Site(disk, "", bodies, transient, clock, checked, open_index)
         reclaimer = Reclaimer(disk, (persistent, transient), usage, spare)

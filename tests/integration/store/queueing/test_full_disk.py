@@ -1,5 +1,7 @@
 """A Store whose disk is completely full is drained through ordinary consumption, dead-lettering or a purge."""
 
+import asyncio
+
 import pytest
 
 from forebay.msgstore import reclaimer
@@ -105,3 +107,34 @@ async def test_the_status_counts_embedded_bodies_and_their_garbage(queues):
     status = store_status(queues.hub.snapshot())
     assert status.index_bytes == queues.disk.used() > 20 * EMBEDDED
     assert 2 * EMBEDDED < status.garbage_bytes < 3 * EMBEDDED
+
+
+@pytest.mark.parametrize("max_priority", [0, 3])
+async def test_a_shutdown_neither_awaits_nor_records_a_message_whose_body_does_not_fit(queues, max_priority):
+    await queues.open(queue("q", max_priority=max_priority))
+    await queues.publish("q", b"first", b"second")
+    queues.disk.limit = queues.disk.used() + 500_000
+    large = message("q", bytes(1_000_000), priority=max_priority)
+    Source(queues.hub, "publisher").send([large])
+    await queues.until(lambda: queues.hub.blocked.startswith("DISK"))
+    await queues.hub.get("q", 1)
+    await asyncio.wait_for(queues.close(), 30)
+    queues.disk.limit += 100 << 20
+    await queues.open(*queues.specs)
+    source = Source(queues.hub, "publisher")
+    source.send([large])
+    assert await source.outcomes(1) == [CONFIRMED]
+    assert (sorted(await queues.contents("q")), queues.problems()) == ([large.body, b"second"], set())
+
+
+async def test_postponed_messages_do_not_cause_one_checkpoint_after_another(queues, monkeypatch):
+    monkeypatch.setattr(group_committer, "RETRY_SECONDS", 1000)
+    monkeypatch.setattr("forebay.msgstore.queueindex.JOURNAL_LIMIT", 10)
+    await queues.open(queue("q"), queue("other"))
+    await queues.publish("other", *[b"x"] * 50)
+    queues.disk.limit = queues.disk.used() + 100_000
+    Source(queues.hub).send([message("q", bytes(STORED))] * 20)
+    await queues.until(lambda: queues.hub.blocked.startswith("DISK"))
+    for _ in range(50):
+        await queues.hub.get("other", 1)
+    assert queues.disk.names("queues/uid-q") in (["0000000000.journal"], ["0000000001.journal"])

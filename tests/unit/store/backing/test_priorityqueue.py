@@ -2,14 +2,16 @@
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
+from forebay.msgstore import DiskFullError
 from forebay.msgstore.queuerecord import ranges
-from forebay.store.backing.priorityqueue import RANK
+from forebay.store.backing.priorityqueue import RANK, PriorityQueue
 from forebay.store.backing.registry import Site, open_queue
 from forebay.store.backing.run import Span, spans_of
 from forebay.store.errors import UnknownSpanError
@@ -45,6 +47,14 @@ async def test_highest_goes_first_and_the_oldest_of_its_level(stores, queue):
     arrivals = leveled(stores, 0, 2, 1, 2, 0)
     publish(queue, arrivals)
     assert contents(await fetch(queue, 5)) == [arrivals[at].content for at in (1, 3, 2, 0, 4)]
+
+
+def test_all_levels_are_closed_even_if_one_fails():
+    levels = [Mock() for _ in range(3)]
+    levels[1].close.side_effect = DiskFullError("disk full")
+    with pytest.raises(DiskFullError):
+        PriorityQueue(levels).close()
+    assert all(level.close.called for level in levels)
 
 
 async def test_priority_above_the_highest_counts_as_that(stores, queue):
