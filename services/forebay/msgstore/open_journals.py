@@ -1,5 +1,6 @@
 """Limits the file descriptors that the journals of a store's queues hold, and the time to close them all."""
 
+import resource
 from collections import OrderedDict
 from collections.abc import Callable
 from math import inf
@@ -7,6 +8,8 @@ from threading import Lock
 from time import monotonic
 
 MAX_OPEN_JOURNALS = 256
+DESCRIPTOR_DIVISOR = 4
+"""Journals take at most this fraction of the process's limit of open files."""
 CLOSING_SECONDS = 5.0
 """Time for the checkpoints of queues that close together. Thousands would outlast the shutdown timeout."""
 
@@ -16,6 +19,8 @@ class OpenJournals:
 
     def __init__(self) -> None:
         self._lock = Lock()
+        descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self._share = inf if descriptors == resource.RLIM_INFINITY else descriptors // DESCRIPTOR_DIVISOR
         self._by_age: OrderedDict[Callable[[], None], None] = OrderedDict()
         self._closing_since = self._last_closed = -inf
 
@@ -27,7 +32,7 @@ class OpenJournals:
         with self._lock:
             self._by_age[release] = None
             self._by_age.move_to_end(release)
-            if len(self._by_age) <= MAX_OPEN_JOURNALS:
+            if len(self._by_age) <= min(MAX_OPEN_JOURNALS, self._share):
                 return
             oldest, _ = self._by_age.popitem(last=False)
         oldest()

@@ -3,7 +3,7 @@
 import errno
 import tracemalloc
 from array import array
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 from hypothesis import given
@@ -38,6 +38,15 @@ def test_a_journal_is_synced_before_it_is_released(disk, pair):
     write(pair[0], range(2), sync=False)
     write(pair[1], range(1))
     assert seqs(QueueIndex(disk.after_power_loss(), "a")) == [0, 1]
+
+
+def test_journals_take_a_quarter_of_a_low_limit_of_open_files():
+    with patch("resource.getrlimit", return_value=(40, 40)):
+        journals = OpenJournals()
+    releases = [Mock() for _ in range(15)]
+    for release in releases:
+        journals.use(release)
+    assert [release.called for release in releases] == [True] * 5 + [False] * 10
 
 
 def test_a_failed_sync_on_release_is_raised_by_the_journal_that_it_concerns(pair):
