@@ -1,0 +1,33 @@
+"""Recorded queue indexes keep opening. Never record the files again."""
+
+import tarfile
+
+from support.common.environment import DATA
+from support.store.hub import CONFIRMED, DUPLICATE, Source, message, queue
+
+
+def extract(name, directory):
+    with tarfile.open(DATA / name) as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(directory)  # noqa: S202
+
+
+async def test_a_killed_priority_queue_keeps_its_messages_claim_and_publisher(queues, tmp_path):
+    """Level 0 has a generation record, level 1 a compacted segment, and level 2 a boundary and copies of a mark."""
+    extract("queue-index-v1.tar.xz", tmp_path)
+    hub = await queues.open(queue("q", max_priority=2))
+
+    assert await queues.contents("q") == [bytes(1 << 20), b"high", b"survivor", b"low"]
+    assert (queues.status("q").claimed_by, queues.problems()) == ("reader", set())
+    await hub.positions("q", 2806042556436796967)
+    source = Source(hub, "till")
+    source.send([message("q", b"again")] * 4)
+    assert await source.outcomes(4) == [DUPLICATE, DUPLICATE, DUPLICATE, CONFIRMED]
+
+
+async def test_a_released_claim_that_was_stored_in_every_level_does_not_retain_a_detached_queue(queues, tmp_path):
+    extract("claim-v1.tar.xz", tmp_path)
+    hub = await queues.open(queue("q", max_priority=1))
+    await hub.release("q")
+    await queues.apply()
+    assert not (await hub.inspect("uid-q")).claimed
