@@ -10,6 +10,8 @@ from urllib.parse import unquote
 MAX_OPEN_FILES = 1 << 20
 RESERVED_FILES = 512
 """Descriptors that connections may not use, so that a service can always open its files."""
+CONNECTION_BYTES, TLS_CONNECTION_BYTES = 16 << 10, 66 << 10
+"""Memory of an idle connection in gRPC."""
 
 
 def raise_open_file_limit() -> None:

@@ -21,7 +21,7 @@ from forebay.runtime.certificates import AUTHORITIES, CertificateDirectory
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.configservice import ConfigServicer
 from forebay.runtime.configuration import Configuration
-from forebay.runtime.connections import connection_limit, raise_open_file_limit
+from forebay.runtime.connections import CONNECTION_BYTES, TLS_CONNECTION_BYTES, connection_limit, raise_open_file_limit
 from forebay.runtime.document import ConfigDocument
 from forebay.runtime.errors import DrainTimeoutError
 from forebay.runtime.garbage_collection import freeze_after_startup
@@ -29,6 +29,7 @@ from forebay.runtime.grpcserver import GrpcSettings, bind, make_server
 from forebay.runtime.health import Health
 from forebay.runtime.hostmetrics import host_metrics
 from forebay.runtime.interceptor import CallGuard, Interceptor
+from forebay.runtime.memory import CLIENTS_SHARE, headroom
 from forebay.runtime.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring_server import MonitoringServer
 from forebay.runtime.open_calls import OpenCalls
@@ -103,7 +104,7 @@ class Host:
         """Whether the service is alone in its process, whose size then counts against its memory limit."""
         raise_open_file_limit()
         limit = self.settings.grpc.concurrent_calls
-        self._calls = OpenCalls(limit, service.stream_limit, connection_limit(), service.watched)
+        self._calls = OpenCalls(limit, self._stream_limit, connection_limit(), service.watched)
         self._refusals = Refusals(SystemClock())
         guard = self._guard()
         self._monitor = StreamMonitor(guard, service.memory_limit)
@@ -118,6 +119,14 @@ class Host:
             return await self.service.apply(document)
         finally:
             self._monitor.check_access()
+
+    def _stream_limit(self, connections: int) -> int | None:
+        """Return the service's stream limit, less the part of its memory that these connections take."""
+        streams, memory = self.service.stream_limit(), self.service.memory_limit()
+        if streams is None or not memory:
+            return streams
+        used = connections * (TLS_CONNECTION_BYTES if self.settings.grpc.tls else CONNECTION_BYTES)
+        return max(0, int(streams * (1 - used / (headroom(memory) * CLIENTS_SHARE))))
 
     def _guard(self) -> CallGuard:
         tls = self.settings.grpc.tls

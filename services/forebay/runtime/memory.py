@@ -12,6 +12,8 @@ BASE_BYTES = 64 << 20
 """Memory set aside for the interpreter and the libraries."""
 HIGH, CRITICAL = 0.7, 0.85
 """Fractions of the headroom at which the pressure levels begin."""
+CLIENTS_SHARE = 0.6
+"""Fraction of the headroom that idle streams and their connections may use."""
 TRIM_SECONDS, COLLECT_SECONDS = 0.05, 5.0
 """Minimum intervals between attempts to return free memory to the system, and between garbage collections."""
 MAX_REUSED_BYTES = 8 << 20

@@ -71,13 +71,13 @@ class OpenCalls:
 
     Args:
         limit: Maximum number of streams, and separately of unary calls.
-        stream_limit: Returns a lower limit for streams, or None.
+        stream_limit: Returns a lower limit for streams on this many connections, or None.
         connections: Number of connections that the server accepts.
         watched: Further administrative methods.
     """
 
     def __init__(
-        self, limit: int, stream_limit: Callable[[], int | None], connections: int, watched: Collection[str] = ()
+        self, limit: int, stream_limit: Callable[[int], int | None], connections: int, watched: Collection[str] = ()
     ) -> None:
         self.streams: set[OpenCall] = set()
         """Calls with a response stream, administrative ones included."""
@@ -98,7 +98,7 @@ class OpenCalls:
     @property
     def stream_limit(self) -> int:
         """The current maximum number of clients' streams."""
-        lower = self._stream_limit()
+        lower = self._stream_limit(len(self._peers))
         return self._limit if lower is None else min(self._limit, lower)
 
     @contextmanager

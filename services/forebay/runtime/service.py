@@ -95,7 +95,7 @@ class Service(Protocol):
         return 0
 
     def stream_limit(self) -> int | None:
-        """Return the number of clients' streams that fit in memory, or None if only the server's settings limit it."""
+        """Return the number of clients' streams that fit in memory, connections aside; None if memory is no limit."""
         return None
 
     def pages(self) -> Mapping[str, Handler]:

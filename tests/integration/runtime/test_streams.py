@@ -94,6 +94,16 @@ async def test_at_the_stream_limit_other_calls_work_and_the_refusal_is_visible(s
         (await open_chat(client)).cancel()
 
 
+async def test_connections_count_against_the_memory_for_streams(service, monkeypatch):
+    service.stream_limit, service.memory_limit = lambda: 10, lambda: 128 << 20
+    monkeypatch.setattr(host, "CONNECTION_BYTES", int((64 << 20) * host.CLIENTS_SHARE * 0.45))
+    async with hosted(service) as running, connected(running) as first, connected(running) as second:
+        chats = [await open_chat(first), await open_chat(first), await open_chat(second)]
+        assert (await failure(first.chat()().read())).reason == "TOO_MANY_STREAMS"
+        for chat in chats:
+            chat.cancel()
+
+
 async def test_unary_calls_have_their_own_limit_which_spares_administration(service):
     settings = HostSettings(grpc=GrpcSettings(concurrent_calls=1))
     async with hosted(service, settings) as running, connected(running) as client:

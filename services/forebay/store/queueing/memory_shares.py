@@ -3,12 +3,12 @@
 from dataclasses import dataclass
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.runtime.memory import headroom
+from forebay.runtime.memory import CLIENTS_SHARE, headroom
 
 MESSAGE_COPIES = 12
 """Headroom per byte of the largest message. Receiving, storing, replicating and sending it each take copies."""
-STREAM_BYTES = 48 << 10
-"""Headroom per stream, which leaves about as much again for other uses when all streams are idle."""
+STREAM_BYTES = 36 << 10
+"""Memory of an idle stream, without its connection."""
 MAX_CHECK_BYTES = 8 << 20
 
 
@@ -46,5 +46,5 @@ class MemoryShares:
             deliveries=space // 32,
             largest_message=space // MESSAGE_COPIES,
             check_after=min(space // 64, MAX_CHECK_BYTES),
-            streams=space // STREAM_BYTES,
+            streams=int(space * CLIENTS_SHARE / STREAM_BYTES),
         )
