@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from typing import Any, NoReturn
 
@@ -141,13 +141,18 @@ class Forwarder:
             relay = self.publishers.relay(request, call, shed) if method == PUBLISH else nullcontext()
             with relay, raise_if_interrupted(lambda: interruption()):
                 async for response in call:
-                    with self._deliveries.sending(response) if method == CONSUME else nullcontext():
+                    with self._sending(method, call, response):
                         yield _unbox(response)
         except AioRpcError as error:
             await _abort(context, error)
         finally:
             upstream.streams.discard(call)
             call.cancel()
+
+    def _sending(self, method: str, call: Any, response: Box) -> AbstractContextManager[None]:
+        if method == PUBLISH:
+            return self.publishers.responding(call)
+        return self._deliveries.sending(response) if method == CONSUME else nullcontext()
 
     def _invoke(self, method: str, shape: str, request: Any, context: Context) -> tuple[_Upstream, Any]:
         if self._local:

@@ -9,6 +9,7 @@ from grpc.aio import AioRpcError
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.runtime.memory import PROCESS, Pressure, ProcessMemory
+from forebay.runtime.transfer_budget import LAPSE_SECONDS
 from forebay.store.intake import SMALL_BYTES, Intake
 from forebay.store.queueing.memory_shares import MemoryShares
 
@@ -27,6 +28,10 @@ class PublishRelay:
         self._process = process
         self._intake = Intake(self.shares.intake, self.shares.largest_message)
         self._streams = 0
+        self._pinned: dict[Any, int] = {}
+        """The size of each call's request that waits for the primary, while it counts against the budget."""
+        self._responding: dict[Any, float] = {}
+        """The calls whose client is being sent a response, with the time at which that began."""
         self._timer: asyncio.TimerHandle | None = None
 
     @contextmanager
@@ -42,14 +47,27 @@ class PublishRelay:
             self._streams -= 1
             sending.cancel()
 
+    @contextmanager
+    def responding(self, call: Any) -> Iterator[None]:
+        """Note that a response of a call is being written to its client during the block."""
+        self._responding[call] = asyncio.get_running_loop().time()
+        try:
+            yield
+        finally:
+            del self._responding[call]
+
     def _check_memory(self) -> None:
+        loop = asyncio.get_running_loop()
+        # The primary stops reading from a client that does not read its confirms. That must not hold up the others.
+        for call, since in self._responding.items():
+            if call in self._pinned and since + LAPSE_SECONDS < loop.time():
+                self._intake.pin(-self._pinned.pop(call))
         pressure = self._process.pressure()
         # A mirror has nothing to page out, so high pressure may last. Requests then pass one at a time.
         budget = {Pressure.NORMAL: self.shares.intake, Pressure.HIGH: 1, Pressure.CRITICAL: 0}[pressure]
         self._intake.configure(budget, self.shares.largest_message)
         if pressure is Pressure.CRITICAL:
             self._intake.shed(reading=True)
-        loop = asyncio.get_running_loop()
         self._timer = loop.call_later(CHECK_SECONDS, self._check_memory) if self._streams else None
 
     async def _send(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> None:
@@ -61,10 +79,11 @@ class PublishRelay:
                 # A small first request may only name the publisher, and says nothing about the next.
                 previous = 0 if previous is None and size < SMALL_BYTES else size
                 self._intake.park(call, size, shed)
+                self._pinned[call] = size
                 try:
                     await call.write(box)
                 finally:
-                    self._intake.unpark(call, size)
+                    self._intake.unpark(call, self._pinned.pop(call, 0))
             await call.done_writing()
 
     async def _read(

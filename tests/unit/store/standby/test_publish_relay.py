@@ -55,6 +55,21 @@ async def test_requests_that_the_primary_does_not_read_stay_within_the_budget():
     assert {call.taken for call in calls} == {3 * len(REQUEST)}
 
 
+async def test_clients_that_do_not_read_their_confirms_do_not_stop_other_publishers():
+    process, reading = SimpleNamespace(expect=int, pressure=lambda: Pressure.NORMAL), asyncio.Event()
+    reading.set()
+    with ExitStack() as stack:
+        relay, stuck = relay_streams(stack, process, asyncio.Event(), 6)
+        await eventually(lambda: sum(call.taken for call in stuck) >= relay.shares.intake)
+        for call in stuck:
+            stack.enter_context(relay.responding(call))
+        healthy = FakeCall(reading)
+        stack.enter_context(relay.relay(requests(3), healthy, healthy.end))
+        await eventually(lambda: healthy.done, within=10)
+        process.pressure = lambda: Pressure.CRITICAL
+        await eventually(lambda: all(call.shed for call in stuck))
+
+
 async def test_streams_continue_under_high_pressure():
     reading = asyncio.Event()
     reading.set()
