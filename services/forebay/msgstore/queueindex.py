@@ -576,7 +576,9 @@ class QueueIndex:
         try:
             self.sync()
             changed = self._buffer.journaled or not self._table.saved or self._sparse_segments()
-            if changed and self._journals.may_checkpoint_on_close():
+            # Recovery derives the marks that did not fit on the disk from the entries in the journal.
+            marked = not any(change.mark for change in self._home._buffer.waiting)
+            if changed and marked and self._journals.may_checkpoint_on_close():
                 with suppress(DiskFullError):
                     self.checkpoint()
         except DiskFullError:

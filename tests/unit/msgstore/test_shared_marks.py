@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 
-from forebay.msgstore import MessageStoreError, QueueEntry, QueueIndex
+from forebay.msgstore import DiskFullError, MessageStoreError, QueueEntry, QueueIndex
 from forebay.msgstore.queuemarks import PINNED, REMOVED
 from forebay.msgstore.shared_marks import share_marks
 from support.common.powerloss import PowerLossDisk
@@ -109,3 +109,19 @@ def test_levels_can_be_closed_in_any_order(reverse):
         level.close()
     levels = open_levels(disk.after_power_loss())
     assert (levels[0].marks(), stored(levels)) == ({NAME: 1}, {1})
+
+
+def test_closing_leaves_messages_whose_mark_did_not_fit_for_recovery_to_examine():
+    disk = PowerLossDisk()
+    levels = open_levels(disk)
+    publish(levels[1], 1)
+    levels[2].publish([QueueEntry(0, bytes(16), 3000, body=bytes(3000))])
+    levels[0].mark(NAME, 2)
+    disk.limit = disk.used() + 1000
+    with pytest.raises(DiskFullError):
+        commit(levels)
+    for level in reversed(levels):
+        with suppress(MessageStoreError):
+            level.close()
+    levels = open_levels(disk.after_power_loss())
+    assert (levels[0].marks(), levels[1].seqs_after_marks()) == ({}, [range(1)])
