@@ -13,10 +13,10 @@ been deleted.
 import errno
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from threading import Lock
 from time import perf_counter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from forebay.msgstore.checkpoint import Checkpoint
 from forebay.msgstore.disk import Disk
@@ -60,8 +60,6 @@ from forebay.msgstore.stats import QueueIndexStats
 if TYPE_CHECKING:
     from array import array
 
-    from forebay.msgstore.shared_marks import SharedMarks
-
 JOURNAL_LIMIT = 32768
 """Journal records at which a checkpoint is due."""
 
@@ -81,6 +79,27 @@ CROWDED_DIVISOR = 32
 """Divides the journal limits of a queue that has had to release its file: thousands of journals could fill the disk."""
 
 log = logging.getLogger(__name__)
+
+
+class LevelGroup(Protocol):
+    """What an index needs of the priority levels that it belongs to; see `shared_marks.SharedMarks`."""
+
+    home: "QueueIndex"
+    carried: dict[bytes, int]
+    unsynced: "dict[QueueIndex, None]"
+
+    def add(self, levels: "Sequence[QueueIndex]") -> None:
+        """Include levels."""
+
+    def take(self) -> None:
+        """Include the entries that precede the home's marks in its next write."""
+
+    def write(self, index: "QueueIndex", taken: JournalPosition, *, sync: bool) -> None:
+        """Write the marks that the home has taken, and a level's changes."""
+
+    def checkpointing(self, index: "QueueIndex", *, everything: bool) -> AbstractContextManager[None]:
+        """Enclose a checkpoint."""
+        ...
 
 
 class QueueIndex:
@@ -107,7 +126,7 @@ class QueueIndex:
         self.report = RecoveryReport()
         """The result of recovery."""
         self.stats = QueueIndexStats()
-        self.shared: SharedMarks | None = None
+        self.shared: LevelGroup | None = None
         """Set if this is one of a queue's priority levels."""
         self._usage = usage or IndexUsage()
         self._reserve = reserve or Reserve()
@@ -516,7 +535,7 @@ class QueueIndex:
             self._journal.initial_size += len(record)
             self.generation = 1
 
-    def join(self, shared: "SharedMarks") -> list[MarkCopy]:
+    def join(self, shared: LevelGroup) -> list[MarkCopy]:
         """Use the marks of a queue from now on, and return the copies that recovery has found."""
         with self._disk_lock, self._buffer_lock:
             self.shared, copies, self._copies = shared, self._copies, []

@@ -9,14 +9,11 @@ home records by starting a new generation.
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from threading import RLock
-from typing import TYPE_CHECKING
 
 from forebay.msgstore.journal import JournalPosition, Removals, Urgent
+from forebay.msgstore.queueindex import QueueIndex
 from forebay.msgstore.queuemarks import PINNED
 from forebay.msgstore.queuerecord import MarkCopy
-
-if TYPE_CHECKING:
-    from forebay.msgstore.queueindex import QueueIndex
 
 MAX_CARRIED = 1024
 """Marks that only other levels have on disk. Beyond it the home writes them."""
@@ -25,7 +22,7 @@ MAX_CARRIED = 1024
 class SharedMarks:
     """Orders the writes of a queue's levels. Create it with `share_marks`."""
 
-    def __init__(self, home: "QueueIndex") -> None:
+    def __init__(self, home: QueueIndex) -> None:
         self.home = home
         self.carried: dict[bytes, int] = {}
         """Marks that the home's files lack, in the order in which they were set."""
@@ -33,7 +30,7 @@ class SharedMarks:
         """The other levels whose entries may not be durable. A level adds and removes itself under its own lock."""
         self._lock = RLock()
 
-    def add(self, levels: Sequence["QueueIndex"]) -> None:
+    def add(self, levels: Sequence[QueueIndex]) -> None:
         """Include levels, the home first, and recover the marks that they carry."""
         with self._lock:
             copies = sorted(copy for level in levels for copy in level.join(self))
@@ -46,7 +43,7 @@ class SharedMarks:
         for level in list(self.unsynced):
             level.take()
 
-    def write(self, index: "QueueIndex", taken: JournalPosition, *, sync: bool) -> None:
+    def write(self, index: QueueIndex, taken: JournalPosition, *, sync: bool) -> None:
         """Write the marks that the home has taken, and a level's changes."""
         with self._lock:
             if taken.upto and not isinstance(taken, Removals):
@@ -81,7 +78,7 @@ class SharedMarks:
             self.carried[name] = max(value, self.carried.pop(name, 0))
 
     @contextmanager
-    def checkpointing(self, index: "QueueIndex", *, everything: bool) -> Iterator[None]:
+    def checkpointing(self, index: QueueIndex, *, everything: bool) -> Iterator[None]:
         """Enclose a checkpoint, which makes all marks of the home durable, or drops the copies of another level."""
         with self._lock:
             if index is self.home or self.carried:
@@ -93,7 +90,7 @@ class SharedMarks:
             yield
 
 
-def share_marks(levels: Sequence["QueueIndex"]) -> None:
+def share_marks(levels: Sequence[QueueIndex]) -> None:
     """Make the indexes of a queue's levels, priority 0 first, share their marks. It can be repeated.
 
     Blocks, and raises like `QueueIndex.checkpoint`.
@@ -114,7 +111,7 @@ def common_marks(levels: Sequence[Mapping[bytes, int]]) -> dict[bytes, int]:
     return {name: min(marks[name] for marks in levels) for name in common} | pinned
 
 
-def _convert(levels: Sequence["QueueIndex"]) -> None:
+def _convert(levels: Sequence[QueueIndex]) -> None:
     """Convert a queue that is new, or that an earlier release has stored with every mark in every level."""
     if (merged := common_marks([level.marks() for level in levels])) != levels[0].marks():
         levels[0].replace_marks(merged)
