@@ -162,6 +162,7 @@ class QueueHub:
             incoming = IncomingBatch(messages, self._now_ms, publisher=publisher, first=first)
         except DecodeError:
             raise _malformed() from None
+        self._memory.process.expect(incoming.size_bytes)
         configured, fitting = self._spec.messages.max_size, self._memory.shares.largest_message
         if incoming.largest > (limit := min(configured, fitting)):
             field = "spec.messages.maxSize" if configured <= fitting else "spec.memory.limit"
@@ -333,7 +334,8 @@ class QueueHub:
         levels = len(self._queues) + sum(queue.max_priority + 1 for queue in queues)
         preload = min(PRELOAD_MESSAGES, self._memory.shares.cache // EMBED_BELOW)
         site = replace(self._storage.site, preload=max(MIN_PRELOAD, preload // max(levels, 1)))
-        hooks = MemoryHooks(self._memory.queues.changed, self._memory.grew, self._memory.deliveries)
+        memory = self._memory
+        hooks = MemoryHooks(memory.queues.changed, memory.grew, memory.deliveries, memory.process.expect)
         for queue in queues:
             self._detached.pop(queue.uid, None)
             process = QueueProcess(queue, site, self._committer, self._forward, hooks, self._followers)

@@ -54,6 +54,8 @@ class MemoryHooks(NamedTuple):
     grew: Callable[[int], None]
     """Called with the bytes by which it has grown."""
     deliveries: TransferBudget
+    expect: Callable[[int], None]
+    """Called with the size of a message that is about to be sent; see `ProcessMemory.expect`."""
 
 
 class LiveQueue:
@@ -477,7 +479,9 @@ class LiveQueue:
         backing, budget = self.core.backing, self.core.deliveries
         if (backing.cooling or backing.cold) and len(self.dispatcher.consumers):
             head = backing.head()
-            size = max(min(backing.octets, LOAD_BYTES), head.octets if head and backing.cold else 0)
+            head_bytes = head.octets if head and backing.cold else 0
+            self._memory.expect(head_bytes)
+            size = max(min(backing.octets, LOAD_BYTES), head_bytes)
             with budget.holder() as holder:
                 await budget.acquire(holder, size)
                 await backing.warm()

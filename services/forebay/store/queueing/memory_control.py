@@ -40,7 +40,6 @@ class MemoryControl:
 
     def grew(self, size: int) -> None:
         """Note bytes that were added to a queue, loaded or delivered."""
-        self.process.expect(size)
         before, self._grown = self._grown, self._grown + size
         if before < self.shares.check_after <= self._grown:
             asyncio.get_running_loop().call_soon(self._check_if_due)

@@ -69,6 +69,15 @@ async def test_a_consumer_without_credit_causes_little_read_ahead(small, fetched
     assert sum(fetched) <= 2 * LOAD_BYTES
 
 
+async def test_reading_ahead_reserves_space_for_one_message_only(small):
+    await small.open(queue("q"))
+    await fill(small, 12)
+    small.process = ProcessMemory()
+    await small.reopen()
+    await Tap(small.hub, "q").deliveries(12)
+    assert len(LARGE) < small.process._expected < 2 * len(LARGE)
+
+
 async def test_byte_credit_limits_deliveries_and_any_size_fits(small):
     await small.open(queue("q"))
     await small.publish("q", *[bytes(1000)] * 5, LARGE, b"last")
