@@ -4,6 +4,7 @@ import asyncio
 import sys
 import threading
 import time
+from contextlib import suppress
 from functools import partial
 
 import pytest
@@ -151,6 +152,96 @@ async def test_a_handler_that_exits_ends_the_worker_and_keeps_its_job(store):
     await fill(store, 1)
     with pytest.raises(SystemExit, match="3"):
         await store.worker("jobs", lambda _job: sys.exit(3)).run()
+    assert await left(store) == [(0, 1)]
+
+
+async def test_a_handler_that_exits_during_a_stop_lets_the_other_jobs_finish(store):
+    await fill(store, 2)
+    exiting = asyncio.Event()
+
+    async def handle(job):
+        if job.body == b"1":
+            worker.stop()
+            exiting.set()
+            raise Abort
+        await exiting.wait()
+
+    worker = store.worker("jobs", handle, concurrency=2)
+    with pytest.raises(Abort):
+        await worker.run()
+    assert await left(store) == [(1, 1)]
+
+
+class Abort(BaseException):
+    """Like `SystemExit`, but a failing test does not end the test run."""
+
+
+async def fail_in_a_task_group():
+    """Before Python 3.13, this leaves the calling task marked as being cancelled."""
+
+    async def fail():
+        await asyncio.sleep(0)
+        raise RuntimeError("a subtask failed")
+
+    async with asyncio.TaskGroup() as group:
+        group.create_task(fail())
+
+
+async def test_a_job_whose_task_group_fails_or_whose_task_is_cancelled_is_retried(store):
+    await fill(store, 1)
+    attempts = []
+
+    async def handle(job):
+        attempts.append(job.deliveries)
+        if job.deliveries == 0:
+            await fail_in_a_task_group()
+        if job.deliveries == 1:
+            asyncio.current_task().cancel()
+            await asyncio.sleep(0)
+        with suppress(ExceptionGroup):
+            await fail_in_a_task_group()
+
+    async with store.worker("jobs", handle):
+        await until_empty(store)
+    assert attempts == [0, 1, 2]
+
+
+async def test_a_stop_is_graceful_in_a_task_whose_task_group_failed_earlier(store):
+    await fill(store, 1)
+
+    async def handle(_job):
+        worker.stop()
+        await status(store)
+
+    async def main():
+        with suppress(ExceptionGroup):
+            await fail_in_a_task_group()
+        await worker.run()
+
+    worker = store.worker("jobs", handle)
+    await asyncio.create_task(main())
+    assert await left(store) == []
+
+
+@pytest.mark.parametrize("end", ["shutdown timeout", "cancellation of all tasks"])
+async def test_a_job_is_not_acknowledged_if_its_handler_swallows_the_cancellation(store, end):
+    await fill(store, 1)
+    tasks = []
+
+    async def handle(_job):
+        tasks.append(asyncio.current_task())
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+    worker = store.worker("jobs", handle, shutdown_timeout=0)
+    running = asyncio.create_task(worker.run())
+    await eventually(lambda: tasks)
+    if end == "shutdown timeout":
+        worker.stop()
+    else:
+        tasks[0].cancel()
+        running.cancel()
+    await asyncio.wait([running])
     assert await left(store) == [(0, 1)]
 
 

@@ -12,7 +12,6 @@ from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.handler_threads import HandlerThreads
 from forebay.library_log import LibraryLogger
-from forebay.runtime.cancellation import is_cancelled
 
 Handler = Callable[[Delivery], object]
 """A plain or async function that processes one delivery."""
@@ -22,6 +21,10 @@ SLOW_RETRY_SECONDS = 1.0
 """Pause before requeuing a message that has failed more often than `QUICK_RETRIES`, so that it cannot spin."""
 
 log = LibraryLogger(__name__)
+
+
+class ForcedExit(SystemExit):
+    """Raised by a signal handler, to end the program without waiting for the jobs in hand."""
 
 
 class Worker:
@@ -47,6 +50,10 @@ class Worker:
         self._exit: BaseException | None = None
         """A `SystemExit` or the like from a handler."""
         self._loop: asyncio.AbstractEventLoop | None = None
+        self._running: asyncio.Task[object] | None = None
+        self._earlier_cancellations = 0
+        """Before Python 3.13, a `TaskGroup` that fails leaves a cancellation request on its task."""
+        self._timed_out = False
         self._background: asyncio.Task[None]
 
     async def __aenter__(self) -> Self:
@@ -69,6 +76,8 @@ class Worker:
         if self._loop is not None:
             raise ClosedError("a worker runs only once: create another")
         self._loop = asyncio.get_running_loop()
+        self._running = asyncio.current_task()
+        self._earlier_cancellations = self._running.cancelling() if self._running else 0
         async with self._consumer:
             try:
                 await self._dispatch()
@@ -83,6 +92,11 @@ class Worker:
         self._consumer.stop()
         if self._loop is not None and not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._wakeup.set)
+
+    @property
+    def _abandoned(self) -> bool:
+        """Whether the jobs in hand are given up, so that closing the consumer requeues them."""
+        return self._timed_out or bool(self._running and self._running.cancelling() > self._earlier_cancellations)
 
     async def _run_logged(self) -> None:
         try:
@@ -110,8 +124,9 @@ class Worker:
     async def _finish_jobs(self) -> None:
         self.stop()
         try:
-            if self._jobs and not is_cancelled():
+            if self._jobs and not self._abandoned:
                 await asyncio.wait(self._jobs, timeout=self._shutdown_timeout)
+                self._timed_out = bool(self._jobs)
         finally:
             if self._threads:
                 self._threads.close()
@@ -129,18 +144,19 @@ class Worker:
             if inspect.isawaitable(result):
                 await result
         except (Exception, asyncio.CancelledError):
-            if is_cancelled():
-                raise
+            if self._abandoned:
+                return
             log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
             settle = job.requeue
             if job.deliveries >= QUICK_RETRIES and not job.settled:
                 await asyncio.sleep(SLOW_RETRY_SECONDS)
-        except BaseException as error:
-            if self._stopped and not self._threads:
-                raise  # A second signal has interrupted a handler that blocks the loop.
+        except (ForcedExit, GeneratorExit):
+            raise
+        except BaseException as error:  # noqa: BLE001 `run` raises it
             self._exit, settle = error, job.requeue
             self.stop()
-        if not job.settled:
+        # A handler that has swallowed its cancellation may not have done its job.
+        if not job.settled and not self._abandoned:
             settle()
             if self._threads:
                 await asyncio.sleep(0)  # The settlement is a callback on the loop, which must run before `close`.
