@@ -1,6 +1,7 @@
 """Runs a worker as a program's main job, until a signal stops it."""
 
 import asyncio
+import os
 import signal
 import threading
 from collections.abc import Iterator
@@ -10,7 +11,7 @@ from contextlib import contextmanager
 from forebay.client.errors import ClientError
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.client import Store
-from forebay.client.store.worker import Handler, Worker, is_async
+from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
 from forebay.client.sync.background import LOOP
 from forebay.runtime.arguments import Directory, Seconds
 from forebay.runtime.process_checks import check_native_threads
@@ -18,6 +19,8 @@ from forebay.runtime.process_checks import check_native_threads
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
 SIGNAL_POLL_SECONDS = 0.5
 """Python handles signals on the main thread, whose wait does not end if another thread receives one."""
+EXIT_SECONDS = 2.0
+"""Time that the program gets to exit after a forced stop. Python would wait for threads that a handler has started."""
 
 
 def run_worker(
@@ -52,7 +55,8 @@ def run_worker(
 
     Raises:
         ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
-        SystemExit: A second signal arrived before the jobs had finished. They return to the queue.
+        SystemExit: Ctrl-C interrupted the shutdown. The jobs return to the queue, and the process ends within two
+            seconds.
     """
     _check_context()
     store = Store.connect(address, tls, retry_timeout=retry_timeout, consume_settings=settings)
@@ -96,15 +100,25 @@ def _run_in_background(store: Store, worker: Worker) -> SystemExit | KeyboardInt
 
 @contextmanager
 def _stopped_by_signals(worker: Worker) -> Iterator[None]:
-    def on_first(_number: int, _frame: object) -> None:
-        for number in SIGNALS:
-            signal.signal(number, on_second)
-        worker.stop()
+    pid, stopping = os.getpid(), False
 
-    def on_second(number: int, _frame: object) -> None:
-        raise SystemExit(128 + number)
+    def on_signal(number: int, _frame: object) -> None:
+        nonlocal stopping
+        if os.getpid() != pid:
+            # A process that a handler has forked. Ctrl-C reaches it too, but its job is to be finished.
+            if number == signal.SIGTERM:
+                signal.signal(number, previous[signal.SIGTERM] or signal.SIG_DFL)
+                signal.raise_signal(number)
+        elif stopping and number == signal.SIGINT:  # Wrappers such as `timeout` send SIGTERM twice.
+            deadline = threading.Timer(EXIT_SECONDS, os._exit, [128 + number])
+            deadline.daemon = True
+            deadline.start()
+            raise ForcedExit(128 + number)
+        else:
+            stopping = True
+            worker.stop()
 
-    previous = {number: signal.signal(number, on_first) for number in SIGNALS}
+    previous = {number: signal.signal(number, on_signal) for number in SIGNALS}
     try:
         yield
     finally:

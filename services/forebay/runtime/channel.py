@@ -5,7 +5,8 @@ import json
 import os
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, ClassVar
+from weakref import WeakSet
 
 import grpc
 
@@ -67,6 +68,11 @@ class ClientChannel:
     stream instead of keeping the channel. The first `get` creates it, so no event loop is needed before that.
     """
 
+    _in_use: ClassVar["WeakSet[grpc.aio.Channel]"] = WeakSet()
+    """While one exists, even closed, gRPC relies on a poller thread. A forked process lacks it, so its calls hang."""
+    _in_use_by = 0
+    """The ID of their process."""
+
     def __init__(
         self,
         target: str,
@@ -86,7 +92,6 @@ class ClientChannel:
         self._certificates = folder.current if folder else None
         self._channel: grpc.aio.Channel | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._pid = 0
         self._closed = False
 
     def get(self) -> grpc.aio.Channel:
@@ -102,6 +107,8 @@ class ClientChannel:
                 self._retire(self._close_when_idle)
         if self._channel is None:
             self._channel = self._create()
+            ClientChannel._in_use_by = os.getpid()
+            self._in_use.add(self._channel)
         return self._channel
 
     def renew(self) -> None:
@@ -114,16 +121,16 @@ class ClientChannel:
     def _move_to(self, loop: asyncio.AbstractEventLoop) -> None:
         """Bind to a loop. A module-level client outlives each loop of `asyncio.run`, and each loop of a test run."""
         check_native_threads()
-        if self._loop is not None:
-            check_not_forked(self._pid)
-            if self._loop.is_running():
-                raise ClientError(
-                    "this client is in use on another event loop: create one client per loop, "
-                    "or share a blocking client from forebay.client.sync between threads"
-                )
+        if self._in_use:
+            check_not_forked(self._in_use_by)
+        if self._loop is not None and self._loop.is_running():
+            raise ClientError(
+                "this client is in use on another event loop: create one client per loop, "
+                "or share a blocking client from forebay.client.sync between threads"
+            )
         self._retiring = {}
         self._retire(lambda channel: channel.close())
-        self._loop, self._pid = loop, os.getpid()
+        self._loop = loop
 
     def _retire(self, close: Callable[[grpc.aio.Channel], Coroutine[Any, Any, None]]) -> None:
         channel, self._channel = self._channel, None

@@ -30,10 +30,12 @@ def python(shared_store, broker, tmp_path):
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "STORE": shared_store.address}
 
     @contextmanager
-    def start(*arguments, cwd=PROGRAMS):
+    def start(*arguments, cwd=PROGRAMS, **variables):
         pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         command = [sys.executable, *map(str, arguments)]
-        with subprocess.Popen(command, cwd=cwd, env=environment, text=True, process_group=0, **pipes) as process:
+        with subprocess.Popen(
+            command, cwd=cwd, env=environment | variables, text=True, process_group=0, **pipes
+        ) as process:
             try:
                 yield process
             finally:
@@ -114,7 +116,7 @@ async def test_a_signal_lets_a_worker_finish_its_job_and_release_the_rest(python
     assert queued(broker) == [("b", 0), ("c", 0)]
 
 
-@pytest.mark.parametrize("kind", ["plain", "async", "blocking"])
+@pytest.mark.parametrize("kind", ["plain", "async", "blocking", "to_thread"])
 async def test_a_second_signal_ends_a_worker_and_requeues_its_job(python, broker, kind):
     broker.publish("jobs", "a")
     with python("worker.py", kind) as worker:
@@ -125,6 +127,28 @@ async def test_a_second_signal_ends_a_worker_and_requeues_its_job(python, broker
         assert worker.wait(120) == 130
         assert "Traceback" not in worker.stderr.read()
     await eventually(lambda: broker.queue("jobs").status.ready == 1)
+
+
+async def test_a_repeated_sigterm_lets_a_worker_finish_its_job(python, broker):
+    broker.publish("jobs", "a")
+    with python("worker.py", "plain") as worker:
+        assert worker.stdout.readline() == "began a\n"
+        for _ in range(2):
+            worker.terminate()
+            await eventually(lambda: worker.poll() is not None or has_handled(worker, signal.SIGTERM))
+        assert (*worker.communicate("\n"), worker.returncode) == ("", "", 0)
+    assert queued(broker) == []
+
+
+def test_a_handler_can_fork_a_process_and_terminate_it(python, broker):
+    broker.publish("jobs", "a")
+    with python("worker.py", "forking", GRPC_ENABLE_FORK_SUPPORT="false") as worker:
+        assert worker.stdout.readline() == f"{-signal.SIGTERM}\n"
+
+
+def test_a_new_client_in_a_forked_process_is_refused(python):
+    with python("forked.py", GRPC_ENABLE_FORK_SUPPORT="false") as program:
+        assert program.communicate()[0] == "asyncio refused\nblocking refused\nasyncio refused\n"
 
 
 def test_the_client_logs_to_standard_error_only(python):

@@ -1,9 +1,11 @@
-"""A worker whose jobs each wait for a line of standard input. Usage: worker.py plain|async|blocking|loop"""
+"""A worker whose jobs each wait for a line of standard input. Usage: worker.py KIND"""
 
 import asyncio
+import multiprocessing
 import os
 import signal
 import sys
+import time
 
 from forebay.client import run_worker
 from forebay.client.sync import SyncStore
@@ -28,6 +30,25 @@ async def blocking(job):
     plain(job)
 
 
+async def to_thread(job):
+    await asyncio.to_thread(plain, job)
+
+
+def forking(_job):
+    def child():
+        started.set()
+        while True:
+            time.sleep(0.1)
+
+    context = multiprocessing.get_context("fork")
+    started, process = context.Event(), context.Process(target=child)
+    process.start()
+    started.wait(60)
+    process.terminate()
+    process.join(60)
+    os.write(1, f"{process.exitcode}\n".encode())
+
+
 def loop():
     # Neither is closed: the last acknowledgement must leave all the same.
     jobs = SyncStore(ADDRESS).consume("jobs")
@@ -40,4 +61,4 @@ def loop():
 if sys.argv[1] == "loop":
     loop()
 else:
-    run_worker(ADDRESS, "jobs", {"plain": plain, "async": awaiting, "blocking": blocking}[sys.argv[1]])
+    run_worker(ADDRESS, "jobs", awaiting if sys.argv[1] == "async" else globals()[sys.argv[1]])
