@@ -19,10 +19,14 @@ def parse_seconds(text: str) -> float:
     return seconds
 
 
-def duration_option(name: str, help: str, *, low: float = 0, high: float = math.inf, hidden: bool = False) -> Any:
-    """Return an option whose value is a number of seconds from `low` to `high`."""
+def duration_option(
+    name: str, help: str, *, low: float = 0, high: float = math.inf, hidden: bool = False, may_be_empty: bool = False
+) -> Any:
+    """Return an option whose value is a number of seconds from `low` to `high`, or None if it is empty."""
 
-    def duration(value: str | float) -> float:
+    def duration(value: str | float) -> float | None:
+        if may_be_empty and value == "":
+            return None
         try:
             seconds = parse_seconds(str(value))
         except ValueError as error:

@@ -6,6 +6,7 @@ import os
 import sys
 from collections.abc import Callable
 from datetime import timedelta
+from decimal import Decimal
 from numbers import Real
 from pathlib import Path
 from typing import Any
@@ -26,7 +27,7 @@ MAX_NAME_LENGTH = 255
 def as_seconds(name: str, value: Seconds, low: float = 0, high: float = math.inf) -> float:
     """Return a duration in seconds. Raises `TypeError` or `ArgumentError`."""
     seconds: Any = value.total_seconds() if isinstance(value, timedelta) else value
-    if not issubclass(type(seconds), Real):
+    if not issubclass(type(seconds), Real | Decimal):
         raise TypeError(f"{name} is {value!r}: use a number of seconds or a timedelta")
     if not low <= seconds <= high:
         raise ArgumentError(name, f"is {value!r}: use {_describe_range(low, high)} seconds")

@@ -1,16 +1,19 @@
 """`forebay status`, `store replay` and `store publish` against a real Store, and Ctrl-C."""
 
+import asyncio
 import fcntl
 import signal
 import subprocess
 import sys
 import termios
 from contextlib import contextmanager
+from decimal import Decimal
 
 import pytest
 
 from forebay.cli.status.report import DEFAULT_ADDRESSES, summarize
-from forebay.client import make_message
+from forebay.cli.store import replay
+from forebay.client import NotStoredError, Publisher, Store, make_message
 from forebay.pb.config.v1 import config_pb2
 from support.common.commands import run_command
 from support.common.environment import FOREBAY
@@ -61,6 +64,43 @@ async def test_replay_keeps_what_was_not_stored(forebay, broker):
     assert [each.deliveries for each in broker.browse("failed")] == [0, 0, 0]
 
 
+async def test_replay_stops_at_an_unrouted_message_without_using_up_its_delivery_limit(
+    shared_store, broker, monkeypatch
+):
+    await dead_letter(broker, 4)
+    monkeypatch.setattr(
+        replay,
+        "original_message",
+        lambda letter, _: make_message("gone" if letter.body == b"2" else "jobs", letter.body),
+    )
+    async with Store.connect(shared_store.address) as store:
+        with pytest.raises(NotStoredError, match="gone"):
+            await replay.Replay(store, "failed", "").run(None)
+    assert [(each.message.body, each.deliveries) for each in broker.browse("failed")] == [(b"2", 0), (b"3", 0)]
+    assert bodies(broker, "jobs") == [b"0", b"1"]
+
+
+async def test_an_interrupted_replay_removes_what_it_has_published(shared_store, broker, monkeypatch):
+    await dead_letter(broker, 20)
+    publish = Publisher.publish
+
+    async def interrupted(publisher, message):
+        outcome = await publish(publisher, message)
+        if message.body == b"5":
+            running.cancel()
+        return outcome
+
+    monkeypatch.setattr(Publisher, "publish", interrupted)
+    monkeypatch.setattr(replay, "INTERRUPT_SECONDS", 60)
+    async with Store.connect(shared_store.address) as store:
+        moving = replay.Replay(store, "failed", "")
+        running = asyncio.create_task(moving.run(None))
+        await asyncio.wait([running])
+    assert running.cancelled()
+    assert bodies(broker, "limited") + bodies(broker, "failed") == [b"%d" % number for number in range(20)]
+    assert moving.replayed == len(bodies(broker, "limited"))
+
+
 async def test_replay_stops_at_a_message_that_is_not_a_dead_letter(forebay, broker):
     await dead_letter(broker, 2)
     broker.publish("failed", b"direct")
@@ -106,6 +146,19 @@ async def test_the_former_options_still_work(forebay, broker):
         closed = f"127.0.0.1:{free_port()}"
         result = await forebay("store", "publish", "jobs", "--body", "x", option, "0s", "--address", closed)
         assert (result.status, "will be retried" in result.err) == (3, False)
+
+
+async def test_an_empty_ttl_means_none(forebay, broker):
+    assert (await forebay("store", "publish", "jobs", "--body", "x", "--ttl", "")).status == 0
+    assert not next(broker.browse("jobs")).message.HasField("ttl_ms")
+
+
+def test_none_still_means_the_default_of_an_optional_argument(broker):
+    broker.publish_many([make_message("jobs", body, ttl=Decimal(3600)) for body in "ab"], name=None)
+    assert [each.message.ttl_ms for each in broker.browse("jobs", None)] == [3_600_000] * 2
+    assert len(broker.get("jobs", None)) == 1
+    with broker.consume("jobs", consumer=None, priority=None) as consumer:
+        assert consumer.receive().body == b"b"
 
 
 async def test_store_status_shows_index_and_resident_bytes(forebay):

@@ -47,7 +47,9 @@ def publish(
         list[str] | None,
         typer.Option("--header", metavar="NAME=VALUE", help="Header to add to each message. May be repeated."),
     ] = None,
-    ttl: Annotated[float | None, duration_option("--ttl", "Time to live of each message, e.g. 30s.")] = None,
+    ttl: Annotated[
+        float | None, duration_option("--ttl", "Time to live of each message, e.g. 30s.", may_be_empty=True)
+    ] = None,
     priority: Annotated[
         int,
         typer.Option(

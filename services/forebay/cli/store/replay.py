@@ -17,6 +17,8 @@ BATCH_MESSAGES = 256
 IDLE_SECONDS = 1.0
 """Silence after which the queue is checked, because its messages may have expired."""
 RETRY_SECONDS = 30.0
+INTERRUPT_SECONDS = 1.0
+"""Time that the messages in flight get to be confirmed after Ctrl-C."""
 
 
 def original_message(letter: Message, to: str) -> Message:
@@ -39,6 +41,8 @@ class Replay:
         self._store = store
         self._queue = queue
         self._to = to
+        self._routed: set[str] = set()
+        """Addresses to which a message has been published."""
 
     async def run(self, limit: int | None) -> None:
         """Replay up to `limit` messages. Raises `IncompleteError`, `NotStoredError` or `ServiceError`."""
@@ -77,20 +81,39 @@ class Replay:
 
     async def _move(self, letters: Sequence[Delivery], publisher: Publisher) -> None:
         known = list(takewhile(lambda each: self._to or each.message.deaths, letters))
-        publishing = (publisher.publish(original_message(each.message, self._to)) for each in known)
-        outcomes = await asyncio.gather(*publishing, return_exceptions=True)
-        for letter, outcome in zip(known, outcomes, strict=True):
-            if not isinstance(outcome, BaseException):
-                letter.ack()
-                self.replayed += 1
-        for outcome in outcomes:
-            if isinstance(outcome, BaseException):
-                raise outcome
+        batch: list[tuple[Delivery, Message]] = []
+        for letter in known:
+            message = original_message(letter.message, self._to)
+            batch.append((letter, message))
+            # Nothing may overtake an unrouted message, which could then be requeued only at the cost of a delivery.
+            if message.address not in self._routed or letter is known[-1]:
+                await self._publish(batch, publisher)
+                self._routed.add(message.address)
+                batch = []
         if len(known) < len(letters):
             raise IncompleteError(
                 f"the message at position {letters[len(known)].position} of {self._queue} is not a dead letter",
                 "Give it an address with --to and --limit, or remove it with `forebay store get`.",
             )
+
+    async def _publish(self, batch: Sequence[tuple[Delivery, Message]], publisher: Publisher) -> None:
+        async def move(letter: Delivery, message: Message) -> None:
+            await publisher.publish(message)
+            letter.ack()
+            self.replayed += 1
+
+        moving = asyncio.gather(*(move(*each) for each in batch), return_exceptions=True)
+        try:
+            outcomes = await asyncio.shield(moving)
+        except asyncio.CancelledError:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(moving, INTERRUPT_SECONDS)
+            if unknown := sum(not letter.settled for letter, _ in batch):
+                echo(f"Warning: {unknown} messages that remain in {self._queue} may have been published.", err=True)
+            raise
+        for outcome in outcomes:
+            if outcome is not None:
+                raise outcome
 
 
 async def replay_messages(

@@ -242,7 +242,7 @@ class ConduitClient(ServiceClient):
             The consumer, for use with `async with`.
         """
         return Consumer(
-            self._stub(), name, as_integer("prefetch", prefetch, 0, MAX_PREFETCH), as_seconds("timeout", timeout)
+            self._stub(), name, as_integer("prefetch", prefetch or 0, 0, MAX_PREFETCH), as_seconds("timeout", timeout)
         )
 
     def _stub(self) -> ConduitServiceStub:

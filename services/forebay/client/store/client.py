@@ -315,7 +315,7 @@ class Store(Closing):
         """
         start = _consume_start(queue, prefetch, consumer)
         start.exclusive, start.no_ack = bool(exclusive), bool(no_ack)
-        start.priority = as_integer("priority", priority, -(2**31), 2**31 - 1)
+        start.priority = as_integer("priority", priority or 0, -(2**31), 2**31 - 1)
         return self._consumer(start, settings)
 
     def worker(
@@ -369,7 +369,7 @@ class Store(Closing):
             NotFoundError: The queue does not exist.
             FailedPreconditionError: The queue has an exclusive consumer.
         """
-        count = as_integer("count", count, 0, MAX_GET_COUNT)
+        count = as_integer("count", count or 0, 0, MAX_GET_COUNT)
         request = pb.GetRequest(queue=queue, count=count, max_response_bytes=LARGE_MESSAGE_LIMIT)
         response = await self._call(lambda stub: stub.Get(request, timeout=TIMEOUT))
         return list(response.deliveries)
@@ -387,7 +387,7 @@ class Store(Closing):
         Raises:
             NotFoundError: The queue does not exist.
         """
-        position = as_integer("position", position, 0, MAX_UINT64)
+        position = as_integer("position", position or 0, 0, MAX_UINT64)
         request = pb.BrowseRequest(queue=queue, position=position, count=BROWSE_PAGE_SIZE)
         while True:
             response = await self._call(lambda stub: stub.Browse(request, timeout=TIMEOUT))
@@ -536,7 +536,7 @@ class Store(Closing):
 def _consume_start(queue: str, prefetch: int, consumer: str) -> pb.ConsumeStart:
     return pb.ConsumeStart(
         queue=as_name("queue", queue),
-        consumer=as_name("consumer", consumer),
+        consumer=as_name("consumer", consumer or ""),
         prefetch=as_integer("prefetch", prefetch, 1, MAX_PREFETCH),
         max_response_bytes=LARGE_MESSAGE_LIMIT,
     )

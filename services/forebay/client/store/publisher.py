@@ -245,7 +245,7 @@ class Publisher:
         clock: Clock | None = None,
     ) -> None:
         """See `Store.publisher` for the arguments."""
-        self.name = as_name("name", name) or token_hex(8)
+        self.name = as_name("name", name or "") or token_hex(8)
         self.counts = PublishCounts()
         """Counts of the outcomes received so far."""
         self.tally = self.counts  # its former name
