@@ -5,7 +5,6 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from forebay.client.shovel import ADDRESS_HEADER, REASON_HEADER, SHOVEL_HEADER
-from forebay.pb.store.v1.store_pb2 import Message
 from forebay.runtime import Clock
 from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Source, size_of
 from forebay.shovel.progress import MAX_PROBLEM_LENGTH, Progress
@@ -119,7 +118,12 @@ class DeadLetters:
 
 def dead_letter(envelope: Envelope, reason: str, shovel: str) -> Envelope:
     """Return a copy of a message that does not expire, with headers that say why and where it was undeliverable."""
-    original = envelope.message
+    message = envelope.message
+    # Only a message that has been a dead letter before can be in a cycle of them. Any other must get through, whatever
+    # count its publisher gave it, or it would block the dead letters behind it.
+    hops = envelope.hops if REASON_HEADER in message.headers else 0
     notes = {REASON_HEADER: reason[:MAX_PROBLEM_LENGTH], SHOVEL_HEADER: shovel, ADDRESS_HEADER: envelope.address}
-    message = Message(body=original.body, headers={**original.headers, **notes}, priority=original.priority)
-    return envelope._replace(content=message.SerializeToString(), expiry=None)
+    message.headers.update(notes)
+    message.ClearField("transient")
+    message.ClearField("deaths")
+    return envelope._replace(content=message.SerializeToString(), hops=hops, expiry=None)

@@ -151,6 +151,10 @@ class ShovelService(BaseService[Shovel, Selection]):
             raise UnavailableError(NOT_CONFIGURED.message, reason="NOT_CONFIGURED")
         return reporting.status(self._applied, self._endpoints, self.progress)
 
+    def memory_limit(self) -> int:
+        """Return `spec.memory`, so that the buffers of large messages return to the system when they are freed."""
+        return self._applied.spec.memory if self._applied else 0
+
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
         return reporting.metrics(self._applied, self.progress) if self._applied else ()

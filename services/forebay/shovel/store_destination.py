@@ -50,12 +50,12 @@ class StoreWriter:
                 return
         ordered = stream.ordered and self._in_order
         origin = pb.Origin(publisher=publisher, numbers=[each.number for each in run], ordered=ordered)
-        contents = [_address_field(address or each.address) + each.content for each in run]
         if any(each.expiry for each in run):
             now = self._clock.monotonic()
-            contents = [content + _ttl_field(each, now) for content, each in zip(contents, run, strict=True)]
+            contents = [_address_field(address or each.address) + _ttl_field(each, now) + each.content for each in run]
             confirms = await self._publish_unless_blocked(contents, origin, on_blocked)
         else:
+            contents = [_address_field(address or each.address) + each.content for each in run]
             confirms = await self._store.publish_batch(contents, origin, on_blocked)
         for confirm in confirms:
             self._record(outcome, confirm, run[confirm.first : confirm.first + confirm.count])

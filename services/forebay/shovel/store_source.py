@@ -66,6 +66,11 @@ class QueueReader(Source):
         self._store = store
         self._name, self._uid = queue.status.name, queue.status.uid
         self._clock = clock
+        self._offset: float | None = None
+        """Converts the Store's clock, on which TTLs count, to the shovel's. None until the Store has reported it."""
+        self._queue_ttl: int | None = None
+        self._queue_ttl_from = 0
+        """Time of receipt before which a message may have arrived under another TTL of the queue, which it keeps."""
         self._update(queue)
         self._call = store.open_consume()
         start = pb.ConsumeStart(
@@ -92,9 +97,17 @@ class QueueReader(Source):
         self._receiving = asyncio.create_task(self._receive())
 
     def _update(self, queue: pb.GetQueueResponse) -> None:
-        self._queue_ttl = queue.ttl_ms if queue.HasField("ttl_ms") else None
-        # TTLs count on the Store's clock. The response is older than this, so no message expires early.
-        self._offset = self._clock.monotonic() - (queue.now_ms / 1000 or self._clock.wall())
+        if not queue.now_ms:
+            return
+        ttl = queue.ttl_ms if queue.HasField("ttl_ms") else None
+        if self._offset is None:
+            # The Store would not deliver an older message if this TTL applied to it.
+            self._queue_ttl_from = queue.now_ms - (ttl or ZERO_TTL_MS)
+        elif ttl != self._queue_ttl:
+            self._queue_ttl_from = queue.now_ms
+        self._queue_ttl = ttl
+        # The response is older than this, so no message expires early.
+        self._offset = self._clock.monotonic() - queue.now_ms / 1000
 
     async def read(self) -> list[Envelope]:
         """See `Source`."""
@@ -129,10 +142,13 @@ class QueueReader(Source):
 
     def _take_expiry(self, message: pb.Message, number: int) -> Expiry | None:
         """Remove a message's TTL, and return when it expires."""
-        taken, own = message.taken_ms / 1000 + self._offset, message.ttl_ms if message.HasField("ttl_ms") else None
+        # Another host's clock could be ahead of the Store's, so without that one the TTL counts from now.
+        taken = self._clock.monotonic() if self._offset is None else message.taken_ms / 1000 + self._offset
+        own = message.ttl_ms if message.HasField("ttl_ms") else None
         message.ClearField("ttl_ms")
         # A message that comes back after `expire` arrived while its queue had a longer TTL, which still applies to it.
-        ttls = [each for each in (own, None if number in self._expired else self._queue_ttl) if each is not None]
+        is_exempt = message.taken_ms < self._queue_ttl_from or number in self._expired
+        ttls = [each for each in (own, None if is_exempt else self._queue_ttl) if each is not None]
         if not ttls:
             return None
         deadline = None if own is None else taken + own / 1000 if own else -inf

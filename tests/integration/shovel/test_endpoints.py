@@ -188,6 +188,25 @@ async def test_a_thread_is_served_while_a_dead_letter_waits(site):
 
 
 @pytest.mark.slow
+async def test_an_overtaken_dead_letter_is_not_taken_for_a_duplicate_once_it_fits(site):
+    node, _ = await site.node(), await site.store("source", {})
+    target = await site.store("target", {"out": {}}, messages={"maxSize": "1KiB"})
+    shovel = await site.shovel(FROM_SUBSCRIPTION, deadLetter=DEAD_LETTER)
+    await shovel.until(lambda view: view.state == pb.SHOVEL_STATE_RUNNING)
+    await shovel.stop()
+    await publish_samples(node, [bytes(2000), b"small"], batch=2)
+    await shovel.start()
+    await shovel.until(lambda view: view.delivered == view.dead_letters_waiting == 1)
+    await shovel.stop()
+    await target.stop()
+    target.spec["messages"] = {"maxSize": "1MiB"}
+    await target.start()
+    await shovel.start()
+    await shovel.until(lambda view: view.delivered == 2)
+    assert await bodies(target, "out", 2) == [b"small", bytes(2000)]
+
+
+@pytest.mark.slow
 async def test_a_subscription_is_not_acknowledged_past_a_dead_letter_that_waits(site):
     node, source = await site.node(), await site.store("source", {})
     target = await site.store("target", {"out": {"bindings": ["plant.good"]}})

@@ -1,18 +1,30 @@
 """Messages that a shovel cannot move at once: blocked dead letters, TTLs and cycles."""
 
+import re
+from pathlib import Path
+
 import pytest
 
 from forebay.cli.options import Output
 from forebay.cli.shovel.views import show_status
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import DEATH_REASON_EXPIRED
+from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.queuecore import QueueCore
+from forebay.store.queueing.queueprocess import QueueProcess
 from forebay.store.servicer import MAX_PREFETCH
 from support.common.eventually import eventually
+from support.shovel.server import ShovelProcess
 
 from .conftest import DEAD_LETTER, bodies, depth, messages, numbered, publish, until_depth
 
 OWN_ADDRESS = {"store": {"name": "target"}}
+
+
+def peak_bytes(pid):
+    """Return the peak resident memory of a process, without the file pages that the kernel can reclaim."""
+    sizes = dict(re.findall(r"(\w+):\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text()))
+    return (int(sizes["VmHWM"]) - int(sizes["RssFile"])) << 10
 
 
 async def set_alarm(store, *, raised):
@@ -43,6 +55,17 @@ async def test_a_source_with_an_alarm_is_drained_past_any_number_of_dead_letters
     await set_alarm(source, raised=False)
     await until_depth(source, "in", 0)
     assert (await depth(source, "dead"), await depth(target, "out")) == (count, 10)
+
+
+@pytest.mark.slow
+async def test_the_largest_messages_of_a_default_store_fit_in_the_default_memory(site, source):
+    target = await site.store("target", {"out": {"bindings": ["in"]}})
+    for address in ("in.unbound", "in") * 4:
+        await publish(source, [bytes((16 << 20) - 2000)], address, ttl=3600)
+    shovel = await site.shovel(destination=OWN_ADDRESS, deadLetter=DEAD_LETTER, kind=ShovelProcess, command=True)
+    await until_depth(target, "out", 4)
+    await until_depth(source, "dead", 4)
+    assert peak_bytes(shovel.pid) < 256 << 20
 
 
 async def test_a_message_above_the_size_limit_of_a_queue_is_dead_lettered(site, source):
@@ -85,13 +108,61 @@ async def test_a_message_that_expires_while_it_waits_is_counted_and_not_delivere
     assert "expired: 3" in capsys.readouterr().out
 
 
-async def test_a_message_from_before_the_queue_had_a_ttl_is_delivered(site, target):
+async def test_messages_from_before_the_queue_had_a_ttl_are_delivered_and_not_reported_as_expired(site, target):
     source = await site.store("source", {"in": {}})
-    await publish(source, [b"old"])
-    source.queue("in", ttl="1ms")
+    await publish(source, numbered(0, 3))
+    source.queue("in", ttl="1ms", deliveryLimit=1)
     await source.applied()
-    await site.shovel()
+    shovel = await site.shovel()
+    view = await shovel.until(lambda view: view.delivered + view.expired >= 3)
+    assert (view.expired, await depth(target, "out")) == (0, 3)
+
+
+@pytest.mark.slow
+async def test_a_message_that_the_queue_does_not_expire_is_delivered_after_all(site, target):
+    source = await site.store("source", {"in": {}})
+    await target.stop()
+    await publish(source, [b"old"])
+    source.queue("in", ttl="2s")
+    await source.applied()
+    shovel = await site.shovel()
+    await shovel.until(lambda view: view.expired or view.destination.failures > 6)
+    await target.start()
     assert await bodies(target, "out", 1) == [b"old"]
+
+
+async def test_nothing_expires_early_if_a_store_of_an_earlier_release_has_another_time(site, target, monkeypatch):
+    describe = QueueProcess.describe
+
+    def without_clock(self):
+        response = describe(self)
+        response.ClearField("now_ms")
+        return response
+
+    monkeypatch.setattr(QueueProcess, "describe", without_clock)
+    monkeypatch.setattr(QueueHub, "_now_ms", 1_000_000_000_000)
+    monkeypatch.setattr(QueueCore, "now_ms", 1_000_000_000_000)
+    source = await site.store("source", {"in": {}})
+    await publish(source, [b"fresh"], ttl=3600)
+    shovel = await site.shovel()
+    view = await shovel.until(lambda view: view.delivered or view.expired)
+    assert (view.delivered, view.expired) == (1, 0)
+
+
+async def test_a_hop_count_far_above_the_limit_does_not_block_other_dead_letters(site, source, target):
+    await publish(source, [b"forged"], headers={"x-shovel-hops": "999999999"})
+    await publish(source, [b"unbound"])
+    shovel = await site.shovel(destination=OWN_ADDRESS, deadLetter=DEAD_LETTER)
+    view = await shovel.until(lambda view: view.dead_lettered == 2 or view.dead_letter.problem)
+    assert not view.dead_letter.problem
+    assert await bodies(source, "dead", 2) == [b"forged", b"unbound"]
+
+
+async def test_a_dead_letter_is_not_dead_lettered_again_at_twice_the_hop_limit(site, source, target):
+    await publish(source, [b"round"], headers={"x-shovel-hops": "32", "x-shovel-reason": "the hop limit"})
+    shovel = await site.shovel(deadLetter=DEAD_LETTER)
+    view = await shovel.until(lambda view: view.dead_lettered or view.dead_letter.problem)
+    assert "spec.maxHops" in view.dead_letter.problem
 
 
 @pytest.mark.slow

@@ -1387,7 +1387,7 @@ spec:
                   message: expected 1s to 30d, as a number with a unit, e.g. 500ms, 5m or 10d
                 default: 5m
               memory:
-                description: Memory limit of the container in Kubernetes. Raise it for messages above 4 MiB.
+                description: Memory limit of the container in Kubernetes. Raise it for messages above 16 MiB.
                 anyOf:
                 - type: integer
                 - type: string

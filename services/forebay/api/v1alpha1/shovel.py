@@ -320,7 +320,7 @@ class ShovelSpec(ServiceSpec):
     max_lag: Annotated[timedelta, Duration("1s", "30d")] = timedelta(minutes=5)
     """Time that a message may wait in the source before the shovel reports that it is lagging."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = 256 * MEBIBYTE
-    """Memory limit of the container in Kubernetes. Raise it for messages above 4 MiB."""
+    """Memory limit of the container in Kubernetes. Raise it for messages above 16 MiB."""
     listeners: ShovelListeners = ShovelListeners()
     """Network listeners."""
     tls: ServerTls | None = None
