@@ -140,7 +140,6 @@ class Watcher:
         for item in items:
             item.history = histories.get(item.ref) or History(self._kinds[item.ref.kind].metrics)
             item.readings = item.history.record(now, item.values)
-            self._kinds[item.ref.kind].diagnose(item)
         self.items = items
         self.attempted.set()
 

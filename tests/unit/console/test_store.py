@@ -5,7 +5,8 @@ import pytest
 from forebay.console.kinds import KINDS
 from forebay.console.kinds.queue import queue_item
 from forebay.console.kinds.store import usage
-from forebay.console.source import Ref
+from forebay.console.merge import build_snapshot
+from forebay.console.source import Ref, Resource
 from forebay.console.watcher import Watcher, status_problems
 from forebay.pb.config.v1.config_pb2 import GetStatusResponse
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -18,13 +19,13 @@ STORE = Ref("Store", "n", "main")
 def problems(monkeypatch):
     """Return a function that polls a queue every 2 seconds, given its status by time, and returns its last problems."""
 
-    def poll(status, seconds=90):
+    def poll(status, seconds=90, **spec):
         watcher = Watcher(STORE, None, KINDS)
         with monkeypatch.context() as patch:
             for time in range(0, seconds, 2):
                 patch.setattr("time.time", lambda time=time: time)
                 watcher._record([queue_item(STORE, pb.QueueStatus(**{"name": "jobs", "consumers": 1} | status(time)))])
-        return watcher.items[0].problems
+        return build_snapshot(KINDS, [Resource(watcher.items[0].ref, spec)], watcher.items, []).problems
 
     return poll
 
@@ -62,6 +63,21 @@ def test_a_stall_stays_reported_after_the_publishers_have_stopped(problems):
 )
 def test_other_backlogs_are_no_problem(problems, status):
     assert not problems(status)
+
+
+def test_a_job_may_take_as_long_as_the_ack_timeout_of_its_queue_allows(problems):
+    assert not problems(lambda time: {"ready": time, "unacked": 1}, seconds=900, ackTimeout="4h")
+
+
+@pytest.mark.parametrize(
+    "status",
+    [
+        pytest.param(lambda time: {"ready": time, "unacked": 1, "counters": {"redelivered": time // 40}}, id="retried"),
+        pytest.param(lambda time: {"ready": time}, id="nothing taken"),
+    ],
+)
+def test_an_ack_timeout_hides_no_other_stall(problems, status):
+    assert problems(status, ackTimeout="4h")
 
 
 def test_usage_includes_the_indexes_and_the_resident_memory():

@@ -29,6 +29,7 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
         "consumers": status.consumers,
         "published": counters.published,
         "delivered": counters.delivered,
+        "redelivered": counters.redelivered,
         "acked": counters.acked,
         "rejected": counters.rejected,
         "dead_lettered": counters.dead_lettered,
@@ -53,7 +54,7 @@ def diagnose(item: Item) -> None:
     elif status.unacked or status.delayed:
         remedy = (
             "See which consumer holds unacknowledged messages, and check whether it is stuck or keeps requeuing them. "
-            "Restart it, or set spec.ackTimeout and spec.deliveryLimit. If jobs take this long, add consumers."
+            "If it is a Shovel, fix its destination. If jobs take this long, set spec.ackTimeout above the longest."
         )
     else:
         remedy = "No consumer takes messages. Check that the active ones read their streams and grant credit."
@@ -63,6 +64,8 @@ def diagnose(item: Item) -> None:
 def _stall(item: Item, track: Track) -> tuple[float, float]:
     """Return for how long messages and consumers have been there without progress, and the backlog's growth since."""
     now = item.values
+    # With an ackTimeout, the Store decides when a job has taken too long, and then delivers its message again.
+    has_timeout = item.resource is not None and item.resource.value("ackTimeout") is not None
 
     def is_stalled(values: Mapping[str, float]) -> bool:
         is_waiting = values["consumers"] > 0 and values["ready"] + values["unacked"] > 0
@@ -72,6 +75,8 @@ def _stall(item: Item, track: Track) -> tuple[float, float]:
     if not samples:
         return 0, 0
     (latest, _), (earliest, then) = samples[0], samples[-1]
+    if has_timeout and now["unacked"] and now["redelivered"] == then["redelivered"] and not item.data.delivery_problem:
+        return 0, 0
     return latest - earliest, now["ready"] + now["unacked"] - then["ready"] - then["unacked"]
 
 
@@ -131,6 +136,7 @@ QUEUE = Kind(
         Metric("unacked", "Unacked", "Queued messages"),
         Metric("published", "Published", "Message rates", "rate"),
         Metric("delivered", "Delivered", "Message rates", "rate"),
+        Metric("redelivered", "Redelivered", unit="rate", listed=False),
         Metric("acked", "Acked", "Message rates", "rate"),
         Metric("rejected", "Rejected", "Message rates", "rate", listed=False),
         Metric("dead_lettered", "Dead-lettered", "Message rates", "rate", listed=False),
