@@ -105,7 +105,7 @@ async def test_the_status_counts_embedded_bodies_and_their_garbage(queues):
     await queues.apply(queue("q"))
     await queues.hub.get("q", 2)
     status = store_status(queues.hub.snapshot())
-    assert status.index_bytes == queues.disk.used() > 20 * EMBEDDED
+    assert status.index_bytes + status.garbage_bytes == queues.disk.used() > 20 * EMBEDDED
     assert 2 * EMBEDDED < status.garbage_bytes < 3 * EMBEDDED
 
 
