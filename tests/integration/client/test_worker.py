@@ -245,6 +245,17 @@ async def test_a_job_is_not_acknowledged_if_its_handler_swallows_the_cancellatio
     assert await left(store) == [(0, 1)]
 
 
+async def test_a_job_that_finishes_before_the_cancellation_reaches_it_is_acknowledged(store):
+    await fill(store, 1)
+
+    async def handle(_job):
+        running.cancel()  # as `asyncio.run` does on Ctrl-C, while a handler blocks the loop
+
+    running = asyncio.create_task(store.worker("jobs", handle).run())
+    await asyncio.wait([running])
+    assert await left(store) == []
+
+
 async def test_a_message_that_always_fails_is_retried_slowly(store, monkeypatch):
     monkeypatch.setattr(worker_module, "SLOW_RETRY_SECONDS", 3600)
     await fill(store, 1)

@@ -12,6 +12,7 @@ from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.handler_threads import HandlerThreads
 from forebay.library_log import LibraryLogger
+from forebay.runtime.cancellation import is_cancelled
 
 Handler = Callable[[Delivery], object]
 """A plain or async function that processes one delivery."""
@@ -144,7 +145,7 @@ class Worker:
             if inspect.isawaitable(result):
                 await result
         except (Exception, asyncio.CancelledError):
-            if self._abandoned:
+            if self._abandoned and is_cancelled():
                 return
             log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
             settle = job.requeue
@@ -156,7 +157,7 @@ class Worker:
             self._exit, settle = error, job.requeue
             self.stop()
         # A handler that has swallowed its cancellation may not have done its job.
-        if not job.settled and not self._abandoned:
+        if not job.settled and not (self._abandoned and is_cancelled()):
             settle()
             if self._threads:
                 await asyncio.sleep(0)  # The settlement is a callback on the loop, which must run before `close`.
