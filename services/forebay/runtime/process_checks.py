@@ -7,13 +7,17 @@ from forebay.runtime.errors import ClientError
 
 
 def check_native_threads() -> None:
-    """Raise `ClientError` if gevent has replaced threads with greenlets, which gRPC's poller would block for good."""
-    monkey = sys.modules.get("gevent.monkey")
-    if monkey is not None and monkey.is_module_patched("threading"):
-        raise ClientError(
-            "Forebay's clients need native threads, and gevent has patched them in this process: "
-            "use threads instead, e.g. gunicorn --worker-class gthread"
-        )
+    """Raise `ClientError` if threads have been replaced with greenlets, which gRPC's poller would block for good."""
+    gevent, eventlet = sys.modules.get("gevent.monkey"), sys.modules.get("eventlet.patcher")
+    for name, patched in (
+        ("gevent", gevent and gevent.is_module_patched("threading")),
+        ("eventlet", eventlet and eventlet.is_monkey_patched("thread")),
+    ):
+        if patched:
+            raise ClientError(
+                f"Forebay's clients need native threads, and {name} has patched them in this process: "
+                "use threads instead, e.g. gunicorn --worker-class gthread"
+            )
 
 
 def check_not_forked(pid: int) -> None:

@@ -2,7 +2,9 @@
 
 import asyncio
 import pickle
+import sys
 from contextlib import asynccontextmanager
+from types import SimpleNamespace
 
 import grpc
 import pytest
@@ -218,6 +220,14 @@ async def test_a_store_at_its_stream_limit_is_retried_and_then_named():
                 await first_delivery(store)
         async with Store.connect(f"127.0.0.1:{port}", consume_settings=QUICK) as store:
             assert (await first_delivery(store)).raw.number == 1
+
+
+async def test_a_call_under_eventlet_is_refused_with_the_remedy(monkeypatch):
+    fake_patcher = SimpleNamespace(is_monkey_patched=lambda module: module == "thread")
+    monkeypatch.setitem(sys.modules, "eventlet.patcher", fake_patcher)
+    async with Store.connect(f"127.0.0.1:{free_port()}") as store:
+        with pytest.raises(ClientError, match=r"eventlet has patched them.*gthread"):
+            await store.status()
 
 
 async def test_revoked_access_is_not_retried():
