@@ -30,6 +30,8 @@ class StreamRetry:
         self._backoff = Backoff(backoff, clock, Random())  # noqa: S311 spreads clients
         self._failing_since = 0.0
         self._waited = True
+        self._failure: ServiceError | None = None
+        """The latest failure since the last response."""
         self._channel: ClientChannel | None = None
         """The channel whose `problem` this stream has set."""
 
@@ -41,6 +43,7 @@ class StreamRetry:
     def heard(self) -> None:
         """Reset the backoff after a response."""
         self._backoff.reset()
+        self._failure = None
         if self._channel is not None:
             self._channel.problem, self._channel = "", None
 
@@ -58,6 +61,9 @@ class StreamRetry:
             self._waited = False
             return
         self._waited = True
+        if self._failure is not None and is_transport_error(error.code(), failure):
+            failure = self._failure  # "Internal error from Core" has replaced the service's status.
+        self._failure = failure
         now = self._clock.monotonic()
         if not self.failures:
             self._failing_since = now

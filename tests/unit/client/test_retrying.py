@@ -100,3 +100,10 @@ async def test_a_failure_that_hides_the_cancellation_of_its_task_ends_the_tries(
     with pytest.raises(asyncio.CancelledError):
         await task
     assert clock.slept == []
+
+
+async def test_an_internal_error_of_grpc_does_not_hide_the_known_cause(retrying, clock):
+    await retrying.wait_after(failed(grpc.StatusCode.UNAVAILABLE, UnavailableError("the certificate has expired")))
+    clock.advance(60)
+    with pytest.raises(UnavailableError, match="the certificate has expired"):
+        await retrying.wait_after(failed(grpc.StatusCode.INTERNAL))
