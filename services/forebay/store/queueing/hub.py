@@ -47,8 +47,8 @@ log = structlog.stdlib.get_logger(__name__)
 
 TICK_SECONDS = 2.5
 """Interval between checks of rates, memory and disk."""
-PROCESS_SECONDS = 0.025
-"""Interval between checks of the process's size."""
+PROCESS_SECONDS, PUBLISHING_SECONDS = 0.1, 0.025
+"""Interval between checks of the process's size, and the same while publishers can make it grow quickly."""
 PRELOAD_MESSAGES = 32_768
 """Messages that all queues together load while they open, if there is enough memory."""
 MIN_PRELOAD = 4
@@ -375,7 +375,7 @@ class QueueHub:
         if not self._memory.process.limit:
             await self._clock.sleep(TICK_SECONDS)
         while self._memory.process.limit and self._clock.monotonic() < until:
-            await self._clock.sleep(PROCESS_SECONDS)
+            await self._clock.sleep(PUBLISHING_SECONDS if self._publishers else PROCESS_SECONDS)
             self._memory.check_process()
             self._alarms.check_process(self._memory.problem)
 
