@@ -181,7 +181,7 @@ async def test_a_cycle_of_two_shovels_stops_at_the_hop_limit(site, source, targe
     await until_depth(source, "in", 0)
 
 
-async def test_it_can_be_paused_while_an_endpoint_is_missing(site, source, target):
+async def test_a_shovel_can_be_paused_while_an_endpoint_is_missing(site, source, target):
     shovel = await site.shovel()
     await shovel.until(lambda view: view.state == pb.SHOVEL_STATE_RUNNING)
     del site.ends["target"]

@@ -111,7 +111,7 @@ async def test_an_unusable_endpoint_blocks_neither_certificate_renewal_nor_a_pau
     assert select(document, ("news", "mover"), ShovelEnvironment(cluster_address)).resource.spec.pause
 
 
-async def test_it_can_be_paused_while_the_secret_of_a_remote_store_is_missing(world):
+async def test_a_shovel_can_be_paused_while_the_secret_of_a_remote_store_is_missing(world):
     remote = {"endpoint": "store.example.com:7672", "secretRef": {"name": "missing"}}
     world.apply(conduitnode(), shovel(destination={"store": {"remote": remote}}, pause=True))
     await world.settle()
