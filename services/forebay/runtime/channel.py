@@ -98,7 +98,8 @@ class ClientChannel:
         """Return the channel for the next call. Raises `ClientError` if it cannot work here, or is closed."""
         if self._closed:
             raise ClosedError(f"the client of {self.target.removeprefix('dns:///')} is closed: create another")
-        if (loop := asyncio.get_running_loop()) is not self._loop:
+        # Not the running loop: a program may create its stubs before it runs the loop that it has set.
+        if (loop := asyncio.get_event_loop()) is not self._loop:
             self._move_to(loop)
         if self._directory is not None:
             self._directory.refresh()
@@ -136,7 +137,7 @@ class ClientChannel:
         channel, self._channel = self._channel, None
         if channel is not None:
             retiring = self._retiring
-            task = asyncio.get_running_loop().create_task(close(channel))
+            task = asyncio.get_event_loop().create_task(close(channel))
             retiring[task] = channel
             task.add_done_callback(retiring.pop)
 
