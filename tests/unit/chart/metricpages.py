@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import fields
+from dataclasses import MISSING, fields
 from datetime import UTC, datetime
 from pathlib import Path
 from random import Random
@@ -35,8 +35,10 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.router.servicemetrics import service_metrics as router_metrics
 from forebay.router.settings import RouterSettings
 from forebay.router.switch import Switch
+from forebay.runtime.clock import SystemClock
 from forebay.runtime.hostmetrics import host_metrics
 from forebay.runtime.metrics import LoopCollector, make_registry
+from forebay.runtime.refusals import Refusals
 from forebay.runtime.revisions import Revisions
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.service import Degradation
@@ -65,7 +67,8 @@ async def of_an_outfeed(folder: Path, connections: Connections) -> AsyncIterator
     state = SimpleNamespace(
         name="outfeed", ready=True, degradations=lambda: [Degradation("DiskFull", "")], folder=certificates
     )
-    registry.register(LoopCollector(lambda: host_metrics(state, Revisions())))
+    registry.register(LoopCollector(lambda: host_metrics(state, Revisions(), 1000)))
+    registry.register(LoopCollector(Refusals(SystemClock()).collect))
     with RpcMetrics(registry).call("method", SimpleNamespace(code=lambda: StatusCode.OK)):
         pass
     listener = SimpleNamespace(connected=1, counts=ListenerCounts())
@@ -85,7 +88,7 @@ def of_a_store() -> Labels:
     registry = make_registry()
     queue = pb.QueueStatus(name="orders", state=pb.QUEUE_STATE_RUNNING)
     queue.head_time.GetCurrentTime()
-    zeros = {each.name: 0 for each in fields(StoreSnapshot)}
+    zeros = {each.name: 0 for each in fields(StoreSnapshot) if each.default is MISSING}
     stats = StoreStats(**{each.name: 0 for each in fields(StoreStats)})
     figures = StoreSnapshot(**zeros | {"persistent": stats, "transient": stats, "alarms": [pb.Alarm(kind="DISK")]})
     registry.register(LoopCollector(lambda: store_metrics(figures, [queue])))

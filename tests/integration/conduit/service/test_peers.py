@@ -173,7 +173,7 @@ async def test_what_cannot_be_asked_is_refused(make_node, outside):
             [response async for response in client.query("/recipe/*")]
         with pytest.raises(InvalidArgumentError, match="must start with /"):
             [response async for response in client.query("recipe")]
-        with pytest.raises(InvalidArgumentError, match="deadline is 1000 s: must be greater than 0 and at most 300"):
+        with pytest.raises(InvalidArgumentError, match="deadline is 1000: use 0 to 300 seconds"):
             [response async for response in client.query("/recipe", deadline=1000)]
 
 
