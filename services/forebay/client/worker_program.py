@@ -105,20 +105,23 @@ def _stopped_by_signals(worker: Worker) -> Iterator[None]:
     def on_signal(number: int, _frame: object) -> None:
         nonlocal stopping
         if os.getpid() != pid:
-            # A process that a handler has forked. Ctrl-C reaches it too, but its job is to be finished.
-            if number == signal.SIGTERM:
-                signal.signal(number, previous[signal.SIGTERM] or signal.SIG_DFL)
-                signal.raise_signal(number)
-        elif stopping and number == signal.SIGINT:  # Wrappers such as `timeout` send SIGTERM twice.
+            return  # Ctrl-C also reaches a process that a handler has forked, but its job is to be finished.
+        if stopping and number == signal.SIGINT:  # Wrappers such as `timeout` send SIGTERM twice.
             deadline = threading.Timer(EXIT_SECONDS, os._exit, [128 + number])
             deadline.daemon = True
             deadline.start()
             raise ForcedExit(128 + number)
-        else:
-            stopping = True
-            worker.stop()
+        stopping = True
+        worker.stop()
+
+    def restore_in_child() -> None:
+        # At once, because a handler in Python never runs in a process that is blocked in native code.
+        if signal.getsignal(signal.SIGTERM) is on_signal:
+            signal.signal(signal.SIGTERM, previous[signal.SIGTERM] or signal.SIG_DFL)
 
     previous = {number: signal.signal(number, on_signal) for number in SIGNALS}
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(after_in_child=restore_in_child)
     try:
         yield
     finally:

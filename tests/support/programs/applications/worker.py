@@ -1,11 +1,11 @@
 """A worker whose jobs each wait for a line of standard input. Usage: worker.py KIND"""
 
 import asyncio
+import itertools
 import multiprocessing
 import os
 import signal
 import sys
-import time
 
 from forebay.client import run_worker
 from forebay.client.sync import SyncStore
@@ -37,8 +37,7 @@ async def to_thread(job):
 def forking(_job):
     def child():
         started.set()
-        while True:
-            time.sleep(0.1)
+        sum(itertools.repeat(0))  # never returns to the interpreter, as in a call of a native library
 
     context = multiprocessing.get_context("fork")
     started, process = context.Event(), context.Process(target=child)
