@@ -4,6 +4,7 @@ import asyncio
 
 import psutil
 import pytest
+from grpc.aio import AioRpcError
 
 from forebay.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -128,9 +129,10 @@ async def test_a_delivery_is_not_settled_twice(stub, client):
     assert isinstance(await refusal(call), InvalidArgumentError)
 
 
-async def test_too_many_at_once_are_told_the_bound(client):
-    with pytest.raises(InvalidArgumentError, match="1001 exceeds the maximum of 1000"):
-        await client.get("orders", 1001)
+async def test_a_get_of_too_many_messages_is_refused_with_the_limit(stub):
+    with pytest.raises(AioRpcError, match="1001 exceeds the maximum of 1000") as caught:
+        await stub.Get(pb.GetRequest(queue="orders", count=1001))
+    assert caught.value.code() is InvalidArgumentError.code
 
 
 def memory(server) -> int:
