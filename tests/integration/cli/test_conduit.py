@@ -1,6 +1,7 @@
 """`forebay up` of the example of conduit, its device at the edge, and `forebay conduit` beside it."""
 
 import asyncio
+import re
 import sys
 from contextlib import asynccontextmanager
 
@@ -30,8 +31,8 @@ class Example:
         listeners = "{udp: {port: 7448}, grpc: {port: 7449}, health: {port: 9449}}"
         text = (FOLDER / "nodes.yaml").read_text()
         text = text.replace("  scouting: {interval: 1s}\n  resources", f"  listeners: {listeners}\n  resources")
-        for port, free in self.ports.items():
-            text = text.replace(str(port), str(free))
+        # In one pass, since a free port can contain the digits of another that is still to be replaced.
+        text = re.sub("|".join(map(str, PORTS)), lambda found: str(self.ports[int(found[0])]), text)
         (self.files / "nodes.yaml").write_text(text)
 
     @property
