@@ -1,6 +1,7 @@
 """`forebay up` of the example of routers, its chat, and `forebay router` beside it."""
 
 import asyncio
+import re
 import sys
 from contextlib import AsyncExitStack
 
@@ -29,8 +30,7 @@ class Example:
             text = path.read_text().replace(
                 "  spillRef:", "  listeners: {grpc: {port: 7720}, health: {port: 9720}}\n  spillRef:"
             )
-            for port, free in self.ports.items():
-                text = text.replace(str(port), str(free))
+            text = re.sub("|".join(map(str, PORTS)), lambda found: str(self.ports[int(found[0])]), text)
             (self.files / path.name).write_text(text)
 
     def address(self, port):
