@@ -44,6 +44,8 @@ def test_the_tutorial_runs(page, tmp_path):
     assert "forebay up" in script
     # When the shell exits, the PID namespace ends whatever the tutorial left running.
     command = [
+        # Spark gives a Python worker ten seconds to start, which other tests could otherwise use up.
+        *("nice", "-n", "-10"),
         "unshare",
         "--net",
         "--pid",
