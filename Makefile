@@ -48,6 +48,10 @@ test-unit: venv ## Run only the quick unit tests
 test-all: venv ## Run the slow tests and those against external programs too (SCALE=10 for the full sizes)
 	$(BIN)/pytest --numprocesses $(WORKERS) --durations=30
 
+.PHONY: test-slow
+test-slow: venv ## Run only the tests that `make test` leaves out
+	$(BIN)/pytest --numprocesses $(WORKERS) --durations=30 -m 'slow or external'
+
 .PHONY: test-explore
 test-explore: venv ## Run the property tests with new random examples, ten times as many
 	EXPLORE=1 PYTEST_TIMEOUT=3000 $(BIN)/pytest --numprocesses $(WORKERS) -m 'hypothesis and not external' \
