@@ -1,0 +1,73 @@
+"""Resolves the options `--store`, `--tls` and `--queue` to the queues that the archive job reads."""
+
+import re
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from forebay_spark.connector.connection import StoreEndpoint
+from forebay_spark.errors import OptionError
+from forebay_spark.runtime.locations import parse_local_path
+
+DEFAULT_STORE = "default"
+"""The name of a Store that is given without one."""
+_NAMED = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]{0,252})=(.*)", re.DOTALL)
+
+
+@dataclass(frozen=True)
+class Source:
+    """One queue of one Store."""
+
+    store: str
+    queue: str
+    endpoint: StoreEndpoint
+
+    def __str__(self) -> str:
+        return self.queue if self.store == DEFAULT_STORE else f"{self.store}/{self.queue}"
+
+
+def resolve_sources(stores: Sequence[str], tls: Sequence[str], queues: Sequence[str]) -> list[Source]:
+    """Return the sources in the order of `queues`, without repetitions. Raises `OptionError`."""
+    addresses = _addresses(stores)
+    directories = _directories(tls, addresses)
+    sources = []
+    for text in queues:
+        store, separator, queue = text.rpartition("/")
+        if not queue:
+            raise OptionError(f"--queue {text!r} names no queue: specify QUEUE or STORE/QUEUE")
+        if separator and store not in addresses:
+            raise OptionError(f"--queue {text!r} names an unknown Store: use one of {', '.join(addresses)}")
+        for name in [store] if separator else addresses:
+            endpoint = StoreEndpoint(addresses[name], directories.get(name, directories.get("")))
+            sources.append(Source(name, queue, endpoint))
+    if unused := addresses.keys() - {source.store for source in sources}:
+        raise OptionError(f"no --queue is read from the Store {min(unused)}: add one, or omit its --store")
+    return list(dict.fromkeys(sources))
+
+
+def _addresses(stores: Sequence[str]) -> dict[str, str]:
+    addresses: dict[str, str] = {}
+    for text in dict.fromkeys(stores):
+        name, address = named.groups() if (named := _NAMED.fullmatch(text)) else (DEFAULT_STORE, text)
+        if name in addresses or address in addresses.values() or not address:
+            raise OptionError(
+                f"invalid --store {text!r}: give each Store a name and an address of its own, "
+                "e.g. --store eu=eu-store:7672 --store us=us-store:7672"
+            )
+        addresses[name] = address
+    return addresses
+
+
+def _directories(tls: Sequence[str], stores: Collection[str]) -> dict[str, Path]:
+    """Return the TLS directory by Store. The one for all other Stores has an empty name."""
+    directories: dict[str, Path] = {}
+    for text in dict.fromkeys(tls):
+        name, path = named.groups() if (named := _NAMED.fullmatch(text)) else ("", text)
+        if name and name not in stores:
+            if not Path(text).is_dir():
+                raise OptionError(f"--tls {text!r} names an unknown Store: use one of {', '.join(stores)}")
+            name, path = "", text
+        if name in directories:
+            raise OptionError(f"--tls {text!r} is the second directory for a Store: specify NAME=DIRECTORY for each")
+        directories[name] = parse_local_path(path)
+    return directories
