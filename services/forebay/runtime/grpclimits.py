@@ -6,7 +6,6 @@ LARGE_MESSAGE_LIMIT = 65 * 1024 * 1024
 """Limit for services whose messages carry up to 64 MiB of user data plus an envelope."""
 UNLIMITED_GRACE = (2**31 - 1) / 1000
 """The `connection_age_grace` that gRPC treats as infinite."""
-CONNECTION_AGE_GRACE = UNLIMITED_GRACE
 MIN_PING_SECONDS = 20
 """Clients that send keepalive pings more often than this are disconnected."""
 

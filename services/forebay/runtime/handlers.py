@@ -1,11 +1,12 @@
 """Wraps unary and streaming gRPC handlers in a context manager."""
 
+import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, aclosing
+from contextlib import AbstractAsyncContextManager, aclosing, suppress
 from functools import partial
 from inspect import isawaitable
 from time import monotonic
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 import grpc
 from grpc.aio import EOF, ServicerContext
@@ -51,6 +52,34 @@ class Requests(AsyncIterator[Any]):
         return request
 
 
+class StreamContext:
+    """The context of a call with a response stream. Its first write cannot be interrupted.
+
+    gRPC notes that it has sent the headers only when that write returns. After an interruption it would send them
+    again with the status, which fails and leaves the client waiting.
+    """
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._first_write: asyncio.Future[None] | None = None
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._context, name)
+
+    def write(self, response: Any) -> Awaitable[None]:
+        """Send a response."""
+        if self._first_write:
+            return self._context.write(response)
+        self._first_write = asyncio.ensure_future(self._context.write(response))
+        return asyncio.shield(self._first_write)
+
+    async def aclose(self) -> None:
+        """Wait until the status can be sent."""
+        if self._first_write:
+            with suppress(Exception):  # the writer has received it, unless it was interrupted
+                await self._first_write
+
+
 def shape_of(handler: Handler) -> str:
     """Return gRPC's name for the kind of a handler, such as `unary_stream`."""
     return f"{_side(handler.request_streaming)}_{_side(handler.response_streaming)}"
@@ -76,8 +105,8 @@ def _unary(behavior: Behavior, around: Around) -> Callable[[Any, Context], Await
 
 def _streaming(behavior: Behavior, around: Around) -> Callable[[Any, Context], Awaitable[None]]:
     async def call(request: Any, context: Context) -> None:
-        async with around(context) as open_call:
-            responses = behavior(request, context)
+        async with around(context) as open_call, aclosing(StreamContext(context)) as stream:
+            responses = behavior(request, cast("Context", stream))
             if isawaitable(responses):
                 await responses
                 return
@@ -85,7 +114,7 @@ def _streaming(behavior: Behavior, around: Around) -> Callable[[Any, Context], A
                 async for response in responses:
                     if isinstance(response, bytes):
                         open_call.sending, open_call.sending_since = len(response), monotonic()
-                    await context.write(response)
+                    await stream.write(response)
                     open_call.sending = 0
                     del response  # An idle stream must not keep its last response in memory.
 

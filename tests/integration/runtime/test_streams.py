@@ -15,6 +15,7 @@ from forebay.runtime import (
     ConfigDocument,
     GrpcSettings,
     HostSettings,
+    UnavailableError,
     from_rpc_error,
     host,
     open_calls,
@@ -160,13 +161,28 @@ async def test_critical_memory_pressure_closes_only_the_connection_that_does_not
     async with hosted(service) as running, connected(running) as stuck, connected(running) as reading:
         healthy = await open_chat(reading)
         unread = stuck.stream()(b" ".join([bytes(5_000_000)] * 3))
-        await eventually(lambda: any(call.sending for call in running._calls.streams))
+        await eventually(lambda: any(call.sending == 5_000_000 for call in running._calls.streams))
         monitor = asyncio.create_task(running._monitor.watch_memory(running.grpc_port))
         await eventually(lambda: len(running._calls.streams) == 1)
         assert reasons(running) == ["ClientsNotReading", "MemoryNearLimit"]
         assert await echo(healthy) == b"hello"
         for each in (monitor, healthy, unread):
             each.cancel()
+
+
+@pytest.mark.parametrize("method", ["Chat", "Write"])
+async def test_a_stream_that_is_ended_during_its_first_write_gets_the_error(service, method):
+    async with hosted(service) as running, connected(running) as client:
+
+        async def end_the_stream(request):
+            (call,) = running._calls.streams
+            call.end(UnavailableError("ended", reason="ENDED"))
+            return request
+
+        service.act = end_the_stream
+        chat = client.chat(method)(timeout=30)
+        assert await echo(chat) == b"hello"
+        assert (await failure(chat.read())).reason == "ENDED"
 
 
 def test_a_write_to_a_closed_connection_is_not_an_internal_error():
