@@ -1,4 +1,4 @@
-"""Locations of outputs, checkpoints and reports: local paths, `file:` URIs and `s3a:` URIs."""
+"""Locations of outputs, checkpoints and reports: local paths, S3 URIs, and URIs of other Hadoop file systems."""
 
 import os
 import re
@@ -10,17 +10,25 @@ from forebay_spark.errors import OptionError
 _URI = re.compile(r"(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):(?=/|$)(//(?P<authority>[^/]*))?(?P<path>.*)", re.DOTALL)
 _BUCKET = re.compile(r"[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]")
 _GLOB_CHARACTER = re.compile(r"[\\*?\[\]{}]")
-_FORMS = "specify a path, file:///PATH or s3a://BUCKET/PATH"
+_AZURE_AUTHORITY = re.compile(r"(abfs|wasb)s?://[a-z0-9$-]+@[A-Za-z0-9.-]+")
+"""Matches `CONTAINER@HOST`, the only use of `@` that is not a credential."""
+_FORMS = "specify a path, file:///PATH or s3://BUCKET/PATH"
+_REFUSED = {
+    **dict.fromkeys(("http", "https"), "their directories cannot be listed"),
+    "s3n": "Hadoop has removed that file system",
+}
 
 
 @dataclass(frozen=True, order=True)
 class Location:
-    """A file or directory on the local file system or in an S3 bucket."""
+    """A file or directory on the local file system, in an S3 bucket, or on another Hadoop file system."""
 
     path: PurePosixPath
     """Absolute path. As in Hadoop, it is literal: `%20` is three characters."""
     bucket: str = ""
-    """Empty for the local file system."""
+    """Empty unless the location is on S3."""
+    file_system: str = ""
+    """`SCHEME://AUTHORITY` of a Hadoop file system that is neither local nor S3, e.g. `hdfs://namenode:8020`."""
 
     @classmethod
     def of(cls, path: Path) -> "Location":
@@ -35,28 +43,37 @@ class Location:
         if not (uri := _URI.fullmatch(text)):
             return cls.of(Path(text))
         scheme, authority = uri["scheme"].lower(), uri["authority"] or ""
-        if "@" in authority or (scheme != "file" and ":" in authority and "@" in text):
+        file_system = f"{scheme}://{authority}"
+        has_user = "@" in authority and not _AZURE_AUTHORITY.fullmatch(file_system)
+        if has_user or (scheme != "file" and ":" in authority and "@" in text):
             raise OptionError("a URI must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
         path = PurePosixPath("/" + uri["path"].lstrip("/"))
         if scheme == "file":
             if authority not in ("", "localhost") or not uri["path"]:
                 raise OptionError(f"invalid URI {text!r}: an absolute path follows three slashes, e.g. file:///data")
             return cls.of(Path(path))
-        if scheme != "s3a":
-            raise OptionError(f"{scheme}:// URIs are not supported: {_FORMS}")
+        if scheme in _REFUSED:
+            raise OptionError(f"{scheme}:// URIs are not supported, because {_REFUSED[scheme]}: {_FORMS}")
+        if ".." in path.parts:
+            raise OptionError(f"invalid URI {text!r}: the path must not contain '..'")
+        if scheme not in ("s3", "s3a"):
+            return cls(path, file_system=file_system)
         if not _BUCKET.fullmatch(authority):
             raise OptionError(
                 f"invalid bucket {authority!r} in {text!r}: must be 3 to 63 lower-case letters, digits, '.' and '-'; "
                 "the server's address belongs in AWS_ENDPOINT_URL"
             )
-        if ".." in path.parts:
-            raise OptionError(f"invalid URI {text!r}: the path must not contain '..'")
         return cls(path, authority)
+
+    @property
+    def is_local(self) -> bool:
+        """Whether this is a path on a mounted file system."""
+        return not (self.bucket or self.file_system)
 
     @property
     def uri(self) -> str:
         """The form for Spark's writers. It has a scheme, so Spark does not resolve it against `fs.defaultFS`."""
-        return f"s3a://{self.bucket}{self.path}" if self.bucket else f"file://{self.path}"
+        return f"s3a://{self.bucket}{self.path}" if self.bucket else f"{self.file_system or 'file://'}{self.path}"
 
     @property
     def pattern(self) -> str:
@@ -77,12 +94,13 @@ class Location:
         return replace(self, path=self.path / child)
 
     def __str__(self) -> str:
-        return self.uri if self.bucket else str(self.path)
+        return str(self.path) if self.is_local else self.uri
 
 
 def parse_local_path(text: str) -> Path:
     """Parse a path or a `file:` URI. Raises `OptionError` for any other URI."""
     location = Location.parse(text)
-    if location.bucket:
-        raise OptionError("s3a:// URIs are not supported here: specify a path on a mounted file system")
+    if not location.is_local:
+        scheme = text.partition(":")[0]
+        raise OptionError(f"{scheme}:// URIs are not supported here: specify a path on a mounted file system")
     return Path(location.path)

@@ -1,10 +1,12 @@
-"""Derive Hadoop's S3A settings from the standard AWS environment variables.
+"""Derive the settings of every S3 client from the standard AWS environment variables and from Hadoop's settings.
 
 The settings include the keys. They belong in the driver's Hadoop configuration, which Spark sends with each task, and
 not among Spark's properties, which appear on command lines and in event logs.
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Self
 from urllib.parse import urlsplit
 
 from forebay_spark.errors import OptionError
@@ -18,6 +20,42 @@ _CREDENTIALS = {
 KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 DEFAULT_REGION = "us-east-1"
 """S3A would otherwise ask the SDK for the region, which may query a cloud's metadata service."""
+
+
+@dataclass(frozen=True)
+class S3Access:
+    """What a client other than Hadoop's needs to reach a bucket."""
+
+    endpoint: str
+    """URL of the server. Empty for AWS."""
+    region: str
+    path_style: bool
+    access_key: str = field(repr=False)
+    secret_key: str = field(repr=False)
+    session_token: str = field(default="", repr=False)
+
+    @classmethod
+    def from_settings(cls, settings: Mapping[str, str]) -> Self:
+        """Interpret S3A's settings as S3A does."""
+        endpoint = settings.get("fs.s3a.endpoint", "").rstrip("/")
+        if endpoint and "://" not in endpoint:
+            plain = settings.get("fs.s3a.connection.ssl.enabled", "").lower() == "false"
+            endpoint = f"{'http' if plain else 'https'}://{endpoint}"
+        region = settings.get("fs.s3a.endpoint.region") or DEFAULT_REGION
+        path_style = settings.get("fs.s3a.path.style.access", "").lower() == "true"
+        return cls(endpoint, region, path_style, *(settings.get(key, "") for key in _CREDENTIALS))
+
+    def bucket_url(self, bucket: str) -> str:
+        """Return the URL to which a slash and an object's key are appended."""
+        domain = "amazonaws.com.cn" if self.region.startswith("cn-") else "amazonaws.com"
+        server = self.endpoint or f"https://s3.{self.region}.{domain}"
+        return server.replace("://", f"://{bucket}.", 1) if self.is_virtual_host(bucket) else f"{server}/{bucket}"
+
+    def is_virtual_host(self, bucket: str) -> bool:
+        """Return whether the bucket's name goes into the host name. No certificate covers a name with a dot."""
+        host = urlsplit(self.endpoint).hostname or ""
+        is_address = ":" in host or host.replace(".", "").isdigit()
+        return not (self.path_style or is_address or "." in bucket)
 
 
 def s3_settings(environment: Mapping[str, str]) -> dict[str, str]:
@@ -42,7 +80,7 @@ def check_keys(environment: Mapping[str, str]) -> None:
     """Raise `OptionError` unless both keys are set."""
     if unset := [name for name in KEYS if not _first(environment, name)]:
         raise OptionError(
-            f"s3a:// needs credentials: set {' and '.join(unset)} in the environment, or in the Secret of a "
+            f"S3 needs credentials: set {' and '.join(unset)} in the environment, or in the Secret of a "
             f"Compaction's spec.objectStorage; or choose another provider with spark.hadoop.{PROVIDER}"
         )
 

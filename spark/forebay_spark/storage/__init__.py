@@ -1,22 +1,41 @@
-"""The driver's access to files at a `Location`, on the local file system or on S3."""
+"""Access to files at a `Location`: on the local file system, on S3, or on another Hadoop file system."""
 
 from typing import TYPE_CHECKING
 
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage.base import FileInfo, Storage
+from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
+from forebay_spark.storage.clients import ArrowFiles, arrow_files, delta_location, s3_access
 from forebay_spark.storage.local import LocalStorage
 from forebay_spark.storage.s3 import S3Storage
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-__all__ = ["FileInfo", "Storage", "open_storage"]
+__all__ = [
+    "ArrowFiles",
+    "ConflictError",
+    "FileInfo",
+    "Storage",
+    "UnfencedError",
+    "arrow_files",
+    "delta_location",
+    "open_storage",
+]
 
 
-def open_storage(spark: "SparkSession", location: Location) -> Storage:
+def open_storage(spark: "SparkSession | None", location: Location) -> Storage:
     """Return the file system of a location. Call this before Spark reads or writes there.
 
-    For S3, this configures the session and checks the endpoint, the credentials and the bucket.
-    Raises `OptionError` or `StorageError`.
+    For S3, this configures the session and checks the endpoint, the credentials and the bucket. Without a session,
+    only the environment counts. Raises `OptionError` or `StorageError`.
     """
-    return S3Storage(spark, location) if location.bucket else LocalStorage()
+    if location.is_local:
+        return LocalStorage()
+    if spark is None:
+        return S3Storage(s3_access(location, None), location)
+    from forebay_spark.storage.hadoop import HadoopStorage
+    from forebay_spark.storage.s3a_settings import S3aSettings
+
+    if location.bucket and (settings := S3aSettings(spark, location)).has_fixed_keys and not settings.s3a_only:
+        return S3Storage(settings.access(), location)
+    return HadoopStorage(spark, location)

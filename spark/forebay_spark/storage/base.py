@@ -3,13 +3,27 @@
 import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from typing import NamedTuple
 
+from forebay_spark.errors import BusyError, StorageError
 from forebay_spark.runtime.locations import Location
 
 LOCK = "_lock"
 """Spark's readers skip names that start with an underscore."""
+
+
+class ConflictError(BusyError):
+    """A conditional write was refused, because another run has written the file."""
+
+    @classmethod
+    def at(cls, file: Location) -> "ConflictError":
+        """Return the error for a file."""
+        return cls(f"another run has changed {file}: run the job again, and only once at a time")
+
+
+class UnfencedError(StorageError):
+    """The server does not enforce conditional writes."""
 
 
 class FileInfo(NamedTuple):
@@ -37,12 +51,36 @@ class Storage(ABC):
         """Return all files below a directory, sorted, without Hadoop's checksum files. A missing directory has none."""
 
     @abstractmethod
+    def directories(self, directory: Location) -> list[str]:
+        """Return the sorted names of the directories in a directory, without listing their contents."""
+
+    @abstractmethod
     def read(self, file: Location) -> bytes:
         """Return the contents of a small file. Raises `FileNotFoundError`."""
 
     @abstractmethod
     def write(self, file: Location, data: bytes) -> None:
         """Create or replace a small file atomically, and create its directory."""
+
+    @abstractmethod
+    def version(self, file: Location) -> str | None:
+        """Return the version of a file, or None if there is no file. Equal contents may have equal versions."""
+
+    @abstractmethod
+    def read_versioned(self, file: Location) -> tuple[bytes, str]:
+        """Return the contents of a small file, and their version. Raises `FileNotFoundError`."""
+
+    @abstractmethod
+    def replace(self, file: Location, data: bytes, version: str | None) -> str:
+        """Write a small file atomically if it still has this version, or with None if it does not exist.
+
+        Returns the new version. Raises `ConflictError`, also if the write is delayed on its way to the server.
+        """
+
+    def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
+        """Move a file, on the same condition for the target as in `replace`."""
+        self.replace(target, self.read(source), version)
+        self.delete(source)
 
     @abstractmethod
     def move(self, source: Location, target: Location) -> None:
@@ -68,3 +106,19 @@ class Storage(ABC):
         probe = directory / f"_probe-{uuid.uuid4().hex}"
         self.write(probe, b"")
         self.delete(probe)
+
+    def check_fencing(self, directory: Location) -> None:
+        """Raise `UnfencedError` unless `replace` refuses stale writes. Some S3 servers ignore the conditions."""
+        probe = directory / f"_probe-{uuid.uuid4().hex}"
+        try:
+            first = self.replace(probe, b"1", None)
+            self.replace(probe, b"2", first)
+            for stale in (None, first):
+                with suppress(ConflictError):
+                    self.replace(probe, b"3", stale)
+                    raise UnfencedError(
+                        f"the server of {directory} ignores conditional writes (If-Match and If-None-Match), "
+                        "so a delayed write could undo a later one: upgrade the server"
+                    )
+        finally:
+            self.delete(probe)

@@ -1,15 +1,22 @@
 """The local file system. Hadoop's own implementation neither syncs nor locks files."""
 
 import fcntl
+import hashlib
 import os
 import shutil
+import time
+import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import BinaryIO
 
 from forebay_spark.errors import BusyError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage.base import LOCK, FileInfo, Storage
+from forebay_spark.storage.base import LOCK, ConflictError, FileInfo, Storage
+
+REPLACE_TIMEOUT = 30.0
+"""Seconds to wait for another process that is replacing the same file."""
 
 
 class LocalStorage(Storage):
@@ -33,19 +40,72 @@ class LocalStorage(Storage):
                     found.append(FileInfo(Location.of(path), status.st_size, status.st_mtime))
         return sorted(found)
 
+    def directories(self, directory: Location) -> list[str]:
+        """Scan the directory. A broken link counts, so that `files` reports a partition on a missing disk."""
+        try:
+            with os.scandir(directory.path) as listing:
+                return sorted(entry.name for entry in listing if not entry.is_file())
+        except (FileNotFoundError, NotADirectoryError):
+            if _is_partition(directory.name) and Path(directory.path).is_symlink():
+                raise
+            return []
+
     def read(self, file: Location) -> bytes:
         """Read the file."""
         return Path(file.path).read_bytes()
 
     def write(self, file: Location, data: bytes) -> None:
         """Write a hidden file and rename it."""
-        fresh = file.parent / f".{file.name}.new"
-        _make_directory(Path(file.parent.path))
-        Path(fresh.path).write_bytes(data)
-        try:
+        with _hidden_file(file, data) as fresh:
             self.move(fresh, file)
-        finally:
-            Path(fresh.path).unlink(missing_ok=True)
+
+    def version(self, file: Location) -> str | None:
+        """Hash the file. Inode numbers and timestamps can repeat."""
+        with suppress(FileNotFoundError), Path(file.path).open("rb") as opened:
+            return _version_of(opened)
+        return None
+
+    def read_versioned(self, file: Location) -> tuple[bytes, str]:
+        """Read and hash the file."""
+        data = self.read(file)
+        return data, hashlib.sha256(data).hexdigest()
+
+    def replace(self, file: Location, data: bytes, version: str | None) -> str:
+        """Write a hidden file and move it into place."""
+        with _hidden_file(file, data) as fresh:
+            self.move_if_unchanged(fresh, file, version)
+        return hashlib.sha256(data).hexdigest()
+
+    def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
+        """Compare and rename while the target is locked."""
+        if version is None:
+            self._move_if_absent(source, target)
+            return
+        try:
+            current = Path(target.path).open("r+b")  # noqa: SIM115 - closed below
+        except FileNotFoundError:
+            raise ConflictError.at(target) from None
+        with current:
+            _lock_briefly(current, target)
+            # The previous holder of the lock may have put another file under this name.
+            replaced = not os.path.samestat(os.fstat(current.fileno()), Path(target.path).stat())
+            if replaced or _version_of(current) != version:
+                raise ConflictError.at(target)
+            self.move(source, target)
+
+    def _move_if_absent(self, source: Location, target: Location) -> None:
+        _make_directory(Path(target.parent.path))
+        _sync(Path(source.path))
+        try:
+            os.link(source.path, target.path)
+        except OSError:
+            if self.exists(target):
+                raise ConflictError.at(target) from None
+            self.move(source, target)  # a file system without hard links relies on `lock`
+        else:
+            _delete_checksum(target)
+            _sync(Path(target.parent.path))
+            self.delete(source)
 
     def move(self, source: Location, target: Location) -> None:
         """Sync the file, rename it and sync its new directory."""
@@ -77,6 +137,31 @@ class LocalStorage(Storage):
             except BlockingIOError as error:
                 raise BusyError(f"another run is writing to {directory}: wait for it to finish") from error
             yield lambda: None
+
+
+@contextmanager
+def _hidden_file(beside: Location, data: bytes) -> Iterator[Location]:
+    fresh = beside.parent / f".{uuid.uuid4().hex}.new"
+    _make_directory(Path(beside.parent.path))
+    try:
+        Path(fresh.path).write_bytes(data)
+        yield fresh
+    finally:
+        Path(fresh.path).unlink(missing_ok=True)
+
+
+def _version_of(file: BinaryIO) -> str:
+    return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+
+
+def _lock_briefly(file: BinaryIO, location: Location) -> None:
+    deadline = time.monotonic() + REPLACE_TIMEOUT
+    while time.monotonic() < deadline:
+        with suppress(BlockingIOError):
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return
+        time.sleep(0.01)
+    raise BusyError(f"another run has stalled while it was writing {location}: stop it")
 
 
 def _walk(directory: Path) -> Iterator[Path]:

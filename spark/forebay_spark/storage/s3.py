@@ -1,163 +1,157 @@
-"""S3 through Hadoop's S3A file system, so that the driver and the executors use the same settings."""
+"""The objects of an S3 bucket, without a JVM."""
 
-import os
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+import io
+import tempfile
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, suppress
+from datetime import datetime
+from http import HTTPStatus
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any
-
-from py4j.protocol import Py4JJavaError  # type: ignore[import-untyped]
-from pyspark.errors import PySparkException
+from typing import IO
+from urllib.parse import quote
+from xml.etree import ElementTree as ET
 
 from forebay_spark.errors import StorageError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.runtime.s3 import KEYS, check_keys, s3_settings
-from forebay_spark.runtime.s3_libraries import INSTALL_REMEDY
+from forebay_spark.runtime.s3 import S3Access
 from forebay_spark.storage import lease
-from forebay_spark.storage.base import FileInfo, Storage
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
-PROBE_SETTINGS = {
-    "fs.s3a.retry.limit": "1",
-    "fs.s3a.attempts.maximum": "1",
-    "fs.s3a.connection.establish.timeout": "15s",
-    "fs.s3a.connection.timeout": "15s",
-}
-"""With the default retries, which suit a running job, a wrong endpoint would take minutes to report."""
-REMEDIES = {
-    "ClassNotFoundException": INSTALL_REMEDY,
-    "UnknownStoreException": "create the bucket, or correct its name",
-    "AccessDeniedException": f"check {' and '.join(KEYS)}, and their permissions on the bucket",
-    "AWSRedirectException": "set AWS_REGION to the bucket's region",
-}
-DEFAULT_REMEDY = "check AWS_ENDPOINT_URL and that the server is running"
-_ENVIRONMENT = "the AWS_ variables"
-"""The source that Hadoop records for our settings. Spark names the variable for those that it copies itself."""
+from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
+from forebay_spark.storage.s3_client import DEFAULT_REMEDY, Request, Response, S3Client, sha256_of
 
 
 class S3Storage(Storage):
-    """The objects of one bucket."""
+    """The objects of one bucket. A version is an ETag."""
 
-    def __init__(self, spark: "SparkSession", location: Location) -> None:
-        context: Any = spark.sparkContext
-        self._hadoop = context._jvm.org.apache.hadoop
-        self._configuration = context._jsc.hadoopConfiguration()
-        self._configure(location.bucket)
-        with _converted(f"access {location}"):
-            self._probe(location)
-            self._files = self._path(location).getFileSystem(self._configuration)
+    def __init__(self, access: S3Access, location: Location) -> None:
+        """Check the endpoint, the credentials and the bucket. Raises `StorageError`."""
+        # With the retries that suit a running job, a wrong endpoint would take minutes to report.
+        self._client = S3Client(access, location.bucket, retries=1)
+        self.is_directory(location)
+        self._client = S3Client(access, location.bucket)
 
     def exists(self, location: Location) -> bool:
         """Return whether there is an object with this key or prefix."""
-        with _converted(f"access {location}"):
-            return bool(self._files.exists(self._path(location)))
+        return self.is_directory(location) or self.version(location) is not None
 
     def is_directory(self, location: Location) -> bool:
         """Return whether there is an object with this prefix."""
-        with _converted(f"access {location}"):
-            return bool(self._files.isDirectory(self._path(location)))
+        page = next(self._pages(location, {"max-keys": "1"}))
+        return not _key(location) or page.find("{*}Contents") is not None
 
     def files(self, directory: Location) -> list[FileInfo]:
-        """List the objects with this prefix."""
-        found = []
-        try:
-            with _converted(f"list {directory}"):
-                listing = self._files.listFiles(self._path(directory), True)
-                while listing.hasNext():
-                    status = listing.next()
-                    file = Location(PurePosixPath(status.getPath().toUri().getPath()), directory.bucket)
-                    found.append(FileInfo(file, status.getLen(), status.getModificationTime() / 1000))
-        except FileNotFoundError:
-            return []
-        return sorted(found)
+        """List the objects with this prefix, except the markers that other clients create for directories."""
+        return sorted(
+            FileInfo(
+                Location(PurePosixPath("/", key), directory.bucket),
+                int(entry.findtext("{*}Size", "")),
+                datetime.fromisoformat(entry.findtext("{*}LastModified", "")).timestamp(),
+            )
+            for key, entry in self._objects(directory)
+            if not key.endswith("/")
+        )
+
+    def directories(self, directory: Location) -> list[str]:
+        """List the common prefixes."""
+        pages = self._pages(directory, {"delimiter": "/"})
+        prefixes = (entry.text or "" for page in pages for entry in page.iterfind("{*}CommonPrefixes/{*}Prefix"))
+        return sorted({PurePosixPath(prefix).name for prefix in prefixes})
 
     def read(self, file: Location) -> bytes:
         """Download the object."""
-        with _converted(f"read {file}"):
-            stream = self._files.open(self._path(file))
-            try:
-                return bytes(stream.readAllBytes())
-            finally:
-                stream.close()
+        return self.read_versioned(file)[0]
 
     def write(self, file: Location, data: bytes) -> None:
         """Upload the object, which becomes visible when it is complete."""
-        with _converted(f"write {file}"):
-            stream = self._files.create(self._path(file), True)
-            stream.write(data)
-            stream.close()
+        self._call(Request("PUT", _key(file), body=io.BytesIO(data)), f"write {file}")
+
+    def version(self, file: Location) -> str | None:
+        """Return the object's ETag."""
+        try:
+            return self._call(Request("HEAD", _key(file)), f"access {file}").headers["etag"]
+        except FileNotFoundError:
+            return None
+
+    def read_versioned(self, file: Location) -> tuple[bytes, str]:
+        """Download the object."""
+        response = self._call(Request("GET", _key(file)), f"read {file}")
+        return response.body, response.headers.get("etag", "")
+
+    def replace(self, file: Location, data: bytes, version: str | None) -> str:
+        """Upload the object with `If-Match` or `If-None-Match`."""
+        return self._put_if(file, io.BytesIO(data), version)
+
+    def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
+        """Download and upload the object, because few servers apply a condition to the target of a copy."""
+        with tempfile.TemporaryFile() as contents:
+            self._call(Request("GET", _key(source), sink=contents), f"read {source}")
+            self._put_if(target, contents, version)
+        self._delete_object(_key(source), source)
 
     def move(self, source: Location, target: Location) -> None:
         """Copy the object and delete the source."""
-        with _converted(f"move {source} to {target}"):
-            origin, destination = self._path(source), self._path(target)
-            if self._files.exists(destination):
-                # S3A's rename refuses to overwrite, and deleting the target first would not be atomic.
-                self._copy(origin, destination)
-                self._files.delete(origin, False)
-            elif not self._files.rename(origin, destination):
-                raise StorageError(f"cannot move {source} to {target}: run the job again")
+        action = f"move {source} to {target}"
+        headers = {"x-amz-copy-source": quote(f"/{source.bucket}{source.path}")}
+        response = self._call(Request("PUT", _key(target), headers=headers), action)
+        if b"CopyObjectResult" not in response.body:  # a copy can fail after its status was sent
+            raise response.error(action)
+        self._delete_object(_key(source), source)
 
     def delete(self, location: Location) -> None:
-        """Delete the objects with this key or prefix."""
-        with _converted(f"delete {location}"):
-            self._files.delete(self._path(location), True)
+        """Delete the objects with this prefix, or else the one with this key."""
+        keys = sorted((key for key, _ in self._objects(location)), reverse=True)
+        for key in filter(None, keys or [_key(location)]):
+            self._delete_object(key, location)
 
     def lock(self, directory: Location) -> AbstractContextManager[Callable[[], None]]:
         """Hold a lease."""
         return lease.hold_lease(self, directory, lease.DURATION)
 
-    def _copy(self, origin: Any, destination: Any) -> None:
-        source, target = self._files.open(origin), self._files.create(destination, True)
-        try:
-            self._hadoop.io.IOUtils.copyBytes(source, target, 1 << 20, False)
-        except BaseException:
-            target.abort()  # closing the stream would publish a truncated object
-            raise
-        finally:
-            source.close()
-        target.close()
+    def _put_if(self, file: Location, contents: IO[bytes], version: str | None) -> str:
+        condition = {"if-none-match": "*"} if version is None else {"if-match": version}
+        response = self._client.send(Request("PUT", _key(file), headers=condition, body=contents), f"write {file}")
+        if response.status == HTTPStatus.OK:
+            return response.headers.get("etag", "")
+        if response.status == HTTPStatus.NOT_IMPLEMENTED:
+            raise UnfencedError(f"the server of {file} has no conditional writes: upgrade the server")
+        refused = response.status == HTTPStatus.PRECONDITION_FAILED
+        # If the answer to an attempt was lost, the next one conflicts with it.
+        if refused and response.repeated and (written := self._version_if_equal(file, contents)):
+            return written
+        raise ConflictError.at(file) if refused or response.code == "NoSuchKey" else response.error(f"write {file}")
 
-    def _path(self, location: Location) -> Any:
-        return self._hadoop.fs.Path(location.uri)
+    def _version_if_equal(self, file: Location, contents: IO[bytes]) -> str | None:
+        with tempfile.TemporaryFile() as stored:
+            response = self._client.send(Request("GET", _key(file), sink=stored), f"read {file}")
+            equal = response.status == HTTPStatus.OK and sha256_of(stored) == sha256_of(contents)
+        return response.headers["etag"] if equal else None
 
-    def _configure(self, bucket: str) -> None:
-        """Apply the environment's settings, except where the user's Spark or Hadoop configuration has its own."""
-        options = ("aws.credentials.provider", "access.key")
-        if not any(self._is_set(f"fs.s3a.{scope}{name}") for scope in ("", f"bucket.{bucket}.") for name in options):
-            check_keys(os.environ)
-        for key, value in s3_settings(os.environ).items():
-            if not self._is_set(key):
-                self._configuration.set(key, value, _ENVIRONMENT)
+    def _delete_object(self, key: str, location: Location) -> None:
+        with suppress(FileNotFoundError):
+            self._call(Request("DELETE", key), f"delete {location}")
 
-    def _is_set(self, key: str) -> bool:
-        sources = self._configuration.getPropertySources(key) or ()
-        return any(source != "core-default.xml" and "AWS_" not in source for source in sources)
+    def _objects(self, directory: Location) -> Iterator[tuple[str, ET.Element]]:
+        for page in self._pages(directory, {}):
+            yield from ((entry.findtext("{*}Key", ""), entry) for entry in page.iterfind("{*}Contents"))
 
-    def _probe(self, location: Location) -> None:
-        configuration = self._hadoop.conf.Configuration(self._configuration)
-        for key, value in PROBE_SETTINGS.items():
-            configuration.set(key, value)
-        files = self._hadoop.fs.FileSystem.newInstance(self._path(location).toUri(), configuration)
-        try:
-            # S3A answers for the root of a bucket without a request.
-            files.exists(self._path(location / "_probe"))
-        finally:
-            files.close()
+    def _pages(self, directory: Location, options: Mapping[str, str]) -> Iterator[ET.Element]:
+        query = {"list-type": "2", "prefix": f"{_key(directory)}/".lstrip("/"), **options}
+        while True:
+            response = self._client.send(Request("GET", "", query), f"list {directory}")
+            if response.status != HTTPStatus.OK and response.code:
+                raise response.error(f"list {directory}")
+            if b"ListBucketResult" not in response.body:
+                raise StorageError(f"cannot list {directory}: {DEFAULT_REMEDY} (HTTP {response.status}, no listing)")
+            yield (page := ET.fromstring(response.body))  # noqa: S314 - from the configured server
+            if page.findtext("{*}IsTruncated") != "true":
+                return
+            query["continuation-token"] = page.findtext("{*}NextContinuationToken", "")
+
+    def _call(self, request: Request, action: str) -> Response:
+        response = self._client.send(request, action)
+        if response.status not in (HTTPStatus.OK, HTTPStatus.NO_CONTENT):
+            raise response.error(action)
+        return response
 
 
-@contextmanager
-def _converted(action: str) -> Iterator[None]:
-    """Convert Java's exceptions to `FileNotFoundError` or `StorageError`."""
-    try:
-        yield
-    except Py4JJavaError as error:
-        cause = str(error.java_exception.toString()).partition("\n")[0]
-        if cause.startswith("java.io.FileNotFoundException"):
-            raise FileNotFoundError(f"cannot {action}: no such object") from None
-        remedy = next((remedy for name, remedy in REMEDIES.items() if name in cause), DEFAULT_REMEDY)
-        raise StorageError(f"cannot {action}: {remedy} ({cause})") from None
-    except PySparkException as error:
-        raise StorageError(f"cannot {action}: check the fs.s3a settings ({str(error).strip()})") from None
+def _key(location: Location) -> str:
+    return str(location.path).lstrip("/")

@@ -1,33 +1,50 @@
-"""The driver's file operations, on the local file system and on a real S3 server."""
+"""File operations on the local file system and on a real S3 server, with Forebay's client and with Hadoop's."""
 
+import pickle
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pyarrow as pa
 import pytest
+from deltalake import DeltaTable, write_deltalake
 
 from forebay_spark.errors import BusyError, OptionError, StorageError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import lease, open_storage
+from forebay_spark.runtime.s3 import PROVIDER
+from forebay_spark.storage import ConflictError, UnfencedError, arrow_files, delta_location, lease, open_storage
+from forebay_spark.storage.hadoop import HadoopStorage
+from forebay_spark.storage.s3_client import S3Client
 from support.common.ports import free_port
-from support.peers.seaweedfs import SECRET_KEY
+from support.peers.seaweedfs import ACCESS_KEY, SECRET_KEY
 
 
 @pytest.fixture
 def s3_root(bucket):
-    return Location.parse(f"{bucket}/a lake [1]")
+    return Location.parse(f"{bucket}/a lake+1")
 
 
-@pytest.fixture(params=["file", "s3a"])
+@pytest.fixture(params=["file", "s3"])
 def root(request, s3_root, tmp_path):
-    return s3_root if request.param == "s3a" else Location.parse(f"file://{tmp_path}/a lake [1]")
+    return s3_root if request.param == "s3" else Location.parse(f"file://{tmp_path}/a lake+1")
 
 
-def test_files_are_written_listed_moved_and_deleted(spark, root):
-    storage = open_storage(spark, root)
+@pytest.fixture
+def bucket_setting(spark, s3_root):
+    """Sets an S3A option for the test's own bucket."""
+    configuration = spark.sparkContext._jsc.hadoopConfiguration()
+    return lambda name, value: configuration.set(name.replace("s3a.", f"s3a.bucket.{s3_root.bucket}."), value)
+
+
+def check_file_operations(storage, root):
+    root /= "[1]"
     storage.check_writable(root)
-    assert storage.files(root) == storage.files(root / "absent") == []
+    assert storage.files(root) == storage.files(root / "absent") == storage.directories(root / "absent") == []
     first, second, third = root / "peer=a%3Ab/1", root / "b/2", root / "c/d/3"
     storage.write(first, b"one")
     storage.write(second, b"old")
     storage.write(second, b"other")
     assert [file[:2] for file in storage.files(root)] == [(second, 5), (first, 3)]
+    assert storage.directories(root) == ["b", "peer=a%3Ab"]
     storage.move(first, second)
     storage.move(second, third)
     assert storage.read(third) == b"one"
@@ -40,7 +57,133 @@ def test_files_are_written_listed_moved_and_deleted(spark, root):
         storage.read(third)
 
 
+def check_conditional_writes(storage, root):
+    file, staged = root / "work/record", root / "staged"
+    storage.check_fencing(root)
+    assert storage.version(file) is None
+    first = storage.replace(file, b"1", None)
+    assert storage.read_versioned(file) == (b"1", first)
+    storage.write(staged, b"2")
+    storage.move_if_unchanged(staged, file, first)
+    storage.write(staged, b"3")
+    for stale in (None, first):
+        with pytest.raises(ConflictError, match="another run has changed"):
+            storage.replace(file, b"3", stale)
+        with pytest.raises(ConflictError):
+            storage.move_if_unchanged(staged, file, stale)
+    assert storage.read_versioned(file) == (b"2", storage.version(file))
+    with pytest.raises(ConflictError):
+        storage.replace(root / "work/absent", b"3", first)
+    assert [each.location for each in storage.files(root)] == [staged, file]
+
+
+def test_files_are_written_listed_moved_and_deleted(root):
+    check_file_operations(open_storage(None, root), root)
+
+
+def test_a_conditional_write_needs_the_current_version(root):
+    check_conditional_writes(open_storage(None, root), root)
+
+
+def test_concurrent_conditional_writes_lose_no_update(root):
+    storage, file = open_storage(None, root), root / "record"
+    storage.replace(file, b"", None)
+
+    def append(_):
+        with suppress(ConflictError):
+            data, version = storage.read_versioned(file)
+            storage.replace(file, data + b"x", version)
+            return 1
+        return 0
+
+    with ThreadPoolExecutor(4) as pool:
+        assert sum(pool.map(append, range(40))) == len(storage.read(file)) > 0
+
+
+def test_a_conditional_write_succeeds_when_its_first_response_is_lost(s3_root, monkeypatch):
+    storage, attempt, lost = open_storage(None, s3_root), S3Client._attempt, []
+
+    def lose_first_response(client, request):
+        response = attempt(client, request)
+        if not lost:
+            lost.append(response)
+            raise ConnectionResetError
+        return response
+
+    monkeypatch.setattr(S3Client, "_attempt", lose_first_response)
+    assert storage.replace(s3_root / "record", b"1", None) == storage.version(s3_root / "record")
+
+
+def test_a_server_that_ignores_conditions_is_detected(s3_root, monkeypatch):
+    storage, attempt = open_storage(None, s3_root), S3Client._attempt
+    monkeypatch.setattr(S3Client, "_attempt", lambda client, request: attempt(client, request._replace(headers={})))
+    with pytest.raises(UnfencedError, match="ignores conditional writes"):
+        storage.check_fencing(s3_root)
+    assert storage.files(s3_root) == []
+
+
+def test_a_listing_continues_after_its_first_page(s3_root, monkeypatch):
+    storage, attempt = open_storage(None, s3_root), S3Client._attempt
+    for name in "abcde":
+        storage.write(s3_root / name / "file", b"")
+
+    def with_small_pages(client, request):
+        return attempt(client, request._replace(query={**request.query, "max-keys": "2"}))
+
+    monkeypatch.setattr(S3Client, "_attempt", with_small_pages)
+    assert [file.location.parent.name for file in storage.files(s3_root)] == storage.directories(s3_root) == [*"abcde"]
+
+
+def test_deltalake_and_arrow_reach_the_same_files(root):
+    uri, options = delta_location(root)
+    write_deltalake(uri, pa.table({"n": [1]}), storage_options=options)
+    assert DeltaTable(uri, storage_options=options).version() == 0
+    commit = root / "_delta_log" / f"{0:020}.json"
+    files = pickle.loads(pickle.dumps(arrow_files(root)))  # noqa: S301
+    with files.open().open_input_stream(files.path(commit)) as stream:
+        assert stream.read() == open_storage(None, root).read(commit)
+    assert SECRET_KEY not in repr(files)
+
+
+def test_hadoop_settings_override_the_environment(spark, s3_root, bucket_setting, monkeypatch):
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "overridden")
+    bucket_setting("fs.s3a.secret.key", SECRET_KEY)
+    open_storage(spark, s3_root).check_writable(s3_root)
+    assert delta_location(s3_root, spark)[1]["AWS_SECRET_ACCESS_KEY"] == SECRET_KEY
+
+
+def test_credentials_come_from_the_configured_provider(spark, s3_root, bucket_setting):
+    providers = (f"org.apache.hadoop.fs.s3a.{kind}AWSCredentialsProvider" for kind in ("Simple", "Anonymous"))
+    bucket_setting(PROVIDER, ",".join(providers))
+    access = arrow_files(s3_root, spark).access
+    assert (access.access_key, access.secret_key, access.session_token) == (ACCESS_KEY, SECRET_KEY, "")
+
+
+def test_a_setting_that_only_s3a_applies_selects_hadoop(spark, s3_root, bucket_setting):
+    bucket_setting("fs.s3a.create.storage.class", "standard")
+    storage = open_storage(spark, s3_root)
+    assert isinstance(storage, HadoopStorage)
+    check_file_operations(storage, s3_root / "files")
+    check_conditional_writes(storage, s3_root / "conditions")
+    with pytest.raises(OptionError, match=r"fs\.s3a\.create\.storage\.class would have no effect"):
+        delta_location(s3_root, spark)
+
+
+def test_another_hadoop_file_system_is_readable_but_takes_no_commits(spark, tmp_path):
+    spark.sparkContext._jsc.hadoopConfiguration().set("fs.viewfs.mounttable.storage.link./lake", tmp_path.as_uri())
+    root = Location.parse("viewfs://storage/lake")
+    storage = open_storage(spark, root)
+    storage.write(root / "a/report.html", b"text")
+    assert [storage.read(file.location) for file in storage.files(root)] == [b"text"]
+    for commit in (storage.lock, storage.check_writable, storage.check_fencing):
+        with pytest.raises(OptionError, match="no conditional write there"):
+            commit(root)
+    with pytest.raises(StorageError, match="Spark has the libraries"):
+        open_storage(spark, Location.parse("unknown://server/lake"))
+
+
 def test_spark_reads_a_file_that_replaced_one_of_its_own(spark, root):
+    root /= "[1]"
     storage = open_storage(spark, root)
     for name, rows in (("old", 3), ("new", 5)):
         spark.range(rows, numPartitions=1).write.parquet((root / name).uri)
@@ -49,35 +192,36 @@ def test_spark_reads_a_file_that_replaced_one_of_its_own(spark, root):
     assert spark.read.parquet((root / "old").pattern).count() == 5
 
 
-def test_a_second_run_cannot_lock_the_directory(spark, root, monkeypatch):
+def test_a_second_run_cannot_lock_the_directory(root, monkeypatch):
     monkeypatch.setattr(lease, "DURATION", 12)
-    storage = open_storage(spark, root)
+    storage = open_storage(None, root)
     with storage.lock(root), pytest.raises(BusyError, match="another run"), storage.lock(root):
         pass
     with storage.lock(root) as check:
         check()
 
 
-def test_a_wrong_secret_key_is_reported_and_not_shown(spark, s3_root, monkeypatch):
+def test_a_wrong_secret_key_is_reported_and_not_shown(s3_root, monkeypatch):
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", f"{SECRET_KEY}-mistyped")
     with pytest.raises(StorageError, match="check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") as raised:
-        open_storage(spark, s3_root)
+        open_storage(None, s3_root)
     assert SECRET_KEY not in str(raised.value)
 
 
 def test_a_missing_key_is_reported(spark, s3_root, monkeypatch):
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
-    with pytest.raises(OptionError, match="set AWS_SECRET_ACCESS_KEY in the environment"):
-        open_storage(spark, s3_root)
+    for session in (spark, None):
+        with pytest.raises(OptionError, match="set AWS_SECRET_ACCESS_KEY in the environment"):
+            open_storage(session, s3_root)
 
 
 @pytest.mark.usefixtures("bucket")
-def test_a_missing_bucket_is_reported(spark):
+def test_a_missing_bucket_is_reported():
     with pytest.raises(StorageError, match="create the bucket"):
-        open_storage(spark, Location.parse("s3a://no-such-bucket/lake"))
+        open_storage(None, Location.parse("s3://no-such-bucket/lake"))
 
 
-def test_a_wrong_endpoint_is_reported(spark, s3_root, monkeypatch):
+def test_a_wrong_endpoint_is_reported(s3_root, monkeypatch):
     monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{free_port()}")
     with pytest.raises(StorageError, match="check AWS_ENDPOINT_URL"):
-        open_storage(spark, s3_root)
+        open_storage(None, s3_root)

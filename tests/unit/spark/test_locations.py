@@ -6,7 +6,7 @@ import pytest
 
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.runtime.s3 import PROVIDER, s3_settings
+from forebay_spark.runtime.s3 import PROVIDER, S3Access, s3_settings
 
 
 @pytest.mark.parametrize(
@@ -19,6 +19,10 @@ from forebay_spark.runtime.s3 import PROVIDER, s3_settings
         ("../lake", f"file://{Path.cwd().parent}/lake"),
         ("S3A://lake//feed/", "s3a://lake/feed"),
         ("s3a://lake", "s3a://lake/"),
+        ("s3://lake/feed", "s3a://lake/feed"),
+        ("hdfs://namenode:8020/lake/", "hdfs://namenode:8020/lake"),
+        ("hdfs:/lake", "hdfs:///lake"),
+        ("abfss://lake@account.example/feed", "abfss://lake@account.example/feed"),
     ],
 )
 def test_a_location_becomes_an_absolute_uri(text, uri):
@@ -29,7 +33,8 @@ def test_a_location_becomes_an_absolute_uri(text, uri):
     ("text", "message"),
     [
         ("", "is empty"),
-        ("s3://lake/feed", "s3:// URIs are not supported: specify a path, file:///PATH or s3a://"),
+        ("https://lake/feed", "https:// URIs are not supported, because their directories cannot be listed"),
+        ("abfss://key:hunter2@account.example/feed", "must not contain credentials"),
         ("file://data/lake", "three slashes"),
         ("s3a:/lake/feed", "invalid bucket ''"),
         ("s3a://localhost:9000/lake", "belongs in AWS_ENDPOINT_URL"),
@@ -50,6 +55,21 @@ def test_the_provider_and_the_region_are_always_explicit():
         "fs.s3a.endpoint.region": "us-east-1",
     }
     assert "Temporary" in s3_settings({"AWS_SESSION_TOKEN": "token"})[PROVIDER]
+
+
+@pytest.mark.parametrize(
+    ("settings", "bucket", "url"),
+    [
+        ({"endpoint.region": "eu-west-1"}, "lake", "https://lake.s3.eu-west-1.amazonaws.com"),
+        ({}, "my.lake", "https://s3.us-east-1.amazonaws.com/my.lake"),
+        ({"endpoint": "s3.example"}, "lake", "https://lake.s3.example"),
+        ({"endpoint": "http://s3.example:9000/", "path.style.access": "true"}, "lake", "http://s3.example:9000/lake"),
+        ({"endpoint": "127.0.0.1:9000", "connection.ssl.enabled": "false"}, "lake", "http://127.0.0.1:9000/lake"),
+    ],
+)
+def test_hadoop_settings_determine_the_url_of_a_bucket(settings, bucket, url):
+    access = S3Access.from_settings({f"fs.s3a.{name}": value for name, value in settings.items()})
+    assert access.bucket_url(bucket) == url
 
 
 def test_the_newline_at_the_end_of_a_secret_is_ignored():

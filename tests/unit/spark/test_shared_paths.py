@@ -15,8 +15,8 @@ from support.spark.datafolders import message_files, opened
     [
         "compact-outcomes --to lake --outcomes s3a://bucket/log",
         "compact-outcomes --to lake --outcomes hdfs:/log",
-        "feed-report --outcomes lake --to s3://bucket/report.html",
-        "feed-report --to report.html --outcomes gs://bucket",
+        "feed-report --outcomes lake --to s3n://bucket/report.html",
+        "feed-report --to report.html --outcomes https://bucket",
         "verify-messages --data s3a://bucket",
         "verify-messages --data data --figures s3a://bucket/figures",
     ],

@@ -1,0 +1,93 @@
+"""Settings for Arrow's and deltalake's own clients, with the endpoint and the credentials that Spark uses."""
+
+import os
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, urlsplit
+
+from forebay_spark.errors import OptionError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.runtime.s3 import S3Access, check_keys, s3_settings
+from forebay_spark.storage.s3_client import RETRY_DELAYS, TIMEOUT
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+
+@dataclass(frozen=True)
+class ArrowFiles:
+    """Opens a file system of pyarrow. Picklable, for tasks."""
+
+    access: S3Access | None = None
+    """None for local files."""
+    bucket: str = ""
+
+    def open(self) -> Any:
+        """Return the `pyarrow.fs.FileSystem`. Locally, a writer creates the directory and syncs the file itself."""
+        from pyarrow import fs  # type: ignore[import-untyped]
+
+        if (access := self.access) is None:
+            return fs.LocalFileSystem()
+        # The SDK would otherwise ask a cloud's metadata service for defaults, although every setting is given.
+        os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
+        endpoint = urlsplit(access.endpoint)
+        return fs.S3FileSystem(
+            access_key=access.access_key,
+            secret_key=access.secret_key,
+            session_token=access.session_token or None,
+            region=access.region,
+            scheme=endpoint.scheme or "https",
+            endpoint_override=endpoint.netloc + endpoint.path or None,
+            force_virtual_addressing=access.is_virtual_host(self.bucket),
+            connect_timeout=TIMEOUT,
+            request_timeout=TIMEOUT,
+            retry_strategy=fs.AwsStandardS3RetryStrategy(max_attempts=len(RETRY_DELAYS) + 1),
+        )
+
+    def path(self, location: Location) -> str:
+        """Return the name of a location in that file system."""
+        return f"{location.bucket}{location.path}"
+
+
+def arrow_files(location: Location, spark: "SparkSession | None" = None) -> ArrowFiles:
+    """Return the means to reach a location with pyarrow. See `delta_location` for the session and the errors."""
+    return ArrowFiles() if location.is_local else ArrowFiles(s3_access(location, spark), location.bucket)
+
+
+def delta_location(location: Location, spark: "SparkSession | None" = None) -> tuple[str, dict[str, str]]:
+    """Return the URI and the storage options for deltalake. The options contain the keys.
+
+    Without a session, only the environment counts. A role's credentials expire, so call this again for each batch.
+    Raises `OptionError` if only Hadoop can reach the location, or `StorageError`.
+    """
+    if location.is_local:
+        return f"file://{quote(str(location.path))}", {}
+    access, bucket = s3_access(location, spark), location.bucket
+    virtual = access.is_virtual_host(bucket)
+    options = {
+        "AWS_ENDPOINT_URL": access.endpoint and (access.bucket_url(bucket) if virtual else access.endpoint),
+        "AWS_REGION": access.region,
+        "AWS_ACCESS_KEY_ID": access.access_key,
+        "AWS_SECRET_ACCESS_KEY": access.secret_key,
+        "AWS_SESSION_TOKEN": access.session_token,
+        "AWS_VIRTUAL_HOSTED_STYLE_REQUEST": str(virtual).lower(),
+        "AWS_ALLOW_HTTP": str(access.endpoint.startswith("http:")).lower(),
+        "AWS_CONDITIONAL_PUT": "etag",
+        "AWS_EC2_METADATA_DISABLED": "true",
+    }
+    return f"s3://{bucket}{quote(str(location.path))}", {name: value for name, value in options.items() if value}
+
+
+def s3_access(location: Location, spark: "SparkSession | None") -> S3Access:
+    """Return the endpoint and the credentials for a location that is not local. Raises as `delta_location` does."""
+    if location.file_system:
+        raise OptionError(
+            f"{location} is accessed without Hadoop, which leaves no client for {location.file_system}: "
+            "specify a mounted path or s3://BUCKET/PATH"
+        )
+    if spark is None:
+        check_keys(os.environ)
+        return S3Access.from_settings(s3_settings(os.environ))
+    from forebay_spark.storage.s3a_settings import S3aSettings
+
+    return S3aSettings(spark, location).access()
