@@ -1,39 +1,47 @@
-"""Follows a claimed queue from batch to batch, for streaming queries and for the archive job."""
+"""Follows a queue from batch to batch, for streaming queries and for the archive job."""
 
-import logging
 from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
 
+from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import FailedPreconditionError
 from forebay_spark.connector.connection import StoreConnection
-from forebay_spark.connector.errors import DataLossError
+from forebay_spark.connector.missing import LOSS_CAUSES, Missing, missing_between, missing_in_page, report_loss
 from forebay_spark.connector.ranges import QueueRanges
 
-log = logging.getLogger(__name__)
+__all__ = ["LOSS_CAUSES", "QueueCursor", "ends_of", "report_loss"]
 
-LOSS_CAUSES = "they expired, overflowed the queue, were transient or damaged, or were consumed after a release"
-
-
-def report_loss(problem: str, *, fail: bool) -> None:
-    """Raise `DataLossError`, or log a warning if the user accepts losses."""
-    if fail:
-        raise DataLossError(problem)
-    log.warning("%s", problem)
+REPLACED = "QUEUE_REPLACED"
 
 
 class QueueCursor:
     """A reader's progress in one queue. Methods raise `ServiceError` and `DataLossError`.
 
-    The constructor changes nothing in the Store. It checks that `last`, the latest batch of an earlier run, still
-    describes the queue.
+    The constructor claims and reserves nothing. It checks that `last`, the latest batch of an earlier run, still
+    describes the queue, and the Store checks that again in every later call. A `read_only` cursor is used without
+    `claim` and `commit`.
     """
 
     def __init__(
-        self, connection: StoreConnection, queue: str, last: QueueRanges | None, *, fail_on_loss: bool
+        self,
+        connection: StoreConnection,
+        queue: str,
+        last: QueueRanges | None,
+        *,
+        fail_on_loss: bool,
+        read_only: bool = False,
     ) -> None:
         self._connection = connection
         self._fail_on_loss = fail_on_loss
-        self._token = 0
+        self._read_only = read_only
+        self._owner = ""
+        self._token: int | None = None
         self._committed: list[int] = []
+        self._reached: Sequence[int] = ()
+        self._replaced = False
+        """The queue was replaced while this cursor was following it, and `resume` has not yet started over."""
         self.queue = queue
         self.stale: QueueRanges | None = None
         """The batch of an earlier run that no longer describes the queue, if losses are accepted.
@@ -41,47 +49,121 @@ class QueueCursor:
         The caller must remove it from its own record before it calls `positions`.
         """
         positions = connection.positions(queue)
+        self.claimed_by = positions.claimed_by
+        """Owner of the claim when the cursor was created."""
+        self.incarnation = positions.incarnation
+        """The last incarnation that the queue is known to have had; empty if the Store predates incarnations."""
         if last and self._is_stale(last, positions):
             self.stale = last
+        elif last:
+            self.incarnation, self._reached = self.incarnation or last.incarnation, last.ends
 
     def claim(self, owner: str) -> None:
         """Claim the queue, which fences an earlier run of the same owner."""
-        self._token = self._connection.call(lambda store: store.claim(self.queue, owner))
+        self._owner, self._token = owner, self._connection.call(lambda store: store.claim(self.queue, owner))
+        if self.stale and self.incarnation and self.stale.incarnation == self.incarnation:
+            # The Store cannot know that it runs on a snapshot. These positions prove it, and end the incarnation.
+            with suppress(FailedPreconditionError):
+                self._reserve(self.stale.ends)
+            self.incarnation = self._connection.positions(self.queue).incarnation
 
     def release(self) -> None:
         """End the claim, if this cursor has taken it."""
-        if self._token:
+        if self._token is not None:
             self._connection.call(lambda store: store.release(self.queue))
+            self._token = None
 
     def positions(self) -> pb.GetPositionsResponse:
         """Return and reserve the queue's positions. It fails if the claim was lost."""
-        return self._connection.positions(self.queue, self._token)
+        try:
+            positions = self._reserve(self._reached)
+        except FailedPreconditionError as error:
+            if error.reason != REPLACED:
+                raise
+            self._report_replaced()
+            self._replaced, self._committed = True, []
+            self.incarnation = self._connection.positions(self.queue).incarnation
+            if self._owner:
+                self.claim(self._owner)
+            positions = self._reserve(())
+        self.incarnation = positions.incarnation or self.incarnation
+        if positions.incarnation or not self._read_only:  # an older Store has not recorded an observation
+            self._reached = ends_of(positions)
+        return positions
 
     def commit(self, batch: QueueRanges | None) -> int:
         """Remove the messages up to the end of a processed batch from the queue, and return their number."""
-        if batch is None or batch == self.stale or batch.ends == self._committed:
+        if batch is None or batch == self.stale or self._replaced or batch.ends == self._committed:
             return 0
-        removed = self._connection.call(lambda store: store.commit(self.queue, self._token, batch.ends))
+        token, incarnation = self._token or 0, batch.incarnation or self.incarnation
+        try:
+            removed = self._connection.call(
+                lambda store: store.commit(self.queue, token, batch.ends, incarnation=incarnation)
+            )
+        except FailedPreconditionError as error:
+            if not incarnation or error.reason not in (REPLACED, "POSITION_NOT_RESERVED"):
+                raise
+            if self._fail_on_loss:  # otherwise `positions` reports it, and starts over
+                self._report_replaced()
+            return 0
         self._committed = batch.ends
         return removed
 
     def resume(self, last: QueueRanges | None, positions: pb.GetPositionsResponse) -> QueueRanges:
         """Return the batch that the next one follows: `last`, unless reading starts over at the head."""
         stale, self.stale = self.stale, None
-        if last is None or last == stale or self._is_stale(last, positions):
+        replaced, self._replaced = self._replaced, False
+        if last is None or last == stale or replaced or self._is_stale(last, positions):
             return QueueRanges.at_head(positions)
-        if lost := last.missing_before([level.first for level in positions.levels]):
+        if lost := missing_between(last, [level.first for level in positions.levels], positions).lost:
             report_loss(f"queue {self.queue} lost {lost} unread messages: {LOSS_CAUSES}", fail=self._fail_on_loss)
         return last
 
+    def count_missing(
+        self, previous: QueueRanges, batch: QueueRanges, positions: pb.GetPositionsResponse, rows: int
+    ) -> Missing:
+        """Return what is missing between `previous` and the end of `batch`, from which the tasks have read `rows`.
+
+        `positions` is what the batch was planned from. Call it before the batch is committed.
+        """
+        skipped = missing_between(previous, [level.start for level in batch.levels], positions)
+        absent = max(batch.rows - rows, 0)
+        # A task fails at a loss unless losses are accepted, so only then is it necessary to read the batch again.
+        lost = min(self._count_lost(batch), absent) if absent and not self._fail_on_loss else 0
+        return Missing(skipped.expired + absent - lost, skipped.lost + lost)
+
+    def _count_lost(self, batch: QueueRanges) -> int:
+        lost = 0
+        for level in batch.levels:
+            start = level.start
+            while start < level.stop:
+                page = self._connection.call(
+                    partial(
+                        Store.read_range, queue=self.queue, start=start, end=level.stop, incarnation=batch.incarnation
+                    )
+                )
+                lost += missing_in_page(start, page, batch.gaps).lost
+                start = page.next
+        return lost
+
+    def _reserve(self, reached: Sequence[int]) -> pb.GetPositionsResponse:
+        token = None if self._read_only else self._token or 0
+        return self._connection.call(
+            lambda store: store.positions(
+                self.queue, token, incarnation=self.incarnation, reached=reached, observe=self._read_only
+            )
+        )
+
     def _is_stale(self, last: QueueRanges, positions: pb.GetPositionsResponse) -> bool:
         """Return whether a batch no longer describes the queue, which is reported as a loss."""
-        if last.continues_in(positions):
+        if last.continues_in(positions, read_only=self._read_only):
             return False
-        same_id = positions.queue_id == last.queue_id
+        self._report_replaced(same_id=positions.queue_id == last.queue_id)
+        return True
+
+    def _report_replaced(self, *, same_id: bool = True) -> None:
         event = "restored to an older state or created again" if same_id else "replaced by another"
         report_loss(f"queue {self.queue} was {event}, so unread messages may be lost", fail=self._fail_on_loss)
-        return True
 
 
 def ends_of(positions: pb.GetPositionsResponse) -> Sequence[int]:

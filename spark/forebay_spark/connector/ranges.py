@@ -6,6 +6,9 @@ from typing import Any, Self
 
 from forebay.pb.store.v1 import store_pb2 as pb
 
+LEVEL_POSITIONS = 1 << 48
+"""Each priority level begins at a multiple of this."""
+
 
 @dataclass(frozen=True)
 class QueueRanges:
@@ -16,13 +19,15 @@ class QueueRanges:
     """One range for each priority level, highest first."""
     gaps: tuple[range, ...] = ()
     """Positions, in this batch or a later one, that were already empty when reading began. They are not a loss."""
+    incarnation: str = ""
+    """Empty if the batch was planned by a release, or with a Store, that predates incarnations."""
 
     @classmethod
     def at_head(cls, positions: pb.GetPositionsResponse) -> Self:
         """Return the empty batch that precedes the oldest messages."""
         levels = tuple(range(level.first, level.first) for level in positions.levels)
         gaps = tuple(range(gap.start, gap.end) for level in positions.levels for gap in level.gaps)
-        return cls(positions.queue_id, levels, gaps)
+        return cls(positions.queue_id, levels, gaps, positions.incarnation)
 
     @property
     def ends(self) -> list[int]:
@@ -39,14 +44,25 @@ class QueueRanges:
         """Number of messages in the batch, unless some are lost."""
         return sum(count_outside(level, self.gaps) for level in self.levels)
 
-    def continues_in(self, positions: pb.GetPositionsResponse) -> bool:
+    def continues_in(self, positions: pb.GetPositionsResponse, *, read_only: bool = False) -> bool:
         """Return whether the queue is the one that this batch was planned for, and has not returned to before that."""
-        reserved = [level.reserved for level in positions.levels]
+        if read_only:
+            limits = [level.observed if positions.incarnation else level.next for level in positions.levels]
+        else:
+            limits = [level.reserved for level in positions.levels]
         return (
             positions.queue_id == self.queue_id
-            and len(reserved) == len(self.ends)
-            and all(end <= limit for end, limit in zip(self.ends, reserved, strict=True))
+            and self._has_incarnation_of(positions)
+            and len(limits) == len(self.ends)
+            and all(end <= limit for end, limit in zip(self.ends, limits, strict=True))
         )
+
+    def _has_incarnation_of(self, positions: pb.GetPositionsResponse) -> bool:
+        if not positions.incarnation:  # during a rolling upgrade, an older replica can become the primary
+            return True
+        if self.incarnation:
+            return self.incarnation == positions.incarnation
+        return positions.reserved_without_incarnation or not any(end % LEVEL_POSITIONS for end in self.ends)
 
     def missing_before(self, starts: Sequence[int]) -> int:
         """Return the number of messages that are skipped if reading continues at these positions, one per level."""
@@ -65,7 +81,7 @@ class QueueRanges:
             max_rows = None if max_rows is None else max_rows - count
         ahead = [range(batch.start, level.next) for batch, level in zip(levels, positions.levels, strict=True)]
         gaps = tuple(gap for gap in self.gaps if any(overlap(gap, each) for each in ahead))
-        return QueueRanges(self.queue_id, tuple(levels), gaps)
+        return QueueRanges(self.queue_id, tuple(levels), gaps, self.incarnation or positions.incarnation)
 
     def split(self, max_rows: int) -> Iterator[range]:
         """Divide each level into equal parts of at most `max_rows` positions. The result depends on nothing else."""
@@ -76,13 +92,15 @@ class QueueRanges:
 
     def to_json(self) -> dict[str, Any]:
         """Return the form that is stored in checkpoints and archives."""
-        return {"id": self.queue_id, "levels": _to_pairs(self.levels), "gaps": _to_pairs(self.gaps)}
+        value = {"id": self.queue_id, "levels": _to_pairs(self.levels), "gaps": _to_pairs(self.gaps)}
+        return {**value, "incarnation": self.incarnation} if self.incarnation else value
 
     @classmethod
     def from_json(cls, value: Any) -> Self:
         """Parse the result of `to_json`. Raises `ValueError`."""
         try:
-            return cls(str(value.get("id", "")), _from_pairs(value["levels"]), _from_pairs(value.get("gaps", ())))
+            levels, gaps = _from_pairs(value["levels"]), _from_pairs(value.get("gaps", ()))
+            return cls(str(value.get("id", "")), levels, gaps, str(value.get("incarnation", "")))
         except (AttributeError, KeyError, TypeError, ValueError):
             raise ValueError('describe each queue as {"levels": [[START, END], ...]}') from None
 

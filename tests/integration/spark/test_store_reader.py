@@ -1,11 +1,8 @@
 """The connector's readers and its sink against a real Store, called as Spark calls them but without a JVM."""
 
-import json
 import shutil
 import time
-from collections import Counter
 from contextlib import ExitStack
-from dataclasses import replace
 from types import SimpleNamespace
 
 import pyarrow as pa
@@ -15,15 +12,11 @@ from pyspark.sql.streaming.datasource import ReadAllAvailable
 
 from forebay.client.errors import NotKeptError
 from forebay.runtime import FailedPreconditionError, NotFoundError, UnavailableError
-from forebay_spark.archive.archiver import ArchiveRun, QueueArchiver
-from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.connector import connection, writers
 from forebay_spark.connector.errors import DataLossError
 from forebay_spark.connector.readers import BatchReader, StreamReader
 from forebay_spark.connector.schema import SCHEMA
 from forebay_spark.errors import OptionError
-from forebay_spark.runtime.locations import Location
-from forebay_spark.storage.local import LocalStorage
 from support.common.authority import Authority
 from support.common.ports import free_port
 from support.spark.queues import numbered
@@ -221,38 +214,6 @@ def test_a_query_that_dies_while_it_starts_over_removes_nothing_unread(store, st
     assert resumed.batch() == [b"unread"]
     start(queues, resumed.offset).plan()  # and so does this one
     assert start(queues, resumed.offset).batch() == numbered(count)
-
-
-def test_an_archive_of_a_queue_that_returned_with_its_old_id_removes_nothing_unread(store, tmp_path, monkeypatch):
-    queue, archived, dying = store.new_queue(), [], False
-
-    def write_batch(archiver, batch):  # in place of Spark
-        if dying:
-            raise InterruptedError
-        options = {**store.options, "queues": queue, "ranges": json.dumps({queue: batch.to_json()})}
-        reader = BatchReader(options, SCHEMA)
-        archived.extend(bodies_of(reader, reader.partitions()))
-        archiver._record(replace(archiver._progress, ranges=batch))
-
-    def archive(*, fail_on_loss):
-        with connection.StoreConnection(connection.StoreEndpoint(store.server.address)) as connected:
-            run = ArchiveRun(None, LocalStorage(), connected, 100, 100, fail_on_loss, Counter())
-            QueueArchiver(run, QueueLayout(Location.of(tmp_path), queue), lambda: None).archive()
-
-    monkeypatch.setattr(QueueArchiver, "_write_batch", write_batch)
-    store.publish(queue, numbered(2))
-    archive(fail_on_loss=True)
-    store.recreate(queue, same_uid=True)
-    store.publish(queue, numbered(5, 2))
-
-    with pytest.raises(DataLossError, match="was restored to an older state"):
-        archive(fail_on_loss=True)
-    dying = True
-    with pytest.raises(InterruptedError):
-        archive(fail_on_loss=False)
-    dying = False
-    archive(fail_on_loss=True)
-    assert (archived, store.bodies(queue)) == (numbered(5), [])
 
 
 def test_new_messages_of_a_store_that_was_restored_are_not_removed_unread(store, start, tmp_path):

@@ -443,58 +443,77 @@ class Store(Closing):
         request = pb.ReleaseQueueRequest(queue=queue)
         return (await self._call(lambda stub: stub.ReleaseQueue(request, timeout=TIMEOUT))).owner
 
-    async def positions(self, queue: str, token: int | None = None) -> pb.GetPositionsResponse:
+    async def positions(
+        self,
+        queue: str,
+        token: int | None = None,
+        *,
+        incarnation: str = "",
+        reached: Sequence[int] = (),
+        observe: bool = False,
+    ) -> pb.GetPositionsResponse:
         """Return the positions that a queue holds.
 
         Args:
             queue: Name of the queue.
             token: Token from `claim`. Only positions that were returned for a token can be committed.
+            incarnation: Incarnation from an earlier call, to detect a queue that was created again or restored.
+            reached: The reader's position in each level, to detect a return to a volume snapshot as well.
+            observe: For a reader without a claim: never assign the returned positions to other messages.
 
         Returns:
-            The queue's ID, and the positions of each priority level.
+            The queue's ID and incarnation, and the positions of each priority level.
 
         Raises:
             NotFoundError: The queue does not exist.
-            FailedPreconditionError: The token is no longer valid.
+            FailedPreconditionError: The token is no longer valid, or the queue was created again or restored.
         """
-        request = pb.GetPositionsRequest(queue=queue, token=token)
+        request = pb.GetPositionsRequest(
+            queue=queue, token=token, incarnation=incarnation, reached=reached, observe=observe
+        )
         return await self._call(lambda stub: stub.GetPositions(request, timeout=TIMEOUT))
 
-    async def read_range(self, queue: str, start: int, end: int, queue_id: str = "") -> pb.ReadRangeResponse:
+    async def read_range(
+        self, queue: str, start: int, end: int, queue_id: str = "", *, incarnation: str = ""
+    ) -> pb.ReadRangeResponse:
         """Read one page of a range of positions, without removing the messages.
 
         Args:
             queue: Name of the queue.
             start: The first position.
             end: The position after the last, in the same priority level.
-            queue_id: ID from `positions`, to detect a queue that was deleted and created again.
+            queue_id: ID from `positions`, to detect a queue that was created again with another UID.
+            incarnation: Incarnation from `positions`, to detect any queue that was created again or restored.
 
         Returns:
-            The messages, their positions, and the start of the next page.
+            The messages, their positions, the positions of expired messages, and the start of the next page.
 
         Raises:
             NotFoundError: The queue does not exist.
-            FailedPreconditionError: The queue has another ID.
+            FailedPreconditionError: The queue has another ID or incarnation.
         """
-        request = pb.ReadRangeRequest(queue=queue, queue_id=queue_id, range=pb.PositionRange(start=start, end=end))
+        positions = pb.PositionRange(start=start, end=end)
+        request = pb.ReadRangeRequest(queue=queue, queue_id=queue_id, range=positions, incarnation=incarnation)
         return await self._call(lambda stub: stub.ReadRange(request, timeout=TIMEOUT))
 
-    async def commit(self, queue: str, token: int, positions: Sequence[int]) -> int:
+    async def commit(self, queue: str, token: int, positions: Sequence[int], *, incarnation: str = "") -> int:
         """Remove the processed messages from a claimed queue. The call is safe to repeat.
 
         Args:
             queue: Name of the queue.
             token: Token from `claim`.
             positions: Each position removes all messages before it in its own priority level.
+            incarnation: Incarnation that the positions were read from. Pass it if they come from an earlier run.
 
         Returns:
             The number of messages that this call removed.
 
         Raises:
             NotFoundError: The queue does not exist.
-            FailedPreconditionError: The token is no longer valid, or `positions` has not returned such a position.
+            FailedPreconditionError: The token is no longer valid, the queue has another incarnation, or `positions`
+                has not returned such a position.
         """
-        request = pb.CommitPositionsRequest(queue=queue, token=token, positions=positions)
+        request = pb.CommitPositionsRequest(queue=queue, token=token, positions=positions, incarnation=incarnation)
         return (await self._call(lambda stub: stub.CommitPositions(request, timeout=TIMEOUT))).removed
 
     async def queues(self) -> list[pb.QueueStatus]:

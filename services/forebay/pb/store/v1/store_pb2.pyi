@@ -321,38 +321,52 @@ class ReleaseQueueResponse(_message.Message):
     def __init__(self, owner: _Optional[str] = ...) -> None: ...
 
 class GetPositionsRequest(_message.Message):
-    __slots__ = ("queue", "token")
+    __slots__ = ("queue", "token", "incarnation", "reached", "observe")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    REACHED_FIELD_NUMBER: _ClassVar[int]
+    OBSERVE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     token: int
-    def __init__(self, queue: _Optional[str] = ..., token: _Optional[int] = ...) -> None: ...
+    incarnation: str
+    reached: _containers.RepeatedScalarFieldContainer[int]
+    observe: bool
+    def __init__(self, queue: _Optional[str] = ..., token: _Optional[int] = ..., incarnation: _Optional[str] = ..., reached: _Optional[_Iterable[int]] = ..., observe: _Optional[bool] = ...) -> None: ...
 
 class GetPositionsResponse(_message.Message):
-    __slots__ = ("queue_id", "claimed_by", "levels")
+    __slots__ = ("queue_id", "claimed_by", "levels", "incarnation", "reserved_without_incarnation")
     QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
     CLAIMED_BY_FIELD_NUMBER: _ClassVar[int]
     LEVELS_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    RESERVED_WITHOUT_INCARNATION_FIELD_NUMBER: _ClassVar[int]
     queue_id: str
     claimed_by: str
     levels: _containers.RepeatedCompositeFieldContainer[LevelPositions]
-    def __init__(self, queue_id: _Optional[str] = ..., claimed_by: _Optional[str] = ..., levels: _Optional[_Iterable[_Union[LevelPositions, _Mapping]]] = ...) -> None: ...
+    incarnation: str
+    reserved_without_incarnation: bool
+    def __init__(self, queue_id: _Optional[str] = ..., claimed_by: _Optional[str] = ..., levels: _Optional[_Iterable[_Union[LevelPositions, _Mapping]]] = ..., incarnation: _Optional[str] = ..., reserved_without_incarnation: _Optional[bool] = ...) -> None: ...
 
 class LevelPositions(_message.Message):
-    __slots__ = ("priority", "first", "next", "count", "gaps", "reserved")
+    __slots__ = ("priority", "first", "next", "count", "gaps", "reserved", "observed", "expired")
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     GAPS_FIELD_NUMBER: _ClassVar[int]
     RESERVED_FIELD_NUMBER: _ClassVar[int]
+    OBSERVED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
     priority: int
     first: int
     next: int
     count: int
     gaps: _containers.RepeatedCompositeFieldContainer[PositionRange]
     reserved: int
-    def __init__(self, priority: _Optional[int] = ..., first: _Optional[int] = ..., next: _Optional[int] = ..., count: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[PositionRange, _Mapping]]] = ..., reserved: _Optional[int] = ...) -> None: ...
+    observed: int
+    expired: _containers.RepeatedCompositeFieldContainer[PositionRange]
+    def __init__(self, priority: _Optional[int] = ..., first: _Optional[int] = ..., next: _Optional[int] = ..., count: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[PositionRange, _Mapping]]] = ..., reserved: _Optional[int] = ..., observed: _Optional[int] = ..., expired: _Optional[_Iterable[_Union[PositionRange, _Mapping]]] = ...) -> None: ...
 
 class PositionRange(_message.Message):
     __slots__ = ("start", "end")
@@ -363,36 +377,42 @@ class PositionRange(_message.Message):
     def __init__(self, start: _Optional[int] = ..., end: _Optional[int] = ...) -> None: ...
 
 class ReadRangeRequest(_message.Message):
-    __slots__ = ("queue", "queue_id", "range", "max_bytes")
+    __slots__ = ("queue", "queue_id", "range", "max_bytes", "incarnation")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
     queue: str
     queue_id: str
     range: PositionRange
     max_bytes: int
-    def __init__(self, queue: _Optional[str] = ..., queue_id: _Optional[str] = ..., range: _Optional[_Union[PositionRange, _Mapping]] = ..., max_bytes: _Optional[int] = ...) -> None: ...
+    incarnation: str
+    def __init__(self, queue: _Optional[str] = ..., queue_id: _Optional[str] = ..., range: _Optional[_Union[PositionRange, _Mapping]] = ..., max_bytes: _Optional[int] = ..., incarnation: _Optional[str] = ...) -> None: ...
 
 class ReadRangeResponse(_message.Message):
-    __slots__ = ("messages", "positions", "next")
+    __slots__ = ("messages", "positions", "next", "expired")
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     POSITIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
     messages: _containers.RepeatedCompositeFieldContainer[Message]
     positions: _containers.RepeatedCompositeFieldContainer[PositionRange]
     next: int
-    def __init__(self, messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., positions: _Optional[_Iterable[_Union[PositionRange, _Mapping]]] = ..., next: _Optional[int] = ...) -> None: ...
+    expired: _containers.RepeatedCompositeFieldContainer[PositionRange]
+    def __init__(self, messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., positions: _Optional[_Iterable[_Union[PositionRange, _Mapping]]] = ..., next: _Optional[int] = ..., expired: _Optional[_Iterable[_Union[PositionRange, _Mapping]]] = ...) -> None: ...
 
 class CommitPositionsRequest(_message.Message):
-    __slots__ = ("queue", "token", "positions")
+    __slots__ = ("queue", "token", "positions", "incarnation")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     POSITIONS_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
     queue: str
     token: int
     positions: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, queue: _Optional[str] = ..., token: _Optional[int] = ..., positions: _Optional[_Iterable[int]] = ...) -> None: ...
+    incarnation: str
+    def __init__(self, queue: _Optional[str] = ..., token: _Optional[int] = ..., positions: _Optional[_Iterable[int]] = ..., incarnation: _Optional[str] = ...) -> None: ...
 
 class CommitPositionsResponse(_message.Message):
     __slots__ = ("removed",)
