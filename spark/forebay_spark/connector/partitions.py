@@ -3,19 +3,15 @@
 from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass
-from itertools import chain
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql.datasource import InputPartition
-from pyspark.sql.pandas.types import to_arrow_schema
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.cursor import LOSS_CAUSES, report_loss
+from forebay_spark.connector.pages import decode_page
 from forebay_spark.connector.ranges import QueueRanges, count_outside, overlap
-from forebay_spark.connector.schema import SCHEMA
-
-ARROW_SCHEMA = to_arrow_schema(SCHEMA, timezone="UTC")
 
 
 @dataclass
@@ -48,41 +44,12 @@ def read_partition(endpoint: StoreEndpoint, part: RangePartition, *, fail_on_los
 
         pending = request(start)
         while start < end:
-            page = pending.result()
-            if page.next < end:  # the Store reads the next page while this one is converted
+            page, messages = decode_page(part.queue, pending.result().SerializeToString())
+            if page.next < end:  # the Store reads the next page while this one is written
                 pending = request(page.next)
-            if (lost := count_outside(range(start, page.next), part.gaps) - len(page.messages)) > 0:
+            if (lost := count_outside(range(start, page.next), part.gaps) - len(messages)) > 0:
                 problem = f"queue {part.queue} lost {lost} unread messages from position {start} to {page.next - 1}"
                 report_loss(f"{problem}: {LOSS_CAUSES}", fail=fail_on_loss)
-            if page.messages:
-                yield to_record_batch(part.queue, page)
+            if len(messages):
+                yield messages
             start = page.next
-
-
-def to_record_batch(queue: str, page: pb.ReadRangeResponse) -> pa.RecordBatch:
-    """Convert a page of messages to the columns of `SCHEMA`."""
-    addresses, times, priorities, bodies, keys, values = [], [], [], [], [], []
-    offsets = [0]
-    # In one pass, because keeping the messages' wrapper objects alive costs more than reading their fields.
-    for message in page.messages:
-        addresses.append(message.address)
-        times.append(message.taken_ms * 1000)
-        priorities.append(message.priority)
-        bodies.append(message.body)
-        if headers := message.headers:
-            for key in sorted(headers):  # protobuf's own order differs between processes
-                keys.append(key)
-                values.append(headers[key])
-        offsets.append(len(keys))
-    columns = [
-        pa.repeat(queue, len(bodies)),
-        pa.array(chain.from_iterable(range(each.start, each.end) for each in page.positions), pa.int64()),
-        pa.array(addresses, pa.string()),
-        pa.array(times, pa.timestamp("us", "UTC")),
-        pa.array(priorities, pa.int64()),
-        pa.MapArray.from_arrays(
-            pa.array(offsets, pa.int32()), pa.array(keys, pa.string()), pa.array(values, pa.string())
-        ),
-        pa.array(bodies, pa.binary()),
-    ]
-    return pa.RecordBatch.from_arrays(columns, schema=ARROW_SCHEMA)

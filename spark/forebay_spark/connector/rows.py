@@ -1,9 +1,11 @@
 """Checks the columns of rows to publish, and encodes the rows as messages."""
 
-from itertools import repeat
-from typing import Any
+from collections.abc import Callable
+from functools import partial
 
+import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
 from pyspark.sql.types import StructType
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -20,7 +22,9 @@ COLUMN_TYPES = {
 STORE_COLUMNS = ("queue", "position", "timestamp")
 """Columns that the Store assigns. They are accepted, so that what was read can be written."""
 MAX_PRIORITY = (1 << 32) - 1
-_BODY = pb.Message.DESCRIPTOR.fields_by_name["body"].number
+_BODY, _HEADERS = (pb.Message.DESCRIPTOR.fields_by_name[name].number for name in ("body", "headers"))
+_KEY, _VALUE = 1, 2
+_BYTES = pa.large_binary()
 
 
 def check_columns(schema: StructType, *, has_address: bool) -> None:
@@ -45,34 +49,59 @@ def check_columns(schema: StructType, *, has_address: bool) -> None:
 def encode_rows(batch: pa.RecordBatch, address: str) -> list[bytes]:
     """Return a serialised message for each row; the same rows give the same bytes. Raises `RowError`.
 
-    `address` overrides the column unless it is empty. Fields are concatenated, which saves an object per row.
+    `address` overrides the column unless it is empty. Fields are encoded a column at a time and concatenated. The
+    result equals protobuf's deterministic form, except that an empty body is written.
     """
     columns = dict(zip(map(str.lower, batch.schema.names), batch.columns, strict=True))
     for name in ("body",) if address else ("body", "address"):
         if columns[name].null_count:
             raise RowError(f"column {name} is null in some rows: filter them out, or use coalesce")
-    addresses: list[Any] = [address] * len(batch) if address else columns["address"].to_pylist()
-    encoded = {each: pb.Message(address=each).SerializeToString() for each in set(addresses)}
-    bodies: list[Any] = columns["body"].cast(pa.large_binary()).to_pylist()
-    priorities: Any = columns["priority"].to_pylist() if "priority" in columns else repeat(0)
-    headers: Any = repeat(None)
+    addresses = pa.repeat(address, len(batch)) if address else columns["address"]
+    fields = [_encode_distinct(addresses, _encode_address), *_delimited(_BODY, columns["body"].cast(_BYTES))]
     if "headers" in columns and len(columns["headers"].keys):
-        headers = columns["headers"].to_pylist()
-    fields = zip(
-        map(encoded.__getitem__, addresses),
-        protowire.field_headers(_BODY, map(len, bodies)),
-        bodies,
-        map(_encode_attributes, priorities, headers),
-        strict=False,
-    )
-    return list(map(b"".join, fields))
+        fields.append(_encode_headers(columns["headers"]))
+    if "priority" in columns:
+        fields.append(_encode_distinct(columns["priority"].fill_null(0), _encode_priority))
+    contents: list[bytes] = _join(*fields).to_numpy(zero_copy_only=False).tolist()
+    return contents
 
 
-def _encode_attributes(priority: int | None, headers: list[tuple[str, str]] | None) -> bytes:
-    if not priority and not headers:
-        return b""
-    if not 0 <= (priority or 0) <= MAX_PRIORITY:
+def _encode_address(address: str) -> bytes:
+    return pb.Message(address=address).SerializeToString()
+
+
+def _encode_priority(priority: int) -> bytes:
+    if not 0 <= priority <= MAX_PRIORITY:
         raise RowError(f"column priority has the value {priority}: use 0 to 255")
-    if nulls := [name for name, value in headers or () if value is None]:
-        raise RowError(f"column headers has null for {nulls[0]!r}: remove such entries with map_filter")
-    return pb.Message(priority=priority, headers=dict(headers or ())).SerializeToString(deterministic=True)
+    return pb.Message(priority=priority).SerializeToString()
+
+
+def _encode_headers(headers: pa.MapArray) -> pa.Array:
+    # Unlike a map's `keys`, a list's `flatten` omits the entries of null rows and of rows outside a slice.
+    lists = headers.view(pa.list_(headers.type.field(0)))
+    counts = lists.value_lengths().fill_null(0).to_numpy()
+    keys, values = (column.cast(_BYTES) for column in lists.flatten().flatten())
+    if values.null_count:
+        name = keys.filter(values.is_null())[0].as_py().decode()
+        raise RowError(f"column headers has null for {name!r}: remove such entries with map_filter")
+    entries = _join(*_delimited(_HEADERS, _join(*_delimited(_KEY, keys), *_delimited(_VALUE, values))))
+    # Protobuf's deterministic order, in which a key follows those that start with it.
+    distinct = keys.dictionary_encode()
+    ranks = pc.sort_indices(_join(distinct.dictionary, pa.scalar(b"\xff", _BYTES))).to_numpy().argsort()
+    places = np.repeat(np.arange(len(counts)), counts) * len(ranks) + ranks[distinct.indices.to_numpy()]
+    by_row = pa.LargeListArray.from_arrays(np.append(0, counts.cumsum()), entries.take(places.argsort(kind="stable")))
+    return pc.binary_join(by_row, pa.scalar(b"", _BYTES))
+
+
+def _delimited(field: int, contents: pa.Array) -> tuple[pa.Array, pa.Array]:
+    """Return the two parts of a length-delimited field."""
+    return _encode_distinct(pc.binary_length(contents), partial(protowire.field_header, field)), contents
+
+
+def _encode_distinct(column: pa.Array, encode: Callable[..., bytes]) -> pa.Array:
+    distinct = column.dictionary_encode()
+    return pa.array(list(map(encode, distinct.dictionary.to_pylist())), _BYTES).take(distinct.indices)
+
+
+def _join(*parts: pa.Array) -> pa.Array:
+    return pc.binary_join_element_wise(*parts, pa.scalar(b"", _BYTES))

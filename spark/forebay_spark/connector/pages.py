@@ -1,0 +1,178 @@
+"""Decodes a page of `ReadRange` into Arrow columns, without a Python object for each field."""
+
+from itertools import chain
+from typing import Any, NamedTuple
+
+import numpy as np
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+from numpy.typing import NDArray
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.protowire import LENGTH_DELIMITED, VARINT
+
+Integers = NDArray[np.int64]
+
+ARROW_SCHEMA = pa.schema(
+    [
+        ("queue", pa.string()),
+        ("position", pa.int64()),
+        ("address", pa.string()),
+        ("timestamp", pa.timestamp("us", "UTC")),
+        ("priority", pa.int64()),
+        ("headers", pa.map_(pa.string(), pa.string())),
+        ("body", pa.binary()),
+    ]
+)
+"""The Arrow form of `SCHEMA`."""
+MIN_MESSAGES, MAX_FIELDS = 64, 256
+"""NumPy takes one step per field of the longest message, so a loop is faster for fewer messages or more fields."""
+_NUMBERS = {field.name: field.number for field in pb.Message.DESCRIPTOR.fields}
+_ADDRESS, _BODY, _HEADER = (_NUMBERS[name] << 3 | LENGTH_DELIMITED for name in ("address", "body", "headers"))
+_PRIORITY, _TAKEN = (_NUMBERS[name] << 3 | VARINT for name in ("priority", "taken_ms"))
+_KEY, _VALUE = (number << 3 | LENGTH_DELIMITED for number in (1, 2))
+
+
+def _unparsed_page_class() -> Any:
+    """Return a view of `ReadRangeResponse` that leaves the messages serialised and keeps the other fields."""
+    file = descriptor_pb2.FileDescriptorProto(name="page.proto", syntax="proto3")
+    field = file.message_type.add(name="Page").field.add(name="messages")
+    field.number = pb.ReadRangeResponse.DESCRIPTOR.fields_by_name["messages"].number
+    field.type, field.label = field.TYPE_BYTES, field.LABEL_REPEATED
+    pool = descriptor_pool.DescriptorPool()
+    pool.Add(file)
+    return message_factory.GetMessageClass(pool.FindMessageTypeByName("Page"))
+
+
+_UnparsedPage = _unparsed_page_class()
+
+
+class _IrregularError(Exception):
+    """The messages use an encoding that is left to protobuf."""
+
+
+class _Fields(NamedTuple):
+    """One field from each of several records."""
+
+    tags: NDArray[np.uint8]
+    numbers: Integers
+    """The value of a varint, or the length of a length-delimited field."""
+    starts: Integers
+    """Offset after the number."""
+    ends: Integers
+
+
+def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.RecordBatch]:
+    """Return a serialised response without its messages, and the messages as the columns of `ARROW_SCHEMA`."""
+    unparsed = _UnparsedPage.FromString(data)
+    records = unparsed.messages[:]
+    unparsed.ClearField("messages")
+    page = pb.ReadRangeResponse.FromString(unparsed.SerializeToString())
+    try:
+        columns = _decode_columns(records)
+    except _IrregularError:
+        columns = _decode_each(records)
+    positions = np.concatenate([np.arange(0), *(np.arange(each.start, each.end) for each in page.positions)])
+    return page, pa.RecordBatch.from_arrays([pa.repeat(queue, len(records)), positions, *columns], schema=ARROW_SCHEMA)
+
+
+def _decode_each(records: list[bytes]) -> list[pa.Array]:
+    messages = list(map(pb.Message.FromString, records))
+    # Sorted, because protobuf's own order differs between processes.
+    headers = [sorted(message.headers.items()) for message in messages]
+    entries = list(chain.from_iterable(headers))
+    keys, values = (pa.array([entry[index] for entry in entries], pa.string()) for index in (0, 1))
+    return [
+        pa.array([message.address for message in messages], pa.string()),
+        pa.array([message.taken_ms * 1000 for message in messages], pa.timestamp("us", "UTC")),
+        pa.array([message.priority for message in messages], pa.int64()),
+        _map_array(np.array(list(map(len, headers)), np.int64), keys, values),
+        pa.array([message.body for message in messages], pa.binary()),
+    ]
+
+
+def _decode_columns(records: list[bytes]) -> list[pa.Array]:
+    """Read the first field of all records, then the second, and so on. As in protobuf, the last occurrence wins."""
+    if len(records) < MIN_MESSAGES:
+        raise _IrregularError
+    data = np.frombuffer(b"".join(records), np.uint8)
+    sizes = np.fromiter(map(len, records), np.int64, len(records))
+    ends = sizes.cumsum()
+    numbers = {tag: np.zeros(len(records), np.int64) for tag in (_ADDRESS, _BODY, _PRIORITY, _TAKEN)}
+    starts = {_ADDRESS: ends - sizes, _BODY: ends - sizes}
+    headers = []
+    rows = np.flatnonzero(sizes)
+    offsets = (ends - sizes)[rows]
+    for _ in range(MAX_FIELDS):
+        fields = _read_fields(data, offsets)
+        for tag, column in numbers.items():
+            if (found := fields.tags == tag).any():
+                column[rows[found]] = fields.numbers[found]
+                if tag in starts:
+                    starts[tag][rows[found]] = fields.starts[found]
+        found = fields.tags == _HEADER
+        headers.append((rows[found], fields.starts[found], fields.ends[found]))
+        unfinished = fields.ends < ends[rows]
+        rows, offsets = rows[unfinished], fields.ends[unfinished]
+        if not len(rows):
+            break
+    else:
+        raise _IrregularError
+    return [
+        _gather(data, starts[_ADDRESS], numbers[_ADDRESS]).cast(pa.string()),
+        pa.array(numbers[_TAKEN] * 1000, pa.timestamp("us", "UTC")),
+        pa.array(numbers[_PRIORITY] & 0xFFFFFFFF),
+        _decode_headers(data, len(records), *map(np.concatenate, zip(*headers, strict=True))),
+        _gather(data, starts[_BODY], numbers[_BODY]),
+    ]
+
+
+def _decode_headers(data: NDArray[np.uint8], count: int, rows: Integers, starts: Integers, ends: Integers) -> pa.Array:
+    """Decode map entries, given the record and the extent of each."""
+    order = starts.argsort(kind="stable")
+    rows, starts, ends = rows[order], starts[order], ends[order]
+    if (starts == ends).any():
+        raise _IrregularError
+    key = _read_fields(data, starts)
+    if (key.tags != _KEY).any() or (key.ends >= ends).any():
+        raise _IrregularError
+    value = _read_fields(data, key.ends)
+    if (value.tags != _VALUE).any() or (value.ends != ends).any():
+        raise _IrregularError
+    keys, values = (_gather(data, each.starts, each.numbers).cast(pa.string()) for each in (key, value))
+    distinct = keys.dictionary_encode()
+    ranks = pc.sort_indices(distinct.dictionary).to_numpy().argsort()[distinct.indices.to_numpy()]
+    places = rows * len(distinct.dictionary) + ranks
+    order = places.argsort(kind="stable")
+    if not np.diff(places[order]).all():  # a key occurs twice in a message
+        raise _IrregularError
+    return _map_array(np.bincount(rows, minlength=count), keys.take(order), values.take(order))
+
+
+def _read_fields(data: NDArray[np.uint8], offsets: Integers) -> _Fields:
+    tags = data[offsets]
+    if (tags & 0x85).any():  # a tag of several bytes, or a wire type other than varint and length-delimited
+        raise _IrregularError
+    last = data[offsets + 1]
+    numbers, starts = (last & 0x7F).astype(np.int64), offsets + 2
+    longer = np.flatnonzero(last > 0x7F)
+    shift = 7
+    while len(longer):
+        last = data[starts[longer]]
+        numbers[longer] |= (last & 0x7F).astype(np.int64) << shift
+        starts[longer] += 1
+        longer, shift = longer[last > 0x7F], shift + 7
+    return _Fields(tags, numbers, starts, np.where(tags & LENGTH_DELIMITED, starts + numbers, starts))
+
+
+def _gather(data: NDArray[np.uint8], starts: Integers, lengths: Integers) -> pa.Array:
+    """Copy ascending ranges of bytes into an array, by way of one that also has the gaps between them."""
+    offsets = np.full(2 * len(starts) + 1, len(data), np.int32)
+    offsets[:-1:2], offsets[1::2] = starts, starts + lengths
+    spaced = pa.Array.from_buffers(pa.binary(), 2 * len(starts), [None, pa.py_buffer(offsets), pa.py_buffer(data)])
+    return spaced.take(np.arange(0, len(spaced), 2))
+
+
+def _map_array(counts: Integers, keys: pa.Array, values: pa.Array) -> pa.Array:
+    return pa.MapArray.from_arrays(np.append(0, counts.cumsum()).astype(np.int32), keys, values)

@@ -1,0 +1,104 @@
+"""Column-wise decoding and encoding of messages agrees with protobuf."""
+
+import random
+from datetime import UTC, datetime
+
+import pyarrow as pa
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import protowire
+from forebay_spark.connector import pages
+from forebay_spark.connector.pages import ARROW_SCHEMA, MAX_FIELDS, MIN_MESSAGES, decode_page
+from forebay_spark.connector.rows import encode_rows
+
+KEYS = ("", "a", "aa", "ab", "b", "é", "k" * 200)
+
+
+def random_records(count, keys=KEYS):
+    generator = random.Random(count)
+    return [
+        pb.Message(
+            address=generator.choice(["", "orders.eu", "ü" * 100]),
+            body=generator.randbytes(generator.choice([0, 1, 127, 128, 20_000])),
+            headers={key: "é" * generator.choice([0, 1, 70]) for key in keys if generator.random() < 0.4},
+            priority=generator.choice([0, 1, 255]),
+            taken_ms=generator.choice([0, 1_800_000_000_000]),
+            number=generator.choice([0, 2**64 - 1]),
+            deaths=[pb.Death(queue="dead")] * generator.randrange(2),
+        ).SerializeToString()
+        for _ in range(count)
+    ]
+
+
+def decode(records):
+    rest = pb.ReadRangeResponse(positions=[pb.PositionRange(start=5, end=5 + len(records))], next=900)
+    page, batch = decode_page("orders", protowire.repeated(1, records) + rest.SerializeToString())
+    assert page == rest
+    batch.validate(full=True)
+    return batch
+
+
+def expected_rows(records):
+    return [
+        {
+            "queue": "orders",
+            "position": position,
+            "address": message.address,
+            "timestamp": datetime.fromtimestamp(message.taken_ms / 1000, UTC),
+            "priority": message.priority,
+            "headers": sorted(message.headers.items()),
+            "body": message.body,
+        }
+        for position, message in enumerate(map(pb.Message.FromString, records), 5)
+    ]
+
+
+@pytest.mark.parametrize("keys", [KEYS, ()])
+def test_regular_messages_are_decoded_without_protobuf(monkeypatch, keys):
+    monkeypatch.delattr(pages, "_decode_each")
+    overridden = pb.Message(address="old", body=b"old", taken_ms=1).SerializeToString()
+    records = [b"", *random_records(200, keys), overridden + pb.Message(body=b"new", taken_ms=2).SerializeToString()]
+    assert decode(records).to_pylist() == expected_rows(records)
+
+
+@pytest.mark.parametrize("count", [0, 3])
+def test_a_short_page_is_decoded(count):
+    records = random_records(count)
+    assert decode(records).to_pylist() == expected_rows(records)
+
+
+@pytest.mark.parametrize(
+    "record",
+    [
+        pytest.param(b"\x1a\x00", id="empty entry"),
+        pytest.param(b"\x1a\x03\x0a\x01k", id="no value"),
+        pytest.param(b"\x1a\x03\x12\x01v", id="no key"),
+        pytest.param(b"\x1a\x06\x12\x01v\x0a\x01k", id="value first"),
+        pytest.param(b"\x1a\x06\x0a\x01k\x12\x012\x1a\x06\x0a\x01k\x12\x011", id="key twice"),
+        pytest.param(b"\xa2\x06\x02\x12\x00\x12\x01b", id="unknown field with a long tag"),
+        pytest.param(b"\x7d\x12\x01xy\x12\x01b", id="unknown field of fixed size"),
+        pytest.param(pb.Message(headers={str(n): "" for n in range(MAX_FIELDS + 1)}).SerializeToString(), id="long"),
+    ],
+)
+def test_encodings_of_other_protobuf_libraries_are_decoded(record):
+    records = [*random_records(MIN_MESSAGES), record]
+    assert decode(records).to_pylist() == expected_rows(records)
+
+
+def test_encoded_rows_have_the_bytes_from_which_released_writers_derive_publisher_names():
+    rows = expected_rows(random_records(200))
+    rows[7] |= {"headers": None, "priority": None}
+    encoded = encode_rows(pa.RecordBatch.from_pylist(rows, ARROW_SCHEMA).slice(3, 150), "")
+    assert encoded == [
+        pb.Message(address=row["address"]).SerializeToString()
+        + protowire.repeated(2, [row["body"]])
+        + pb.Message(priority=row["priority"], headers=dict(row["headers"] or ())).SerializeToString(deterministic=True)
+        for row in rows[3:153]
+    ]
+
+
+def test_a_slice_without_headers_and_an_empty_batch_are_encoded():
+    rows = pa.record_batch({"body": ["a", "b"], "headers": pa.array([[], [("k", "v")]], ARROW_SCHEMA[5].type)})
+    assert encode_rows(rows.slice(0, 1), "x") == [pb.Message(address="x", body=b"a").SerializeToString()]
+    assert encode_rows(rows.slice(0, 0), "x") == []
