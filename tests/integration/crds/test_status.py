@@ -28,6 +28,8 @@ RUN = {
     "failures": ["east: segments of B were promoted or dropped meanwhile", 'west: "away"'],
     "failuresLeft": 3,
 }
+PROGRESS = {"lag": 12, "lastCommit": "2026-11-28T02:00:05Z", "error": "the Store is unavailable"}
+ARCHIVE = {**PROGRESS, "figures": {"rows": 9}, "queues": [{"store": "main", "queue": "orders", **PROGRESS}]}
 STATUSES = [
     (
         "spill",
@@ -46,7 +48,7 @@ STATUSES = [
     ("forwarder", {"state": "Disabled", "answers": 1200, "meanMilliseconds": 35}, "Disabled 1200"),
     (
         "compaction",
-        {"lastRun": RUN, "earlierRuns": [RUN], "nextRun": "2026-11-29T02:00:00Z"},
+        {"lastRun": RUN, "earlierRuns": [RUN], "nextRun": "2026-11-29T02:00:00Z", "archive": ARCHIVE},
         "Running 2026-11-29T02:00:00Z",
     ),
 ]

@@ -63,3 +63,28 @@ def test_its_target_has_to_be_among_the_files():
         "spec.targetRef.name: Spill spil not found in namespace default; did you mean spill?"
     ]
     assert not read_objects([SPILL, COMPACTION])[1].violations
+
+
+def archive_problems(archive, **spec):
+    target = {"job": "archive", "targetRef": {"kind": "Store", "name": "shop"}}
+    return problems("spec", {**target, "archive": {"queues": ["orders"], **archive}, **spec})
+
+
+@pytest.mark.parametrize(
+    ("archive", "spec", "expected"),
+    [
+        ({"bodySchema": "id BIGNIT"}, {}, "spec.archive.bodySchema: found 'BIGNIT' after 'id'"),
+        ({"bodySchema": ""}, {}, "spec.archive.bodySchema: found nothing"),
+        ({"bodySchema": "id INT", "eventTime": "id"}, {}, "spec.archive.eventTime: 'id' is not a TIMESTAMP"),
+        ({"eventTime": "at"}, {}, "spec.archive.eventTime: needs bodySchema"),
+        ({"dropBodies": True}, {}, "spec.archive.dropBodies: needs bodySchema"),
+        ({"format": "parquet", "retention": "1d"}, {}, "spec.archive.format: cannot be parquet while retention"),
+        ({"interval": "1h"}, {}, "spec.archive.interval: 1h is too large"),
+        ({"interval": "5s"}, {"schedule": "@daily"}, "spec.schedule: cannot be set together with archive.interval"),
+        ({"interval": "5s"}, {"threshold": {"messages": 1}}, "spec.threshold: cannot be set together"),
+        ({"additionalStores": [{"name": "shop", "queues": ["a"]}]}, {}, "spec.archive.additionalStores: contains the"),
+    ],
+)
+def test_an_invalid_archive_is_refused_with_the_field(archive, spec, expected):
+    [problem] = archive_problems(archive, **spec)
+    assert problem.startswith(expected)

@@ -36,6 +36,16 @@ spec:
       type: string
       description: Start time of the next scheduled run
       jsonPath: .status.nextRun
+    - name: Lag
+      type: integer
+      description: Number of messages waiting for a continuous archive
+      jsonPath: .status.archive.lag
+      priority: 1
+    - name: Last commit
+      type: date
+      description: Time since its last commit
+      jsonPath: .status.archive.lastCommit
+      priority: 1
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
@@ -61,7 +71,8 @@ spec:
             properties:
               job:
                 description: 'Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`),
-                  `verify-messages`, `archive` or `replay`.'
+                  `verify-messages`, `archive`, `replay` or `convert-archive` (converts the Parquet archive in `output` to
+                  Delta).'
                 type: string
                 enum:
                 - compact-spill
@@ -70,6 +81,7 @@ spec:
                 - verify-messages
                 - archive
                 - replay
+                - convert-archive
               targetRef:
                 description: Spill, Outfeed or Store that the job operates on.
                 type: object
@@ -93,7 +105,7 @@ spec:
                 - name
               schedule:
                 description: Schedule in cron format. If omitted, runs are triggered by `threshold`. If both are omitted,
-                  the job runs once for each change of this spec.
+                  the job runs once for each change of this spec, unless `archive.interval` makes it continuous.
                 type: string
                 maxLength: 200
                 x-kubernetes-validations:
@@ -113,7 +125,7 @@ spec:
                 default: Etc/UTC
               suspend:
                 description: Whether to stop starting new runs. An active run continues, and runs that become due meanwhile
-                  are skipped.
+                  are skipped. A continuous archive is stopped.
                 type: boolean
                 default: false
               concurrency:
@@ -237,19 +249,112 @@ spec:
                       the run fails.
                     type: boolean
                     default: false
+                  format:
+                    description: 'Format of the archive: `delta` or `parquet`. `bodySchema`, `retention` and `additionalStores`
+                      imply `delta`. Otherwise it defaults to the format of the existing archive, or to `parquet`.'
+                    type: string
+                    enum:
+                    - parquet
+                    - delta
+                  bodySchema:
+                    description: Typed columns to read from JSON bodies, e.g. `order_id BIGINT, total DOUBLE, placed_at TIMESTAMP`.
+                      Columns can be added later. A body that does not fit is archived with its error.
+                    type: string
+                    maxLength: 16384
+                  eventTime:
+                    description: '`TIMESTAMP` or `DATE` column of `bodySchema` to partition by. Defaults to the time of receipt.'
+                    type: string
+                    maxLength: 253
+                  dropBodies:
+                    description: Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed.
+                    type: boolean
+                  retention:
+                    description: Time for which replaced files are kept for readers of older snapshots. Defaults to that of
+                      the job.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 3600000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 31536000000
+                      message: expected 1h to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
+                  interval:
+                    description: Time between commits. If set, one job runs continuously, and is restarted whenever it ends
+                      or the spec changes. It cannot be combined with `schedule` or `threshold`. `concurrency`, `retries`
+                      and `deadline` do not apply.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 600000
+                      message: expected 1s to 10m, as a number with a unit, e.g. 500ms, 5m or 10d
+                  additionalStores:
+                    description: Other Stores whose queues go to the same table.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          description: Name of the Store.
+                          type: string
+                          maxLength: 253
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                            message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                              digit
+                        queues:
+                          description: Names of StoreQueues of that Store.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          maxItems: 20
+                          minItems: 1
+                          x-kubernetes-list-type: set
+                      required:
+                      - name
+                      - queues
+                    maxItems: 31
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys:
+                    - name
                 required:
                 - queues
+                x-kubernetes-validations:
+                - rule: '!(has(self.bodySchema) && has(self.format) && self.format in ["parquet"])'
+                  message: cannot be parquet while bodySchema is set, because that needs a Delta table; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .format
+                - rule: '!(has(self.retention) && has(self.format) && self.format in ["parquet"])'
+                  message: cannot be parquet while retention is set, because that needs a Delta table; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .format
+                - rule: '!(has(self.additionalStores) && has(self.format) && self.format in ["parquet"])'
+                  message: cannot be parquet while additionalStores is set, because that needs a Delta table; remove one of
+                    them
+                  reason: FieldValueForbidden
+                  fieldPath: .format
               replay:
                 description: The archive and the messages to publish from it. Required for `replay`.
                 type: object
                 properties:
                   input:
-                    description: 'The archive: an `s3a://` URI, or a directory on one of `volumes`.'
+                    description: 'The archive: an S3 URI, or a directory on one of `volumes`.'
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
-                    - rule: self.matches("^(s3a://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
-                      message: expected an absolute path or a file:// or s3a:// URI without a trailing slash, e.g. s3a://lake/events
+                    - rule: self.matches("^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
+                      message: expected an absolute path or a file://, s3:// or s3a:// URI without a trailing slash, e.g.
+                        s3://lake/events
                   queues:
                     description: Queues that the messages were archived from. All if omitted.
                     type: array
@@ -289,19 +394,24 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
                       message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
+                  rate:
+                    description: Maximum number of messages to publish per second. Unlimited if omitted.
+                    type: integer
+                    minimum: 1
+                    maximum: 1000000000
                 required:
                 - input
               output:
-                description: 'Directory for the Parquet files and the report: an `s3a://` URI, or a directory on one of `volumes`.
-                  The default is on the Outfeed''s volume, so `archive` must set it.'
+                description: 'Directory for the table, the Parquet files or the report: an S3 URI, or a directory on one of
+                  `volumes`. The default is on the Outfeed''s volume, so `archive` must set it.'
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:
-                - rule: self.matches("^(s3a://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
-                  message: expected an absolute path or a file:// or s3a:// URI without a trailing slash, e.g. s3a://lake/events
+                - rule: self.matches("^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
+                  message: expected an absolute path or a file://, s3:// or s3a:// URI without a trailing slash, e.g. s3://lake/events
                 default: /var/lib/forebay/reports
               objectStorage:
-                description: Endpoint and credentials for an `s3a://` URI in `output` or `replay.input`.
+                description: Endpoint and credentials for an S3 URI in `output` or `replay.input`.
                 type: object
                 properties:
                   secretRef:
@@ -323,7 +433,7 @@ spec:
                 - secretRef
               volumes:
                 description: Additional PersistentVolumeClaims to mount in the driver and executors. The Outfeed's volume
-                  is mounted at `/var/lib/forebay`, unless `output` is an `s3a://` URI.
+                  is mounted at `/var/lib/forebay`, unless `output` is an S3 URI.
                 type: array
                 items:
                   type: object
@@ -1453,6 +1563,9 @@ spec:
             - rule: self.job != "replay" || self.targetRef.kind == "Store"
               message: must be Store when job is replay; change one of them
               fieldPath: .targetRef.kind
+            - rule: self.job != "convert-archive" || self.targetRef.kind == "Store"
+              message: must be Store when job is convert-archive; change one of them
+              fieldPath: .targetRef.kind
             - rule: '!(has(self.threshold)) || self.job in ["compact-spill", "archive"]'
               message: is only allowed when job is compact-spill or archive; remove it
               reason: FieldValueForbidden
@@ -1481,8 +1594,9 @@ spec:
               message: is required when job is replay; set it or change job
               reason: FieldValueRequired
               fieldPath: .replay
-            - rule: '!(has(self.objectStorage)) || self.job in ["compact-outcomes", "feed-report", "archive", "replay"]'
-              message: is only allowed when job is compact-outcomes, feed-report, archive or replay; remove it
+            - rule: '!(has(self.objectStorage)) || self.job in ["compact-outcomes", "feed-report", "archive", "replay", "convert-archive"]'
+              message: is only allowed when job is compact-outcomes, feed-report, archive, replay or convert-archive; remove
+                it
               reason: FieldValueForbidden
               fieldPath: .objectStorage
           status:
@@ -1550,6 +1664,67 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
+              archive:
+                description: Progress of a continuous archive, updated about once a minute.
+                type: object
+                properties:
+                  lag:
+                    description: Number of messages waiting in all queues whose Store answers.
+                    type: integer
+                    minimum: 0
+                    maximum: 9007199254740992
+                  lastCommit:
+                    description: Time of the latest commit, of any queue.
+                    type: string
+                    maxLength: 20
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[0-9-]{10}T[0-9:]{8}Z$")
+                      message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
+                  figures:
+                    description: Totals of the active run, such as `rows`, and `bodyErrors` for the bodies that do not fit
+                      the schema.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    default: {}
+                  queues:
+                    description: Progress by queue.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        store:
+                          description: Name of the Store.
+                          type: string
+                          maxLength: 512
+                        queue:
+                          description: Name of the queue.
+                          type: string
+                          maxLength: 512
+                        lag:
+                          description: Number of messages waiting to be archived. Absent while the Store does not answer.
+                          type: integer
+                          minimum: 0
+                          maximum: 9007199254740992
+                        lastCommit:
+                          description: Time at which rows were last committed. It does not advance while the queue is empty.
+                          type: string
+                          maxLength: 20
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[0-9-]{10}T[0-9:]{8}Z$")
+                            message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
+                        error:
+                          description: Reason that the latest attempt failed.
+                          type: string
+                          maxLength: 300
+                      required:
+                      - store
+                      - queue
+                    maxItems: 1000
+                    x-kubernetes-list-type: atomic
+                  error:
+                    description: Reason that the table's files could not be merged or vacuumed.
+                    type: string
+                    maxLength: 300
               lastRun:
                 description: Most recent run.
                 type: object
@@ -1562,12 +1737,13 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   trigger:
-                    description: 'Cause of the run: the schedule, the size threshold, or a change of the spec.'
+                    description: 'Cause of the run: the schedule, the size threshold, a change of the spec, or `archive.interval`.'
                     type: string
                     enum:
                     - Schedule
                     - Threshold
                     - Change
+                    - Continuous
                   generation:
                     description: Generation of the spec that started the run.
                     type: integer
@@ -1667,12 +1843,13 @@ spec:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                         message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                     trigger:
-                      description: 'Cause of the run: the schedule, the size threshold, or a change of the spec.'
+                      description: 'Cause of the run: the schedule, the size threshold, a change of the spec, or `archive.interval`.'
                       type: string
                       enum:
                       - Schedule
                       - Threshold
                       - Change
+                      - Continuous
                     generation:
                       description: Generation of the spec that started the run.
                       type: integer
@@ -1761,7 +1938,7 @@ spec:
                 maxItems: 10
                 x-kubernetes-list-type: atomic
               nextRun:
-                description: Start time of the next scheduled run.
+                description: Start time of the next scheduled run, or the time at which a continuous archive restarts.
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:

@@ -193,6 +193,8 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         (
             status_column("Last run", "lastRun.state", "State of the most recent run", "string"),
             status_column("Next run", "nextRun", "Start time of the next scheduled run", "string"),
+            wide(status_column("Lag", "archive.lag", "Number of messages waiting for a continuous archive")),
+            wide(status_column("Last commit", "archive.lastCommit", "Time since its last commit", "date")),
         ),
         (".spec.targetRef.name",),
     ),

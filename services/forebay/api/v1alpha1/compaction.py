@@ -1,18 +1,31 @@
-"""The Compaction resource: a Spark job on a Spill, an Outfeed or a Store, run on a schedule, at a size, or once."""
+"""The Compaction resource: a Spark job on a Spill, an Outfeed or a Store, its triggers and its resources."""
 
+from collections.abc import Iterator
 from datetime import timedelta
 from enum import StrEnum
-from typing import Annotated, ClassVar, Literal
+from typing import Annotated, ClassVar, Literal, Self
 
-from pydantic import Field
+from pydantic import Field, model_validator
+from pydantic_core import PydanticCustomError
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import AllowedWhen, DeterminedBy, Distinct, ExactlyOne, RequiredWhen, Rule
+from forebay.api.rules import (
+    AllowedWhen,
+    ConflictsWith,
+    DeterminedBy,
+    Distinct,
+    ExactlyOne,
+    Problem,
+    RequiredWhen,
+    Rule,
+    error_context,
+)
+from forebay.api.table_schema import MAX_SCHEMA_LENGTH, check_event_time, parse_schema
 from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamedSecret, Resource
 from forebay.api.v1alpha1.spill import GIBIBYTE
 from forebay.api.v1alpha1.storequeue import Address
 from forebay.api.v1alpha1.workload import PodOptions
-from forebay.api.values import Duration, Flag, Integer, PrefixedStringMap, Size, Text
+from forebay.api.values import Duration, Flag, Integer, PlainText, PrefixedStringMap, Size, Text
 
 RunName = Annotated[
     str,
@@ -57,8 +70,8 @@ AbsolutePath = Annotated[str, Text("^(/[0-9A-Za-z._-]+)+$", "an absolute path, e
 Uri = Annotated[
     str,
     Text(
-        "^(s3a://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$",
-        "an absolute path or a file:// or s3a:// URI without a trailing slash, e.g. s3a://lake/events",
+        "^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$",
+        "an absolute path or a file://, s3:// or s3a:// URI without a trailing slash, e.g. s3://lake/events",
     ),
 ]
 Moment = Annotated[
@@ -70,6 +83,7 @@ Moment = Annotated[
     ),
 ]
 MAX_QUEUES = 100
+MAX_ADDITIONAL_STORES, MAX_ADDITIONAL_QUEUES = 31, 20
 
 OUTFEED_DATA = "/var/lib/forebay"
 """Mount path of an Outfeed's volume."""
@@ -105,9 +119,11 @@ class Job(StrEnum):
     VERIFY_MESSAGES = "verify-messages"
     """Verify the articles that an Outfeed stores on disk."""
     ARCHIVE = "archive"
-    """Move the messages of a Store's queues to Parquet."""
+    """Move the messages of a Store's queues to a Delta Lake table or to Parquet."""
     REPLAY = "replay"
     """Publish archived messages to a Store."""
+    CONVERT_ARCHIVE = "convert-archive"
+    """Convert a Store's Parquet archive to a Delta Lake table, in place."""
 
 
 class TargetKind(StrEnum):
@@ -134,6 +150,15 @@ class Concurrency(StrEnum):
     """Skip the new run."""
     REPLACE = "Replace"
     """Cancel the active run."""
+
+
+class TableFormat(StrEnum):
+    """Format of an archive."""
+
+    PARQUET = "parquet"
+    """Plain Parquet files."""
+    DELTA = "delta"
+    """A Delta Lake table."""
 
 
 class TargetReference(Model):
@@ -172,10 +197,28 @@ class SpillLimits(Model):
     """Maximum size of one peer's entries. The oldest entries beyond it are dropped. Unlimited if omitted."""
 
 
-class ArchiveOptions(Model):
-    """The queues that `archive` moves to `output`."""
+class AdditionalStore(Model):
+    """Another Store in the same namespace whose queues go to the same table."""
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("queues"),)
+
+    name: Name
+    """Name of the Store."""
+    queues: Annotated[Items[Name], Field(min_length=1, max_length=MAX_ADDITIONAL_QUEUES)]
+    """Names of StoreQueues of that Store."""
+
+
+_DELTA_FIELDS = ("bodySchema", "retention", "additionalStores")
+
+
+class ArchiveOptions(Model):
+    """The queues that `archive` moves to `output`, and the table that it writes."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Distinct("queues"),
+        Distinct("additionalStores", key="name"),
+        *(ConflictsWith("format", ("parquet",), field, "that needs a Delta table") for field in _DELTA_FIELDS),
+    )
 
     queues: Annotated[Items[Name], Field(min_length=1, max_length=MAX_QUEUES)]
     """Names of StoreQueues of the target. Archived messages are removed from them."""
@@ -185,6 +228,52 @@ class ArchiveOptions(Model):
     """Size up to which small Parquet files are merged. Defaults to that of the job."""
     allow_data_loss: Flag = False
     """Whether to continue if messages were removed from a queue before they were archived. Otherwise the run fails."""
+    format: TableFormat | None = None
+    """Format of the archive: `delta` or `parquet`.
+
+    `bodySchema`, `retention` and `additionalStores` imply `delta`. Otherwise it defaults to the format of the existing
+    archive, or to `parquet`.
+    """
+    body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
+    """Typed columns to read from JSON bodies, e.g. `order_id BIGINT, total DOUBLE, placed_at TIMESTAMP`.
+
+    Columns can be added later. A body that does not fit is archived with its error.
+    """
+    event_time: Annotated[str, PlainText(253)] | None = None
+    """`TIMESTAMP` or `DATE` column of `bodySchema` to partition by. Defaults to the time of receipt."""
+    drop_bodies: Flag | None = None
+    """Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed."""
+    retention: Annotated[timedelta, Duration("1h", "365d")] | None = None
+    """Time for which replaced files are kept for readers of older snapshots. Defaults to that of the job."""
+    interval: Annotated[timedelta, Duration("1s", "10m")] | None = None
+    """Time between commits. If set, one job runs continuously, and is restarted whenever it ends or the spec changes.
+
+    It cannot be combined with `schedule` or `threshold`. `concurrency`, `retries` and `deadline` do not apply.
+    """
+    additional_stores: Annotated[Items[AdditionalStore], Field(max_length=MAX_ADDITIONAL_STORES)] | None = None
+    """Other Stores whose queues go to the same table."""
+
+    @property
+    def table_format(self) -> TableFormat | None:
+        """The format that is set, or that other fields imply."""
+        needs_delta = self.body_schema or self.retention or self.additional_stores
+        return self.format or (TableFormat.DELTA if needs_delta else None)
+
+    def schema_problems(self) -> Iterator[Problem]:
+        """Yield the errors in the schema and in the fields that depend on it."""
+        if self.body_schema is None:
+            for field, is_set in (("eventTime", self.event_time is not None), ("dropBodies", self.drop_bodies)):
+                if is_set:
+                    yield field, "needs bodySchema; set that, or remove this field"
+            return
+        field = "bodySchema"
+        try:
+            columns = parse_schema(self.body_schema)
+            field = "eventTime"
+            if self.event_time is not None:
+                check_event_time(columns, self.event_time)
+        except ValueError as error:
+            yield field, str(error)
 
 
 class ReplayOptions(Model):
@@ -193,7 +282,7 @@ class ReplayOptions(Model):
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("queues"),)
 
     input: Uri
-    """The archive: an `s3a://` URI, or a directory on one of `volumes`."""
+    """The archive: an S3 URI, or a directory on one of `volumes`."""
     queues: Annotated[Items[Name], Field(max_length=MAX_QUEUES)] = ()
     """Queues that the messages were archived from. All if omitted."""
     from_time: Moment | None = None
@@ -204,10 +293,12 @@ class ReplayOptions(Model):
     """Spark SQL condition on the archive's columns, e.g. `priority > 3`."""
     address: Address | None = None
     """Address to publish to. Defaults to each message's original address."""
+    rate: Annotated[int, Integer(1, 1_000_000_000, "messages per second")] | None = None
+    """Maximum number of messages to publish per second. Unlimited if omitted."""
 
 
 class ObjectStorage(Model):
-    """Endpoint and credentials for `s3a://` URIs."""
+    """Endpoint and credentials for `s3://` and `s3a://` URIs."""
 
     secret_ref: NamedSecret
     """Secret whose keys become environment variables of the job: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and
@@ -279,6 +370,7 @@ class CompactionSpec(Model):
                 ("verify-messages", "Outfeed"),
                 ("archive", "Store"),
                 ("replay", "Store"),
+                ("convert-archive", "Store"),
             ),
         ),
         AllowedWhen("threshold", "job", ("compact-spill", "archive")),
@@ -288,25 +380,31 @@ class CompactionSpec(Model):
         RequiredWhen("archive", "job", ("archive",)),
         AllowedWhen("replay", "job", ("replay",)),
         RequiredWhen("replay", "job", ("replay",)),
-        AllowedWhen("objectStorage", "job", ("compact-outcomes", "feed-report", "archive", "replay")),
+        AllowedWhen(
+            "objectStorage", "job", ("compact-outcomes", "feed-report", "archive", "replay", "convert-archive")
+        ),
         Distinct("volumes", key="path"),
     )
 
     job: Job
     """Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`),
-    `verify-messages`, `archive` or `replay`.
+    `verify-messages`, `archive`, `replay` or `convert-archive` (converts the Parquet archive in `output` to Delta).
     """
     target_ref: TargetReference
     """Spill, Outfeed or Store that the job operates on."""
     schedule: Schedule | None = None
     """Schedule in cron format.
 
-    If omitted, runs are triggered by `threshold`. If both are omitted, the job runs once for each change of this spec.
+    If omitted, runs are triggered by `threshold`. If both are omitted, the job runs once for each change of this spec,
+    unless `archive.interval` makes it continuous.
     """
     time_zone: Zone = "Etc/UTC"
     """Time zone of the schedule."""
     suspend: Flag = False
-    """Whether to stop starting new runs. An active run continues, and runs that become due meanwhile are skipped."""
+    """Whether to stop starting new runs. An active run continues, and runs that become due meanwhile are skipped.
+
+    A continuous archive is stopped.
+    """
     concurrency: Concurrency = Concurrency.FORBID
     """Action when a run is due while another is active.
 
@@ -321,16 +419,16 @@ class CompactionSpec(Model):
     replay: ReplayOptions | None = None
     """The archive and the messages to publish from it. Required for `replay`."""
     output: Uri = f"{OUTFEED_DATA}/reports"
-    """Directory for the Parquet files and the report: an `s3a://` URI, or a directory on one of `volumes`.
+    """Directory for the table, the Parquet files or the report: an S3 URI, or a directory on one of `volumes`.
 
     The default is on the Outfeed's volume, so `archive` must set it.
     """
     object_storage: ObjectStorage | None = None
-    """Endpoint and credentials for an `s3a://` URI in `output` or `replay.input`."""
+    """Endpoint and credentials for an S3 URI in `output` or `replay.input`."""
     volumes: Annotated[Items[ClaimVolume], Field(max_length=20)] = ()
     """Additional PersistentVolumeClaims to mount in the driver and executors.
 
-    The Outfeed's volume is mounted at `/var/lib/forebay`, unless `output` is an `s3a://` URI.
+    The Outfeed's volume is mounted at `/var/lib/forebay`, unless `output` is an S3 URI.
     """
     engine: Engine = Engine.SPARK_APPLICATION
     """Resource that runs the job: `SparkApplication`, which requires a Spark operator, or `Job`, a single-pod
@@ -359,6 +457,35 @@ class CompactionSpec(Model):
     """Maximum duration of a run, including its retries."""
     history: RunHistory = RunHistory()
     """Retention of finished runs and their pods."""
+
+    @property
+    def is_continuous(self) -> bool:
+        """Whether the job keeps running."""
+        return self.archive is not None and self.archive.interval is not None
+
+    @property
+    def archived_queues(self) -> dict[str, tuple[str, ...]]:
+        """The queues to archive by Store, the target first. Empty for other jobs."""
+        if self.archive is None:
+            return {}
+        others = {store.name: store.queues for store in self.archive.additional_stores or ()}
+        return {self.target_ref.name: self.archive.queues, **others}
+
+    @model_validator(mode="after")
+    def check_archive(self) -> Self:
+        """Raise a validation error for mistakes that the CRD's rules do not cover. The operator reports them."""
+        if self.archive is None:
+            return self
+        problems = [(f"archive.{field}", problem) for field, problem in self.archive.schema_problems()]
+        for field, value in (("schedule", self.schedule), ("threshold", self.threshold)):
+            if self.is_continuous and value is not None:
+                problems.append((field, "cannot be set together with archive.interval; remove one of them"))
+        if any(store.name == self.target_ref.name for store in self.archive.additional_stores or ()):
+            remedy = "list its queues in archive.queues instead"
+            problems.append(("archive.additionalStores", f"contains the target {self.target_ref.name!r}; {remedy}"))
+        if problems:
+            raise PydanticCustomError("rules", "{text}", error_context(problems))
+        return self
 
 
 class CompactionMetadata(Metadata):

@@ -1,13 +1,15 @@
 """The `status` of each resource kind, as written by the operator: conditions and key statistics."""
 
-from typing import Annotated, Any, ClassVar, Literal
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Annotated, Any, ClassVar, Literal, Self
 
-from pydantic import Field
+from pydantic import ConfigDict, Field
 
 from forebay.api.model import Items, Model
 from forebay.api.rules import Distinct, Rule
 from forebay.api.v1alpha1.metadata import Name
-from forebay.api.values import Integer, JsonObject, Text
+from forebay.api.values import Integer, JsonObject, ParsedText, PlainText, Text
 
 Count = Annotated[int, Integer(0, 2**53, "")]
 Kind = Annotated[str, Text(r"^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", max_length=63)]
@@ -212,8 +214,8 @@ class RunStatus(Model):
 
     name: Name
     """Name of the run's SparkApplication or Job."""
-    trigger: Literal["Schedule", "Threshold", "Change"]
-    """Cause of the run: the schedule, the size threshold, or a change of the spec."""
+    trigger: Literal["Schedule", "Threshold", "Change", "Continuous"]
+    """Cause of the run: the schedule, the size threshold, a change of the spec, or `archive.interval`."""
     generation: Count
     """Generation of the spec that started the run."""
     due: Timestamp
@@ -242,15 +244,77 @@ class RunStatus(Model):
     """Number of errors omitted from `failures`."""
 
 
+MAX_ARCHIVE_ERROR = 300
+ArchiveError = Annotated[str, PlainText(MAX_ARCHIVE_ERROR)]
+CommitTime = Annotated[
+    str,
+    ParsedText(
+        r"^[0-9-]{10}T[0-9:]{8}Z$", "a UTC timestamp, e.g. 2026-01-31T12:00:00Z", 20, parse=datetime.fromisoformat
+    ),
+]
+
+
+class ArchiveQueueProgress(Model):
+    """Progress of a continuous archive on one queue."""
+
+    model_config = ConfigDict(extra="ignore")
+
+    store: Annotated[str, PlainText(512)]
+    """Name of the Store."""
+    queue: Annotated[str, PlainText(512)]
+    """Name of the queue."""
+    lag: Count | None = None
+    """Number of messages waiting to be archived. Absent while the Store does not answer."""
+    last_commit: CommitTime | None = None
+    """Time at which rows were last committed. It does not advance while the queue is empty."""
+    error: ArchiveError | None = None
+    """Reason that the latest attempt failed."""
+
+
+class ArchiveProgress(Model):
+    """Progress of a continuous archive."""
+
+    model_config = ConfigDict(extra="ignore")  # the job's image may be newer than the operator
+
+    lag: Count | None = None
+    """Number of messages waiting in all queues whose Store answers."""
+    last_commit: CommitTime | None = None
+    """Time of the latest commit, of any queue."""
+    figures: Annotated[dict[str, Any], JsonObject()] = Field(default_factory=dict)
+    """Totals of the active run, such as `rows`, and `bodyErrors` for the bodies that do not fit the schema."""
+    queues: Items[ArchiveQueueProgress] = ()
+    """Progress by queue."""
+    error: ArchiveError | None = None
+    """Reason that the table's files could not be merged or vacuumed."""
+
+    @classmethod
+    def of(
+        cls, queues: Sequence[ArchiveQueueProgress], figures: dict[str, Any] | None = None, error: str | None = None
+    ) -> Self:
+        """Summarize the progress of some queues. Figures that are not counts are dropped."""
+        lags = [queue.lag for queue in queues if queue.lag is not None]
+        return cls(
+            lag=min(sum(lags), 2**53) if lags else None,
+            last_commit=max((queue.last_commit for queue in queues if queue.last_commit), default=None),
+            figures={
+                name: count for name, count in (figures or {}).items() if type(count) is int and 0 <= count < 2**53
+            },
+            queues=tuple(queues),
+            error=error,
+        )
+
+
 class CompactionStatus(Status):
     """Observed state of a Compaction."""
 
+    archive: ArchiveProgress | None = None
+    """Progress of a continuous archive, updated about once a minute."""
     last_run: RunStatus | None = None
     """Most recent run."""
     earlier_runs: Annotated[Items[RunStatus], Field(max_length=10)] = ()
     """Previous runs, newest first."""
     next_run: Timestamp | None = None
-    """Start time of the next scheduled run."""
+    """Start time of the next scheduled run, or the time at which a continuous archive restarts."""
     schedule: Annotated[str, Text(r"^[^\x00]*$", "text", max_length=300)] | None = None
     """Schedule currently applied, with its time zone."""
     scheduled_until: Timestamp | None = None

@@ -1,0 +1,78 @@
+"""What the operator and `forebay up` share to run an archive job: its arguments, restart delays and metrics."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, TypeVar
+
+from forebay.api.quantities import format_duration, format_size
+from forebay.api.v1alpha1.compaction import CompactionSpec, TableFormat
+from forebay.api.v1alpha1.status import ArchiveProgress
+
+if TYPE_CHECKING:
+    from prometheus_client.core import Metric
+
+LabelValues = TypeVar("LabelValues", bound=tuple[str, ...])
+FIRST_RESTART_DELAY, MAX_RESTART_DELAY = timedelta(seconds=10), timedelta(minutes=5)
+STEADY_UPTIME = timedelta(minutes=10)
+"""Uptime after which the restart delay starts over."""
+
+
+def restart_delay(failures: int) -> timedelta:
+    """Return the time to wait after this many runs in a row have ended before `STEADY_UPTIME`."""
+    return min(FIRST_RESTART_DELAY * (1 << min(max(failures - 1, 0), 10)), MAX_RESTART_DELAY)
+
+
+def store_arguments(spec: CompactionSpec, addresses: Mapping[str, str]) -> list[str]:
+    """Return the `--store` options, given the address of each Store by name. An older image takes no names."""
+    is_named = spec.is_continuous or (spec.archive is not None and spec.archive.table_format is TableFormat.DELTA)
+    values = (f"{name}={addresses[name]}" if is_named else addresses[name] for name in spec.archived_queues)
+    return [word for value in values for word in ("--store", value)]
+
+
+def archive_arguments(spec: CompactionSpec) -> list[str]:
+    """Return the options that follow from `spec.archive`. Unset fields add none, so that older images keep working."""
+    archive = spec.archive
+    if archive is None:
+        return []
+    arguments = [
+        f"--queue={store}/{queue}" if archive.additional_stores else f"--queue={queue}"
+        for store, queues in spec.archived_queues.items()
+        for queue in queues
+    ]
+    options = {
+        "--max-rows-per-batch": archive.max_rows_per_batch,
+        "--file-size": archive.file_size and format_size(archive.file_size),
+        "--format": archive.table_format,
+        "--schema": archive.body_schema and " ".join(filter(None, map(str.strip, archive.body_schema.split("\n")))),
+        "--event-time": archive.event_time,
+        "--retention": archive.retention and format_duration(archive.retention),
+        "--interval": archive.interval and format_duration(archive.interval),
+    }
+    flags = {"--allow-data-loss": archive.allow_data_loss, "--drop-bodies": archive.drop_bodies}
+    arguments += (f"{option}={value}" for option, value in options.items() if value is not None)
+    return [*arguments, *(flag for flag, is_set in flags.items() if is_set)]
+
+
+def archive_metrics(
+    prefix: str, labels: Sequence[str], archives: Mapping[LabelValues, ArchiveProgress]
+) -> Iterator["Metric"]:
+    """Yield the metrics of archive jobs, which are keyed by their values of `labels`."""
+    from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+
+    by_queue = (*labels, "store", "queue")
+    lag = GaugeMetricFamily(f"{prefix}_lag_messages", "Messages waiting to be archived.", labels=by_queue)
+    commit = GaugeMetricFamily(
+        f"{prefix}_last_commit_timestamp_seconds", "Time at which rows of a queue were last committed.", labels=by_queue
+    )
+    rows = CounterMetricFamily(f"{prefix}_rows", "Rows archived since the job started.", labels=labels)
+    errors = CounterMetricFamily(f"{prefix}_body_errors", "Rows whose body does not fit the schema.", labels=labels)
+    for key, progress in archives.items():
+        rows.add_metric(key, progress.figures.get("rows", 0))
+        errors.add_metric(key, progress.figures.get("bodyErrors", 0))
+        for queue in progress.queues:
+            series = (*key, queue.store, queue.queue)
+            if queue.lag is not None:
+                lag.add_metric(series, queue.lag)
+            if queue.last_commit:
+                commit.add_metric(series, datetime.fromisoformat(queue.last_commit).timestamp())
+    yield from (lag, commit, rows, errors)
