@@ -1,7 +1,8 @@
 """Entry point of the Spark jobs, for both `python -m forebay_spark JOB` and spark-submit.
 
 Each job is a module in `forebay_spark.jobs` that is listed in `JOBS`. The module's docstring is the job's help text,
-`arguments(parser)` adds its options, and `run(options, spark)` runs it.
+`arguments(parser)` adds its options, and `run(options, spark)` runs it. An optional `check(options)` refuses
+mistakes before Spark is started.
 """
 
 import argparse
@@ -31,6 +32,7 @@ INTERRUPTED = 130
 """Exit status: interrupted with Ctrl-C."""
 JOBS = {
     "archive": "archive",
+    "convert-archive": "convert_archive",
     "replay": "replay",
     "compact-spill": "compact_spill",
     "compact-outcomes": "compact_outcomes",
@@ -96,11 +98,13 @@ def main(arguments: Sequence[str]) -> int:
 
 def run(options: argparse.Namespace) -> JobResult:
     """Run a job in a new session, and add its run time and Spark's startup time to the result."""
-    began = time.monotonic()
+    began, job = time.monotonic(), load_job(options.job)
+    if check := getattr(job, "check", None):
+        check(options)
     s3 = any(isinstance(value, Location) and value.bucket for value in vars(options).values())
     with spark_session(options.job, options.cores, master=options.master, conf=dict(options.conf), s3=s3) as spark:
         started = time.monotonic()
-        result = load_job(options.job).run(options, spark)
+        result = job.run(options, spark)
         ended = time.monotonic()
     seconds = {"seconds": round(ended - started, 3), "startSeconds": round(started - began, 3)}
     return replace(result, values={**result.values, **seconds})

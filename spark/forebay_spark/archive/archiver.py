@@ -1,200 +1,147 @@
-"""Moves one queue into an archive, and merges the archive's small files.
+"""Moves one queue into an archive.
 
-A batch is written to a staging directory, counted, moved into place, and committed by replacing the progress record.
-Only then is it removed from the queue. After a crash, files that follow the record are deleted and written again, and
-the removal is repeated.
+A batch is written, verified, and committed together with its positions. Only then is it removed from the queue. After
+a crash, the removal of the last committed batch is repeated, and whatever follows it is written again.
 """
 
-import json
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
-from typing import NamedTuple
-from uuid import uuid4
+from datetime import UTC, datetime
 
-from pyspark.sql import DataFrame, Observation, SparkSession
-from pyspark.sql import functions as sql
-
-from forebay_spark.archive.parts import Part, current_parts, find_parts, merge_groups, newer_parts, part_name
-from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout, read_progress
-from forebay_spark.archive.reading import limit_read_batches, read_files
-from forebay_spark.connector import FORMAT
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import ForebayError, ServiceError
+from forebay_spark.archive.destination import Archive, Count, Destination, Ledger
+from forebay_spark.archive.files import DataFile, verify_files
+from forebay_spark.archive.sources import Source
+from forebay_spark.archive.tasks import WriteTask, Written
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.cursor import QueueCursor, ends_of
+from forebay_spark.connector.partitions import plan_partitions
 from forebay_spark.connector.ranges import QueueRanges
-from forebay_spark.errors import UnsharedPathError
-from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import Storage
 
-FIGURES = ("rows", "bytes", "batches", "filesWritten", "filesCompacted", "messagesFreed", "messagesLost")
-MILLISECONDS_PER_DAY = 86_400_000
-MAX_URI_IN_CLAIM = 200
 TASKS_PER_BATCH = 4
 """Minimum number of tasks for a full batch."""
-PARQUET_OPTIONS = {
-    # Parquet buffers at least 100 rows by default, which is too many if they are large.
-    "parquet.page.size.row.check.min": "1",
-    "parquet.block.size": str(32 << 20),
-    # A merge must give one file, whatever the cluster's `spark.sql.files.maxRecordsPerFile`.
-    "maxRecordsPerFile": "0",
-}
 
 
 @dataclass(frozen=True)
 class ArchiveRun:
     """What all queues of a run share."""
 
-    spark: SparkSession
-    storage: Storage
-    connection: StoreConnection
+    destination: Destination
+    archive: Archive
     max_rows: int
     """Maximum rows per batch."""
-    file_bytes: int
-    """Target size of a merged file."""
     fail_on_loss: bool
-    figures: Counter[str]
-    """Totals by the names in `FIGURES`."""
+    cores: int = 1
+    check_stores: bool = False
+    """Whether a Store must answer within seconds before one of its queues is opened."""
 
 
-class Staged(NamedTuple):
-    """Files that Spark has written and the driver has verified."""
-
-    files: list[Location]
-    rows: int
-    body_bytes: int
-    largest_body: int
+@dataclass(frozen=True)
+class _Session:
+    ledger: Ledger
+    cursor: QueueCursor
 
 
 class QueueArchiver:
-    """Archives one queue, under the lock of its directory. `check_lock` raises if that was lost."""
+    """Archives one source. It stays open between calls; after an error, the next call starts from the stored state."""
 
-    def __init__(self, run: ArchiveRun, layout: QueueLayout, check_lock: Callable[[], None]) -> None:
+    def __init__(self, run: ArchiveRun, source: Source, count: Count) -> None:
         self._run = run
-        self._storage = run.storage
-        self._layout = layout
-        self._check_lock = check_lock
-        self._found = find_parts(self._storage.files(layout.data))
-        progress = read_progress(self._storage, layout, has_parts=bool(self._found))
-        if progress and (newer := newer_parts(self._found, progress.batch)):
-            raise ArchiveError(
-                f"{newer[0].location} is newer than {layout.progress}: "
-                "restore both from the same backup, or archive to another location"
-            )
-        # The name is recorded before it is used, so that the next run can take the claim over.
-        self._progress = progress or Progress(f"archive {uuid4().hex[:8]} at {layout.root.uri[:MAX_URI_IN_CLAIM]}")
-        if not progress:
-            self._record(self._progress)
+        self._count = count
+        self._resources = ExitStack()
+        self._session: _Session | None = None
+        self.source = source
+        self.lag: int | None = None
+        self.last_commit: datetime | None = None
 
-    def archive(self) -> None:
-        """Move the messages that the queue holds now, and remove them from it."""
-        run = self._run
-        cursor = QueueCursor(run.connection, self._layout.queue, self._progress.ranges, fail_on_loss=run.fail_on_loss)
-        cursor.claim(self._progress.claim)
-        if cursor.stale:
-            # Once this run has reserved positions, a later one would take the old batch for valid, and commit it.
-            self._record(replace(self._progress, ranges=None))
+    def archive(self, stopping: Callable[[], bool], *, compact: bool) -> None:
+        """Move the messages that the queue holds now. Raises `ForebayError` or `OSError`."""
         try:
-            self._write_batches(cursor)
-        except UnsharedPathError:
-            if self._progress.ranges is None:  # let the next attempt choose another location
-                cursor.release()
+            self._session = self._session or self._open()
+            self._write_batches(self._session, stopping)
+            if compact and not stopping():
+                self._session.ledger.compact(self._count)
+        except BaseException:
+            self.close()
             raise
 
-    def _write_batches(self, cursor: QueueCursor) -> None:
-        run, last, ends = self._run, self._progress.ranges, None
+    def close(self) -> None:
+        """Disconnect and unlock. The claim stays."""
+        self._session = None
+        self._resources.close()
+
+    def _open(self) -> _Session:
+        run, queue = self._run, self.source.queue
+        connection = self._resources.enter_context(StoreConnection(self.source.endpoint))
+        if run.check_stores:
+            connection.check()
+        positions = connection.positions(queue)
+        self._observe(positions)
+        ledger = self._resources.enter_context(run.archive.open(self.source, positions))
+        self.last_commit = ledger.progress.committed_at
+        cursor = QueueCursor(connection, queue, ledger.progress.ranges, fail_on_loss=run.fail_on_loss)
+        cursor.claim(ledger.progress.claim)
+        # What another run has archived and removed since the progress was loaded would look like a loss.
+        ledger.check_current()
+        if cursor.stale:
+            # Once this run has reserved positions, a later one could take the old batch for valid, and commit it.
+            ledger.commit(replace(ledger.progress, ranges=None))
+        return _Session(ledger, cursor)
+
+    def _write_batches(self, session: _Session, stopping: Callable[[], bool]) -> None:
+        cursor, ends = session.cursor, None
         while True:
-            run.figures["messagesFreed"] += cursor.commit(last)
+            last = session.ledger.progress.ranges
+            self._count({"messagesFreed": cursor.commit(last)})
             positions = cursor.positions()
-            previous = cursor.resume(last, positions)
-            if ends is None:
-                ends = ends_of(positions)
-                self._delete_leftovers()
-            batch = previous.following(positions, ends, run.max_rows)
-            if previous is last and batch.ends == last.ends:
+            self._observe(positions)
+            if stopping():
                 return
-            self._write_batch(batch)
-            run.figures["messagesLost"] += previous.missing_before([level.start for level in batch.levels])
-            last = batch
+            previous = cursor.resume(last, positions)
+            if ends is None or previous is not last:
+                ends = ends_of(positions)
+            batch = previous.following(positions, ends, self._run.max_rows)
+            if previous is last and (batch.ends, batch.incarnation) == (last.ends, last.incarnation):
+                return
+            results, files = self._write_files(session, batch)
+            figures = sum((result.figures for result in results), Counter[str]())
+            missing = cursor.count_missing(previous, batch, positions, figures["rows"])
+            self._commit(session.ledger, batch, files, max((result.largest_body for result in results), default=0))
+            figures.update(batches=int(not batch.is_empty), filesWritten=len(files))
+            self._count({**figures, "messagesLost": missing.lost, "messagesExpired": missing.expired})
 
-    def compact(self) -> None:
-        """Merge small files of the same date."""
-        parts = current_parts(find_parts(self._storage.files(self._layout.data)), self._progress.batch)
-        limit_read_batches(self._run.spark, self._progress.largest_body)
-        for group in merge_groups(parts, self._run.file_bytes):
-            self._merge(group)
-        self._storage.delete(self._layout.staging)
-
-    def _delete_leftovers(self) -> None:
-        """Delete the files of an uncommitted batch, and the inputs of an interrupted merge."""
-        for part in set(self._found).difference(current_parts(self._found, self._progress.batch)):
-            self._check_lock()
-            self._storage.delete(part.location)
-        self._storage.delete(self._layout.staging)
-
-    def _write_batch(self, batch: QueueRanges) -> None:
-        progress = replace(self._progress, batch=self._progress.batch + 1, ranges=batch)
+    def _write_files(self, session: _Session, batch: QueueRanges) -> tuple[list[Written], list[DataFile]]:
         if batch.is_empty:
-            self._record(progress)
-            return
-        staged = self._stage(self._read_queue(batch), "date")
-        for index, file in enumerate(staged.files):
-            number = progress.batch, index
-            self._check_lock()
-            self._storage.move(file, self._layout.data / file.parent.name / part_name(number, number))
-        self._record(replace(progress, largest_body=max(progress.largest_body, staged.largest_body)))
-        self._run.figures.update(
-            rows=staged.rows,
-            bytes=staged.body_bytes,
-            batches=1,
-            filesWritten=len(staged.files),
-            messagesLost=max(batch.rows - staged.rows, 0),
+            return [], []
+        run, target = self._run, session.ledger.target()
+        rows_per_task = -(-run.max_rows // max(run.cores, TASKS_PER_BATCH))
+        shared = run.fail_on_loss, run.archive.rows, target, run.destination.file_bytes
+        partitions = plan_partitions({self.source.queue: batch}, rows_per_task)
+        try:
+            results = run.destination.run_tasks(
+                [WriteTask(self.source, batch.incarnation, partition, *shared) for partition in partitions]
+            )
+            return results, verify_files(target.files, [file for result in results for file in result.files])
+        except (ForebayError, OSError):
+            if session.ledger.progress.ranges is None:  # let the next attempt choose another location
+                with suppress(ServiceError):
+                    session.cursor.release()
+            raise
+
+    def _commit(self, ledger: Ledger, batch: QueueRanges, files: Sequence[DataFile], largest_body: int) -> None:
+        before = ledger.progress
+        progress = replace(
+            before,
+            batch=before.batch + 1,
+            ranges=batch,
+            largest_body=max(before.largest_body, largest_body),
+            committed_at=datetime.now(UTC) if files else before.committed_at,
         )
+        ledger.commit(progress, files)
+        self.last_commit = progress.committed_at
 
-    def _read_queue(self, batch: QueueRanges) -> DataFrame:
-        run, queue = self._run, self._layout.queue
-        tasks = max(run.spark.sparkContext.defaultParallelism, TASKS_PER_BATCH)
-        messages = (
-            run.spark.read.format(FORMAT)
-            .options(**run.connection.endpoint.options())
-            .option("queues", queue)
-            .option("ranges", json.dumps({queue: batch.to_json()}))
-            .option("maxRowsPerPartition", -(-run.max_rows // tasks))
-            .option("failOnDataLoss", run.fail_on_loss)
-            .load()
-        )
-        # The date is in UTC, whatever the session's time zone.
-        date = sql.date_from_unix_date(sql.floor(sql.unix_millis("timestamp") / MILLISECONDS_PER_DAY).cast("int"))
-        return messages.drop("queue").withColumn("date", date)
-
-    def _merge(self, group: list[Part]) -> None:
-        rows = read_files(self._run.spark, [part.location for part in group])
-        (merged,) = self._stage(rows.coalesce(1).sortWithinPartitions("position")).files
-        self._check_lock()
-        self._storage.move(merged, group[0].location.parent / part_name(group[0].first, group[-1].last))
-        for part in group:
-            self._storage.delete(part.location)
-        self._run.figures["filesCompacted"] += len(group)
-
-    def _stage(self, rows: DataFrame, *partition_by: str) -> Staged:
-        """Write rows to a new directory, and check that the driver finds all of them there."""
-        directory = self._layout.staging / uuid4().hex
-        written = Observation()
-        size = sql.length("body")
-        observed = rows.observe(
-            written, sql.count("*").alias("rows"), sql.sum(size).alias("bytes"), sql.max(size).alias("largest")
-        )
-        observed.write.options(**PARQUET_OPTIONS).partitionBy(*partition_by).parquet(directory.uri)
-        files = [
-            file.location
-            for file in self._storage.files(directory)
-            if file.location.name.endswith(".parquet") and "_temporary" not in file.location.path.parts
-        ]
-        totals = written.get
-        if (found := read_files(self._run.spark, files).count()) != totals["rows"]:
-            raise UnsharedPathError(f"the executors wrote {totals['rows']} rows to {directory}, and it has {found}")
-        return Staged(files, totals["rows"], totals["bytes"] or 0, totals["largest"] or 0)
-
-    def _record(self, progress: Progress) -> None:
-        self._check_lock()
-        self._storage.write(self._layout.progress, progress.encode())
-        self._progress = progress
+    def _observe(self, positions: pb.GetPositionsResponse) -> None:
+        self.lag = sum(level.count for level in positions.levels)

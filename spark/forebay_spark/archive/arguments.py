@@ -1,9 +1,13 @@
 """Options of the jobs that call a Store."""
 
 from argparse import ArgumentParser, ArgumentTypeError
+from collections.abc import Callable
+from datetime import timedelta
 
+from forebay.api.quantities import format_duration
+from forebay.api.table_schema import Column, parse_schema
 from forebay_spark.connector.options import parse_count
-from forebay_spark.runtime.arguments import local_path
+from forebay_spark.runtime.arguments import duration, local_path
 
 
 def add_store_arguments(parser: ArgumentParser) -> None:
@@ -23,3 +27,22 @@ def row_count(text: str) -> int:
         return parse_count(text)
     except ValueError as error:
         raise ArgumentTypeError(f"invalid number {text!r}: {error}") from None
+
+
+def table_columns(text: str) -> tuple[Column, ...]:
+    """Parse the definitions of typed columns. Raises `ArgumentTypeError`."""
+    try:
+        return parse_schema(text)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from None
+
+
+def duration_between(least: timedelta, most: timedelta) -> Callable[[str], timedelta]:
+    """Return a parser of durations in a range, which raises `ArgumentTypeError`."""
+
+    def parse(text: str) -> timedelta:
+        if not least <= (value := duration(text)) <= most:
+            raise ArgumentTypeError(f"{text} is out of range: use {format_duration(least)} to {format_duration(most)}")
+        return value
+
+    return parse

@@ -5,8 +5,11 @@ from collections.abc import Sequence
 import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column, ColumnType
+from forebay_spark.connector.ranges import LEVEL_POSITIONS
 
 TIMESTAMP = pa.timestamp("us", "UTC")
+LEVEL_BITS = LEVEL_POSITIONS.bit_length() - 1
+"""A position's bits above these are the rank of its priority level."""
 PARTITION_COLUMNS = ("queue", "date")
 """These are directory names, and are not stored in the files."""
 PARQUET_FILE_SCHEMA = pa.schema(
@@ -66,3 +69,10 @@ def typed_schema(columns: Sequence[Column]) -> pa.Schema:
 def file_schema(table_schema: pa.Schema) -> pa.Schema:
     """Return the columns of a table that are stored in its files."""
     return pa.schema([field for field in table_schema if field.name not in PARTITION_COLUMNS])
+
+
+def conform(rows: pa.RecordBatch, schema: pa.Schema) -> pa.Table:
+    """Return the rows of a file in a schema, with nulls in the columns that were added after it was written."""
+    stored = set(rows.schema.names)
+    arrays = [rows[field.name] if field.name in stored else pa.nulls(len(rows), field.type) for field in schema]
+    return pa.Table.from_arrays(arrays, schema=schema)

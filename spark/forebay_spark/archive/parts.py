@@ -7,7 +7,7 @@ it contains, so it supersedes its inputs at the instant it appears, and merging 
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
-from typing import NamedTuple
+from typing import NamedTuple, Protocol, TypeVar
 
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import FileInfo
@@ -19,6 +19,14 @@ SMALL_FRACTION = 4
 """A file is merged while it is below the target size divided by this, which limits how often rows are rewritten."""
 MAX_MERGED_FILES = 1000
 _NAME = re.compile(r"part-(\d+)-(\d+)(?:-to-(\d+)-(\d+))?\.parquet")
+
+
+class _File(Protocol):
+    @property
+    def size(self) -> int: ...
+
+
+FileT = TypeVar("FileT", bound=_File)
 
 
 class Part(NamedTuple):
@@ -63,19 +71,24 @@ def newer_parts(parts: Iterable[Part], batch: int) -> list[Part]:
 
 def merge_groups(parts: Sequence[Part], target_bytes: int) -> Iterator[list[Part]]:
     """Yield the groups of current files to merge: small neighbours in one directory, up to the target size."""
-    runs = groupby(parts, key=lambda part: (part.location.parent, part.size * SMALL_FRACTION < target_bytes))
-    for (_, small), run in runs:
+    for _, directory in groupby(parts, key=lambda part: part.location.parent):
+        yield from small_neighbours(directory, target_bytes)
+
+
+def small_neighbours(files: Iterable[FileT], target_bytes: int) -> Iterator[list[FileT]]:
+    """Yield groups of two or more consecutive small files, up to the target size."""
+    for small, run in groupby(files, key=lambda file: file.size * SMALL_FRACTION < target_bytes):
         if small:
             yield from (group for group in _pack(run, target_bytes) if len(group) > 1)
 
 
-def _pack(parts: Iterable[Part], target_bytes: int) -> Iterator[list[Part]]:
-    group: list[Part] = []
+def _pack(files: Iterable[FileT], target_bytes: int) -> Iterator[list[FileT]]:
+    group: list[FileT] = []
     size = 0
-    for part in parts:
-        if size + part.size > target_bytes or len(group) == MAX_MERGED_FILES:
+    for file in files:
+        if size + file.size > target_bytes or len(group) == MAX_MERGED_FILES:
             yield group
             group, size = [], 0
-        group.append(part)
-        size += part.size
+        group.append(file)
+        size += file.size
     yield group

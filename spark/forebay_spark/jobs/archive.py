@@ -1,87 +1,199 @@
-"""Move the messages of Store queues into date-partitioned Parquet files, exactly once.
+"""Move the messages of Store queues into a Delta table or date-partitioned Parquet files, exactly once.
 
-The job archives what the queues hold when it starts, removes it from them, and merges small files. It claims each
-queue, which keeps consumers out until `forebay store release`. A run that fails or is killed can be repeated.
+The job archives what the queues hold when it starts, removes it from them, and merges small files. With --interval, it
+keeps doing so until it is stopped. It claims each queue, which keeps consumers out until `forebay store release`. A run
+that fails or is killed can be repeated.
 """
 
 import argparse
-from collections import Counter
+import logging
+import signal
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from forebay.runtime import ForebayError
-from forebay_spark.archive.archiver import FIGURES, ArchiveRun, QueueArchiver
-from forebay_spark.archive.arguments import add_store_arguments, row_count
-from forebay_spark.archive.progress import QueueLayout
-from forebay_spark.connector import register
-from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
+from forebay.api.table_schema import check_event_time
+from forebay_spark.archive.archiver import ArchiveRun
+from forebay_spark.archive.arguments import duration_between, row_count, table_columns
+from forebay_spark.archive.destination import Archive, Destination
+from forebay_spark.archive.parquet_archive import ParquetArchive
+from forebay_spark.archive.reporting import add_status_argument, status_reporter
+from forebay_spark.archive.rounds import Rounds
+from forebay_spark.archive.sources import Source, resolve_sources
+from forebay_spark.archive.status import StatusCallback
+from forebay_spark.archive.storage_files import StorageFiles
+from forebay_spark.archive.table import MIN_RETENTION, is_table
+from forebay_spark.archive.tasks import SparkRunner, run_here
+from forebay_spark.connector.connection import StoreConnection
+from forebay_spark.errors import OptionError
 from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
-from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
-from forebay_spark.storage import open_storage
+from forebay_spark.storage import UnfencedError, open_storage
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-SETTINGS = {
-    # Parquet has no statistics for Spark's default, INT96, so a time range could not skip anything.
-    "spark.sql.parquet.outputTimestampType": "TIMESTAMP_MICROS",
-    # Messages arrive in date order, so sorting them by date would be wasted.
-    "spark.sql.maxConcurrentOutputFileWriters": "3",
-}
+log = logging.getLogger(__name__)
+
+CONTINUOUS_RETRY_SECONDS = 10.0
+"""The next round is the retry of a continuous job, and a task that waits for one Store keeps a core from the others."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     """Add the job's options."""
-    add_store_arguments(parser)
-    parser.add_argument("--queue", action="append", required=True, metavar="NAME", help="a queue; may be repeated")
-    parser.add_argument("--output", type=types.location, required=True, metavar="URI", help="the archive")
-    parser.add_argument(
+    add = parser.add_argument
+    add("--store", action="append", required=True, metavar="[NAME=]HOST:PORT", help="a Store; may be repeated")
+    add(
+        "--tls",
+        action="append",
+        default=[],
+        metavar="[NAME=]DIRECTORY",
+        help="directory with tls.crt, tls.key and ca.crt, on the driver and on every executor; may be repeated",
+    )
+    add(
+        "--queue",
+        action="append",
+        required=True,
+        metavar="[STORE/]NAME",
+        help="a queue of every Store, or of one; may be repeated",
+    )
+    add("--output", type=types.location, required=True, metavar="URI", help="the archive")
+    add("--format", choices=("parquet", "delta"), help="default: that of the existing archive, or else parquet")
+    add("--schema", type=table_columns, metavar="COLUMNS", help='fields of JSON bodies, e.g. "id BIGINT, at TIMESTAMP"')
+    add("--event-time", metavar="COLUMN", help="partition by the date of this column instead of the date of receipt")
+    add("--drop-bodies", action="store_true", help="keep only the bodies that do not fit the schema")
+    add(
+        "--interval",
+        type=duration_between(timedelta(seconds=1), timedelta(days=1)),
+        metavar="DURATION",
+        help="keep running, and commit at this interval",
+    )
+    add(
+        "--retention",
+        type=duration_between(MIN_RETENTION, timedelta(days=3650)),
+        metavar="DURATION",
+        help="time for which replaced files and old versions stay readable (default: the table's, or else 7d)",
+    )
+    add(
         "--max-rows-per-batch",
         type=row_count,
         default="1000000",
         metavar="NUMBER",
         help="rows to commit and remove from a queue at a time (default: %(default)s)",
     )
-    parser.add_argument(
+    add(
         "--file-size",
         type=types.size,
         default="128MiB",
         metavar="SIZE",
         help="size up to which small files are merged (default: %(default)s)",
     )
-    parser.add_argument(
-        "--allow-data-loss", action="store_true", help="continue if messages were removed before they were archived"
-    )
+    add("--allow-data-loss", action="store_true", help="continue if messages were removed before they were archived")
+    add_status_argument(parser)
 
 
-def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
+def check(options: argparse.Namespace) -> None:
+    """Raise `OptionError` for the mistakes that show without Spark or the archive."""
+    sources = resolve_sources(options.store, options.tls, options.queue)
+    if options.format == "parquet":
+        _check_parquet_options(options, sources)
+    if options.schema and options.event_time is not None:
+        try:
+            check_event_time(options.schema, options.event_time)
+        except ValueError as error:
+            raise OptionError(f"invalid --event-time: {error}") from None
+
+
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+    """Archive the queues. Without a session, the tasks run in this process."""
+    stop = threading.Event()
+    with status_reporter(options.status) as report, _stop_on_sigterm(stop) if options.interval else nullcontext():
+        destination = Destination(options.output, open_storage(spark, options.output), run_here, options.file_size)
+        if spark:
+            destination = replace(destination, run_tasks=SparkRunner(spark), spark=spark)
+        return archive(options, destination, report, stop)
+
+
+def archive(
+    options: argparse.Namespace, destination: Destination, report: StatusCallback, stop: threading.Event
+) -> JobResult:
     """Check the options, then archive each queue. One that fails does not stop the others."""
-    queues = list(dict.fromkeys(options.queue))
-    storage = open_storage(spark, options.output)
-    register(spark)
-    for key, value in SETTINGS.items():
-        spark.conf.set(key, value)
-    figures = Counter(dict.fromkeys(FIGURES, 0))
-    failures = []
-    with StoreConnection(StoreEndpoint(options.store, options.tls)) as connection:
-        connection.check()
-        for queue in queues:
-            connection.positions(queue)
-        storage.check_writable(options.output)
-        limits = options.max_rows_per_batch, options.file_size
-        shared = ArchiveRun(spark, storage, connection, *limits, not options.allow_data_loss, figures)
-        for queue in queues:
-            try:
-                _archive_queue(shared, QueueLayout(options.output, queue))
-            except SPARK_FAILURES as error:
-                failures.append(f"{queue}: {root_cause(error)}")
-            except (ForebayError, OSError) as error:
-                failures.append(f"{queue}: {error}")
-    return JobResult(dict(figures), failures)
+    check(options)
+    sources = resolve_sources(options.store, options.tls, options.queue)
+    interval = options.interval and options.interval.total_seconds()
+    if interval:
+        sources = [replace(s, endpoint=replace(s.endpoint, retry_seconds=CONTINUOUS_RETRY_SECONDS)) for s in sources]
+    several_stores = len({source.store for source in sources}) > 1
+    if not interval and not several_stores:
+        with StoreConnection(sources[0].endpoint) as connection:
+            connection.check()
+            for source in sources:
+                connection.positions(source.queue)
+    destination, opened = _open_archive(options, destination, sources)
+    cores = destination.spark.sparkContext.defaultParallelism if destination.spark else 1
+    shared = ArchiveRun(
+        destination, opened, options.max_rows_per_batch, not options.allow_data_loss, cores, several_stores
+    )
+    status = Rounds(shared, sources, report, stop).run(interval)
+    errors = [*zip(sources, (queue.error for queue in status.queues), strict=True), ("maintenance", status.error)]
+    # A continuous job has logged its errors, and was asked to end.
+    return JobResult(status.totals, [] if interval else [f"{name}: {error}" for name, error in errors if error])
 
 
-def _archive_queue(shared: ArchiveRun, layout: QueueLayout) -> None:
-    with shared.storage.lock(layout.work) as check_lock:
-        archiver = QueueArchiver(shared, layout, check_lock)
-        archiver.archive()
-        archiver.compact()
+def _open_archive(
+    options: argparse.Namespace, destination: Destination, sources: Sequence[Source]
+) -> tuple[Destination, Archive]:
+    storage, root = destination.storage, destination.root
+    exists = is_table(storage, root)
+    if exists and options.format == "parquet":
+        raise OptionError(f"--format is parquet, but {root} is a Delta table: omit --format, or use another location")
+    if exists or options.format == "delta":
+        from forebay_spark.archive.delta_archive import DeltaArchive
+        from forebay_spark.archive.delta_settings import TableOptions
+
+        storage.check_fencing(root)
+        table = TableOptions(options.schema or (), options.event_time or "", options.drop_bodies, options.retention)
+        return destination, DeltaArchive(destination, table, sources)
+    _check_parquet_options(options, sources)
+    fenced = True
+    try:
+        storage.check_fencing(root)
+    except UnfencedError as error:  # earlier releases accepted such servers
+        log.warning("%s", error)
+        fenced = False
+    try:
+        destination.arrow_files()
+    except OptionError as error:
+        log.warning("the driver writes all files itself: %s", error)
+        destination = replace(destination, run_tasks=run_here, driver_files=StorageFiles(storage=storage))
+    return destination, ParquetArchive(destination, fenced=fenced)
+
+
+def _check_parquet_options(options: argparse.Namespace, sources: Sequence[Source]) -> None:
+    table_only = {
+        "--schema": options.schema,
+        "--event-time": options.event_time is not None,
+        "--drop-bodies": options.drop_bodies,
+        "--retention": options.retention,
+        "a second --store": len({source.store for source in sources}) > 1,
+    }
+    if given := [name for name, value in table_only.items() if value]:
+        raise OptionError(
+            f"{given[0]} needs a Delta table: specify --format delta, after convert-archive if the archive exists"
+        )
+
+
+@contextmanager
+def _stop_on_sigterm(stop: threading.Event) -> Iterator[None]:
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    # On another thread, because the interrupted one may hold the event's lock.
+    before = signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=stop.set).start())
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, before)

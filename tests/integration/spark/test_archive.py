@@ -1,4 +1,4 @@
-"""The jobs `archive` and `replay` on the local file system."""
+"""The job `archive` on the local file system, in both formats, and mostly without Spark."""
 
 import json
 import shutil
@@ -10,34 +10,27 @@ import pytest
 
 from forebay.runtime import NotFoundError
 from forebay_spark.archive import read_archive
-from forebay_spark.archive.archiver import QueueArchiver
-from forebay_spark.errors import OptionError
+from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.storage import UnfencedError
 from forebay_spark.storage.local import LocalStorage
 from support.common.environment import CHECKOUT
+from support.spark.archives import Killed, committed_bodies, committed_files, read_file, run_archive
 from support.spark.jobs import run_job
 from support.spark.queues import numbered
 
 pytestmark = pytest.mark.slow
 
 FIXTURE = CHECKOUT / "tests" / "data" / "archive-v1"
-
-
-class Killed(BaseException):
-    """Ends a job at once, as a kill does."""
+both_formats = pytest.mark.parametrize("kind", ["parquet", "delta"])
 
 
 @pytest.fixture
-def archive(spark, store, tmp_path):
-    def archive(*queues, options=()):
+def archive(store, tmp_path):
+    def archive(*queues, options=(), **changes):
         selected = [f"--queue={queue}" for queue in queues]
-        return run_job(spark, "archive", "--store", store.server.address, "--output", tmp_path, *selected, *options)
+        return run_archive("--store", store.server.address, "--output", tmp_path, *selected, *options, **changes)
 
     return archive
-
-
-@pytest.fixture
-def replay(spark, store):
-    return lambda *options: run_job(spark, "replay", "--store", store.server.address, "--input", FIXTURE, *options)
 
 
 def plain_bodies(directory):
@@ -45,89 +38,64 @@ def plain_bodies(directory):
     return sorted(ds.dataset(directory, partitioning="hive").to_table()["body"].to_pylist())
 
 
-def kill_after(monkeypatch, method, name):
-    original = getattr(LocalStorage, method)
-
-    def killing(self, *arguments):
-        original(self, *arguments)
-        if name(*arguments):
-            monkeypatch.setattr(LocalStorage, method, original)
-            raise Killed
-
-    monkeypatch.setattr(LocalStorage, method, killing)
+def kill(tasks):
+    raise Killed
 
 
-@pytest.fixture
-def one_row_per_file(spark):
-    """A cluster's default that the jobs must override."""
-    spark.conf.set("spark.sql.files.maxRecordsPerFile", 1)
-    yield
-    spark.conf.unset("spark.sql.files.maxRecordsPerFile")
-
-
-@pytest.mark.usefixtures("one_row_per_file")
-def test_a_queue_moves_into_one_file_per_date_and_is_left_empty(store, archive, tmp_path):
+def test_a_queue_moves_into_one_sorted_file_per_date_and_is_left_empty(store, archive, tmp_path):
     queue = store.new_queue(maxPriority=1)
     store.publish(queue, numbered(3))
+    archive(queue, options=["--max-rows-per-batch", 8])
     store.publish(queue, [b"urgent" * 1000], priority=1, headers={"via": "post"})
-    published = store.messages(queue)
+    (message,) = store.messages(queue)
 
-    result = archive(queue, options=["--max-rows-per-batch", 8])
+    result = archive(queue)
 
-    table = ds.dataset(tmp_path, partitioning="hive").to_table().sort_by("position")
-    times = [datetime.fromtimestamp(message.taken_ms / 1000, UTC) for message in published]
-    assert table.select(["queue", "date", "timestamp", "priority", "headers", "body"]).to_pylist() == [
-        {
-            "queue": queue,
-            "date": str(time.date()),
-            "timestamp": time,
-            "priority": message.priority,
-            "headers": list(message.headers.items()),
-            "body": message.body,
-        }
-        for message, time in zip(published, times, strict=True)
-    ]
-    assert len(list(tmp_path.rglob("*.parquet"))) == len({time.date() for time in times})
+    table = ds.dataset(tmp_path, partitioning="hive").to_table()
+    time = datetime.fromtimestamp(message.taken_ms / 1000, UTC)
+    assert table.sort_by("position").to_pylist()[0] == {
+        "queue": queue,
+        "date": str(time.date()),
+        "position": 0,
+        "address": queue,
+        "timestamp": time,
+        "priority": 1,
+        "headers": [("via", "post")],
+        "body": message.body,
+    }
+    assert plain_bodies(tmp_path) == [*numbered(3), message.body]
+    assert len(files := committed_files(tmp_path)) == len(table["date"].unique())
+    assert all(rows == rows.sort_by("position") for rows in map(read_file, files))
     assert not result.failures
-    assert (result.values["rows"], result.values["bytes"], result.values["messagesFreed"]) == (4, 6018, 4)
+    assert (result.values["rows"], result.values["bytes"], result.values["messagesFreed"]) == (1, 6000, 1)
     assert store.bodies(queue) == []
     assert not any(archive(queue).values.values())
 
 
-def test_each_message_is_archived_once_whichever_step_is_killed(spark, store, archive, tmp_path, monkeypatch):
-    queue = store.new_queue()
-    store.publish(queue, numbered(4))
-    steps = [
-        ("move", lambda _, target: target.name.endswith(".parquet"), [], 4),
-        ("write", lambda _, data: b'"batch": 1' in data, numbered(4), 4),
-        ("move", lambda _, target: "-to-" in target.name, numbered(4), 0),
-    ]
-    for method, name, archived, queued in steps:
-        kill_after(monkeypatch, method, name)
-        with pytest.raises(Killed):
-            archive(queue, options=["--max-rows-per-batch", 8])
-        assert sorted(row.body for row in read_archive(spark, str(tmp_path)).collect()) == archived
-        assert store.status(queue).ready == queued
+@pytest.mark.parametrize("kind", ["parquet"])
+def test_spark_runs_the_tasks_and_reads_large_messages_in_small_batches(spark, store, tmp_path, kind):
+    queue, lossy = store.new_queue(), store.new_queue()
+    job = "--store", store.server.address, "--output", tmp_path, "--format", kind, "--max-rows-per-batch", 8
+    run_archive(*job, "--queue", lossy)
+    store.publish(lossy, numbered(2))
+    store.lose(lossy, 1)
+    store.publish(queue, [*numbered(3), bytes(8 << 20)])
 
-    assert not archive(queue).failures
-    assert plain_bodies(tmp_path) == numbered(4)
-    assert not (tmp_path / "_forebay" / queue / "staging").exists()
+    result = run_job(spark, "archive", *job, "--queue", queue, "--queue", lossy)
 
-
-def test_an_archive_of_large_messages_is_read_in_small_batches(spark, store, archive, tmp_path):
-    queue = store.new_queue()
-    store.publish(queue, [bytes(8 << 20)])
-    archive(queue)
+    assert (result.values["rows"], len(result.failures)) == (4, 1)
     try:
-        assert [len(row.body) for row in read_archive(spark, str(tmp_path)).collect()] == [8 << 20]
+        lengths = read_archive(spark, str(tmp_path)).selectExpr("length(body)").collect()
+        assert sorted(length for (length,) in lengths) == [6, 6, 6, 8 << 20]
         assert spark.conf.get("spark.sql.parquet.columnarReaderBatchSize") == "4"
     finally:
         spark.conf.unset("spark.sql.parquet.columnarReaderBatchSize")
 
 
-def test_a_loss_stops_only_its_queue_until_it_is_accepted(store, archive, tmp_path):
+@both_formats
+def test_a_loss_stops_only_its_queue_until_it_is_accepted(store, archive, tmp_path, kind):
     lossy, other = store.new_queue(), store.new_queue()
-    archive(lossy)
+    archive(lossy, options=["--format", kind])
     store.publish(lossy, numbered(3))
     store.publish(other, [b"other"])
     store.lose(lossy, 2)
@@ -135,35 +103,127 @@ def test_a_loss_stops_only_its_queue_until_it_is_accepted(store, archive, tmp_pa
     (failure,) = archive(lossy, other).failures
     assert "lost 2 unread messages" in failure
     assert "--allow-data-loss" in failure
-    assert plain_bodies(tmp_path) == [b"other"]
+    assert committed_bodies(tmp_path) == [b"other"]
 
     assert archive(lossy, options=["--allow-data-loss"]).values["messagesLost"] == 2
-    assert plain_bodies(tmp_path) == [b"000002", b"other"]
+    assert committed_bodies(tmp_path) == [b"000002", b"other"]
 
 
-def test_a_run_that_fails_after_accepting_a_restored_store_leaves_the_new_messages_queued(store, archive, tmp_path):
+@both_formats
+def test_nothing_unread_is_removed_from_a_queue_that_returned_with_its_old_id(store, archive, tmp_path, kind):
     queue = store.new_queue()
-    archive(queue)
-    progress = tmp_path / "_forebay" / queue / "progress.json"
-    record = json.loads(progress.read_text())
-    record["ranges"]["levels"] = [[0, 2]]  # as if the Store had been restored to before this batch
-    progress.write_text(json.dumps(record))
-    store.publish(queue, numbered(3))
+    store.publish(queue, numbered(2))
+    archive(queue, options=["--format", kind])
+    store.recreate(queue, same_uid=True)
+    store.publish(queue, numbered(5, 2))
 
+    (failure,) = archive(queue).failures
+    assert "created again" in failure
     for _ in range(2):
-        with patch.object(QueueArchiver, "_write_batch", side_effect=Killed), pytest.raises(Killed):
-            archive(queue, options=["--allow-data-loss"])
-    assert store.bodies(queue) == numbered(3)
+        with pytest.raises(Killed):
+            archive(queue, options=["--allow-data-loss"], run_tasks=kill)
+    assert store.bodies(queue) == numbered(5, 2)
+
+    assert not archive(queue).failures
+    assert (committed_bodies(tmp_path), store.bodies(queue)) == (numbered(5), [])
 
 
-def test_a_wrong_queue_or_output_fails_before_anything_is_claimed(store, archive, tmp_path):
+@both_formats
+def test_a_wrong_queue_or_output_fails_before_anything_is_claimed(store, archive, tmp_path, kind):
     queue = store.new_queue()
     (tmp_path / "file").touch()
     with pytest.raises(NotFoundError, match="queue ordres does not exist"):
-        archive(queue, "ordres")
+        archive(queue, "ordres", options=["--format", kind])
     with pytest.raises(OSError, match="file"):
-        archive(queue, options=["--output", tmp_path / "file" / "archive"])
+        archive(queue, options=["--format", kind, "--output", tmp_path / "file" / "archive"])
     assert store.status(queue).claimed_by == ""
+    assert [file.name for file in tmp_path.iterdir()] == ["file"]
+
+
+@both_formats
+def test_a_first_batch_that_the_driver_cannot_find_leaves_the_queue_full_and_unclaimed(store, archive, tmp_path, kind):
+    def run_on_another_disk(tasks):
+        results = [task() for task in tasks]
+        for file in tmp_path.rglob("part-*.parquet"):
+            file.unlink()
+        return results
+
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    (failure,) = archive(queue, options=["--format", kind], run_tasks=run_on_another_disk).failures
+    assert "mount the same volume" in failure
+    assert (store.bodies(queue), store.status(queue).claimed_by) == (numbered(2), "")
+
+
+def test_a_server_without_conditional_writes_takes_parquet_with_a_warning_but_no_table(
+    store, archive, tmp_path, caplog
+):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    with patch.object(LocalStorage, "replace", side_effect=UnfencedError("no conditional writes")):
+        with pytest.raises(StorageError, match="no conditional writes"):
+            archive(queue, options=["--format", "delta"])
+        assert not archive(queue).failures
+    assert plain_bodies(tmp_path) == numbered(2)
+    assert "no conditional writes" in caplog.text
+
+
+def test_the_driver_writes_parquet_itself_where_arrow_has_no_client(store, archive, tmp_path):
+    queue = store.new_queue()
+    store.publish(queue, numbered(4))
+    with patch("forebay_spark.archive.destination.arrow_files", side_effect=OptionError("only Hadoop can encrypt")):
+        result = archive(queue, options=["--max-rows-per-batch", 8], run_tasks=kill)
+    assert (result.failures, result.values["rows"], plain_bodies(tmp_path)) == ([], 4, numbered(4))
+
+
+@pytest.mark.parametrize("option", ["--schema=id INT", "--drop-bodies", "--retention=2d", "--store=b=127.0.0.1:1"])
+def test_an_option_of_tables_is_refused_for_parquet(store, archive, option):
+    with pytest.raises(OptionError, match="needs a Delta table: specify --format delta"):
+        archive(store.new_queue(), options=[option])
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "remedy"), [("parquet", "delta", "convert-"), ("delta", "parquet", "omit")]
+)
+def test_the_format_of_an_existing_archive_is_kept(store, archive, first, second, remedy):
+    queue = store.new_queue()
+    archive(queue, options=["--format", first])
+    with pytest.raises(OptionError, match=remedy):
+        archive(queue, options=["--format", second])
+
+
+def test_a_released_record_keeps_its_position_and_loses_its_uncommitted_files(store, archive, tmp_path):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    archive(queue)
+    record = tmp_path / "_forebay" / queue / "progress.json"
+    fields = json.loads(record.read_text())
+    record.write_text(
+        json.dumps({name: fields[name] for name in ("version", "claim", "batch", "ranges", "largestBody")})
+    )
+    (committed,) = tmp_path.rglob("*.parquet")
+    leftover = shutil.copy(committed, committed.with_name("part-00000002-00000.parquet"))
+    store.publish(queue, numbered(4, 2))
+
+    assert not archive(queue, options=["--file-size", "1KiB"]).failures
+    assert plain_bodies(tmp_path) == numbered(4)
+    assert not leftover.exists()  # a delayed request may delete this name again
+
+
+def test_a_batch_whose_staged_file_was_deleted_is_written_again(store, archive, tmp_path):
+    def move_once(storage, source, target):
+        if source.parent.name == "staging" and list(tmp_path.glob("queue=*/*/*")):
+            raise Killed
+        move(storage, source, target)
+
+    queue, move = store.new_queue(), LocalStorage.move
+    store.publish(queue, numbered(4))
+    with patch.object(LocalStorage, "move", move_once), pytest.raises(Killed):
+        archive(queue, options=["--max-rows-per-batch", 8])
+    shutil.rmtree(tmp_path / "_forebay" / queue / "staging")
+
+    assert not archive(queue).failures
+    assert plain_bodies(tmp_path) == numbered(4)
 
 
 @pytest.mark.parametrize(
@@ -186,39 +246,3 @@ def test_an_archive_that_contradicts_its_record_is_left_alone(store, archive, tm
     (failure,) = archive(queue).failures
     assert problem in failure
     assert set(tmp_path.rglob("*.parquet")) == files
-
-
-def test_replay_publishes_a_selection_in_order_and_a_rerun_adds_nothing(store, replay):
-    queue = store.new_queue()
-    selection = ["--from", "2026-03-01T13:00+01:00", "--until", "2026-03-03", "--where", "address like 'orders.eu.%'"]
-    for _ in range(2):
-        result = replay(*selection, "--address", queue, "--run-id", "again")
-
-    assert result.values == {"rows": 3, "bytes": 12}
-    assert [(each.body, each.priority, dict(each.headers)) for each in store.messages(queue)] == [
-        (b"noon", 0, {}),
-        (b"dusk", 1, {"via": "post"}),
-        (b"dawn", 0, {}),
-    ]
-
-
-def test_replay_keeps_the_original_addresses_and_may_select_nothing(store, replay):
-    queue = store.new_queue(bindings=["returns.#"])
-    assert replay("--queue", "returns").values["rows"] == 1
-    assert replay("--from", "2030-01-01").values == {"rows": 0, "bytes": 0}
-    assert [(each.address, each.body) for each in store.messages(queue)] == [("returns.eu", b"lamp")]
-
-
-@pytest.mark.parametrize(
-    ("options", "problem"),
-    [
-        (["--where", "recipient = 'x'"], "invalid --where.*recipient"),
-        (["--where", "address ="], "invalid --where"),
-        (["--queue", "ordres"], "has no queue ordres: use one of orders, returns"),
-        (["--input", FIXTURE / "queue=orders"], "is not an archive"),
-        (["--from", "2026-03-02", "--until", "2026-03-01"], "is not before --until"),
-    ],
-)
-def test_replay_explains_a_wrong_selection(replay, options, problem):
-    with pytest.raises(OptionError, match=problem):
-        replay(*options)

@@ -56,7 +56,7 @@ async def in_next_batch(server, s3_server, bucket, running):
     async def advanced():
         if not running():
             raise RuntimeError("the job ended before all faults were injected")
-        return await depth(server) < before and any("/_temporary/" in key for key in s3_server.keys(bucket))
+        return await depth(server) < before and any("/staging/" in key for key in s3_server.keys(bucket))
 
     await eventually(advanced, within=SECONDS, every=0.1)
 

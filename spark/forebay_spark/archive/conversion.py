@@ -1,0 +1,64 @@
+"""Turns an archive in the format `parquet` into a Delta table, without copying its files."""
+
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from dataclasses import replace
+
+from deltalake.transaction import AddAction
+
+from forebay_spark.archive.delta_actions import add_action
+from forebay_spark.archive.delta_archive import check_table_location, has_commits
+from forebay_spark.archive.delta_log import DeltaLog, create_table
+from forebay_spark.archive.delta_records import write_record
+from forebay_spark.archive.delta_settings import TableOptions, apply_options
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.files import read_footer
+from forebay_spark.archive.parquet_archive import ParquetLedger, date_of
+from forebay_spark.archive.parts import Part
+from forebay_spark.archive.progress import WORK, QueueLayout, parquet_queues
+from forebay_spark.archive.sources import DEFAULT_STORE
+from forebay_spark.archive.table import table_files
+from forebay_spark.errors import OptionError
+
+FOOTER_READERS = 8
+
+
+def convert_archive(destination: Destination) -> dict[str, int]:
+    """Convert an archive unless that is done, and return the size of the table. Raises `ForebayError` or `OSError`."""
+    if not has_commits(destination):
+        _convert(destination)
+    with DeltaLog(destination).latest() as table:
+        apply_options(table, TableOptions())
+        files = table_files(table, destination.root)
+    rows = sum(file.rows or 0 for file in files)
+    return {"queues": len({file.queue for file in files}), "files": len(files), "rows": rows}
+
+
+def _convert(destination: Destination) -> None:
+    storage, root = destination.storage, destination.root
+    if not (layouts := [QueueLayout(root, queue) for queue in parquet_queues(storage, root)]):
+        raise OptionError(f"{root} is not an archive: specify the directory that contains {WORK} and queue=NAME")
+    check_table_location(destination)
+    storage.check_fencing(root)
+    with ExitStack() as locks:
+        ledgers = [ParquetLedger(destination, each, locks.enter_context(storage.lock(each.work))) for each in layouts]
+        actions, transactions = [], []
+        for layout, ledger in zip(layouts, ledgers, strict=True):
+            actions += _add_actions(destination, layout.queue, ledger.parts())
+        # Only now, so that an unreadable file leaves a working Parquet archive.
+        for layout, ledger in zip(layouts, ledgers, strict=True):
+            ledger.commit(replace(ledger.progress, converted=True))
+            progress = replace(ledger.progress, converted=False, revision="")
+            transactions.append(write_record(storage, layout, 0, {DEFAULT_STORE: progress}))
+        create_table(destination, actions, transactions)
+
+
+def _add_actions(destination: Destination, queue: str, parts: list[Part]) -> list[AddAction]:
+    files = destination.arrow_files()
+    file_system = files.open()
+
+    def describe(part: Part) -> AddAction:
+        return add_action(destination.root, queue, read_footer(files, file_system, part.location, date_of(part)))
+
+    with ThreadPoolExecutor(FOOTER_READERS) as pool:
+        return list(pool.map(describe, parts))

@@ -1,0 +1,153 @@
+"""Commits a batch to a Delta table together with its queue's position."""
+
+import re
+import time
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
+
+from deltalake import DeltaTable, Transaction
+
+from forebay.api.quantities import format_duration
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay_spark.archive.delta_actions import add_action
+from forebay_spark.archive.delta_log import Change, DeltaLog, create_table
+from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.delta_records import Record, read_record, record_number, write_record
+from forebay_spark.archive.delta_settings import TableOptions, apply_options
+from forebay_spark.archive.destination import Count, Destination
+from forebay_spark.archive.files import DataFile, Target
+from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout, parquet_queues
+from forebay_spark.archive.sources import Source
+from forebay_spark.archive.table import LOG, is_table, retention
+from forebay_spark.archive.tasks import TableRows
+from forebay_spark.errors import BusyError, OptionError
+from forebay_spark.storage import delta_location
+
+
+class DeltaArchive:
+    """A Delta table. The constructor creates it if necessary, and applies the options."""
+
+    rows: TableRows | None
+
+    def __init__(self, destination: Destination, options: TableOptions, sources: Collection[Source]) -> None:
+        self._destination = destination
+        self._sources = sources
+        storage, root = destination.storage, destination.root
+        if not has_commits(destination):
+            # In this order, because the table's directories appear as soon as another run has created it.
+            if parquet_queues(storage, root) and not has_commits(destination):
+                raise OptionError(f"{root} is a Parquet archive: run convert-archive first, or use another location")
+            options.rows(None)
+            check_table_location(destination)
+            create_table(destination, [], [])
+        self._log = DeltaLog(destination)
+        self.rows = self._log.update(lambda table: apply_options(table, options))
+        self._maintenance = Maintenance(destination, self._log, {source.queue for source in sources})
+
+    @contextmanager
+    def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator["DeltaLedger"]:
+        """Load a source's progress. No lock is needed, because a stale run cannot commit."""
+        others = {each.store for each in self._sources if each.queue == source.queue}
+        ledger = DeltaLedger(self._destination, self._log, source)
+        ledger.load(lambda store, progress: store not in others and _describes(progress, positions))
+        yield ledger
+
+    def maintain(self, count: Count, stopping: Callable[[], bool]) -> None:
+        """Merge small files, and vacuum."""
+        self._maintenance.run(count, stopping)
+
+
+class DeltaLedger:
+    """The commits of one source."""
+
+    progress: Progress
+
+    def __init__(self, destination: Destination, log: DeltaLog, source: Source) -> None:
+        self._destination = destination
+        self._log = log
+        self._source = source
+        self._layout = QueueLayout(destination.root, source.queue)
+        self._writing_since = 0.0
+
+    def load(self, is_former_name: Callable[[str, Progress], bool]) -> None:
+        """Find the source's progress, also under a former name of its Store, or record a new one."""
+        store = self._source.store
+
+        def prepare(table: DeltaTable) -> Change | None:
+            number, record = self._read(table)
+            if store in record:
+                self.progress = record[store]
+                return None
+            former = next((name for name, progress in record.items() if is_former_name(name, progress)), None)
+            self.progress = Progress.initial(self._layout.root) if former is None else record.pop(former)
+            return Change(transactions=[self._write(number, {**record, store: self.progress})])
+
+        self._log.commit(prepare)
+
+    def target(self) -> Target:
+        """Return the queue's directory. Files there do not count until they are committed."""
+        self._writing_since = time.time()
+        return Target(self._destination.arrow_files(), self._layout.data, by_date=True)
+
+    def check_current(self) -> None:
+        """Compare the progress with that of the latest version."""
+        with self._log.latest() as table:
+            self._check_current(self._read(table)[1])
+
+    def commit(self, progress: Progress, files: Sequence[DataFile] = ()) -> None:
+        """Commit the files and a new record as one version."""
+        store, actions = self._source.store, [add_action(self._layout.root, self._source.queue, file) for file in files]
+
+        def prepare(table: DeltaTable) -> Change | None:
+            number, record = self._read(table)
+            if record.get(store) == progress:
+                return None
+            self._check_current(record)
+            # See `Maintenance` for why this keeps a vacuum from deleting the files.
+            if files and time.time() - self._writing_since > (limit := retention(table) / 2).total_seconds():
+                raise ArchiveError(
+                    f"a batch took longer than half the table's retention, {format_duration(limit)}: "
+                    "lower --max-rows-per-batch, or raise --retention"
+                )
+            return Change(actions, [self._write(number, {**record, store: progress})])
+
+        self._log.commit(prepare)
+        self.progress = progress
+
+    def compact(self, count: Count) -> None:
+        """Do nothing: the files of all sources are merged together."""
+
+    def _check_current(self, record: Record) -> None:
+        if record.get(self._source.store) != self.progress:
+            raise BusyError(f"another run is archiving this queue to {self._layout.root}: run one at a time")
+
+    def _read(self, table: DeltaTable) -> tuple[int, dict[str, Progress]]:
+        number = record_number(table, self._source.queue)
+        return number, read_record(self._destination.storage, self._layout, number)
+
+    def _write(self, previous: int, record: Record) -> Transaction:
+        return write_record(self._destination.storage, self._layout, previous, record)
+
+
+def check_table_location(destination: Destination) -> None:
+    """Raise `OptionError` unless deltalake can reach a location."""
+    delta_location(destination.root, destination.spark)
+    if found := re.search(r"[%\\\x00-\x1f]", str(destination.root.path)):
+        raise OptionError(f"the path of a Delta table cannot contain {found[0]!r}: rename {destination.root}")
+
+
+def has_commits(destination: Destination) -> bool:
+    """Return whether a table exists. A run that was killed while creating one can leave a log without a commit."""
+    storage, log = destination.storage, destination.root / LOG
+    if not is_table(storage, destination.root):
+        return False
+    return storage.exists(log / f"{0:020}.json") or any(
+        file.location.name.endswith((".json", ".parquet")) for file in storage.files(log)
+    )
+
+
+def _describes(progress: Progress, positions: pb.GetPositionsResponse) -> bool:
+    """Return whether a progress certainly belongs to this queue."""
+    if progress.claim == positions.claimed_by:
+        return True
+    return bool(positions.incarnation and progress.ranges and progress.ranges.incarnation == positions.incarnation)

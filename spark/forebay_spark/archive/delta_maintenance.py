@@ -1,0 +1,151 @@
+"""Merges the small files of a Delta table, and deletes the files that have left it."""
+
+import math
+import time
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator
+from datetime import timedelta
+
+from deltalake import DeltaTable
+
+from forebay.runtime import ForebayError
+from forebay_spark.archive.columns import LEVEL_BITS, file_schema
+from forebay_spark.archive.delta_actions import add_action, remove_action
+from forebay_spark.archive.delta_log import Change, DeltaLog
+from forebay_spark.archive.delta_records import record_number
+from forebay_spark.archive.destination import Count, Destination
+from forebay_spark.archive.files import Target
+from forebay_spark.archive.parts import find_parts, small_neighbours
+from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, QueueLayout, read_progress
+from forebay_spark.archive.table import (
+    MIN_RETENTION,
+    TableFile,
+    delta_errors,
+    open_table,
+    retention,
+    table_files,
+    table_schema,
+)
+from forebay_spark.archive.tasks import MergeTask, SparkStoppedError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import FileInfo
+
+VACUUM_SECONDS = 3600.0
+ALWAYS_MERGED_BYTES = 256 << 10
+
+
+def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[TableFile]]:
+    """Yield groups of small files that follow one another in one priority level of one source and date."""
+    series: dict[object, dict[tuple[int, Location], TableFile]] = defaultdict(dict)
+    for file in files:
+        if file.positions and (level := file.positions[0] >> LEVEL_BITS) == file.positions[-1] >> LEVEL_BITS:
+            key = file.queue, file.date, file.store, file.incarnation, level
+            series[key][file.positions.start, file.location] = file
+    for by_position in series.values():
+        for group in small_neighbours([by_position[key] for key in sorted(by_position)], target_bytes):
+            # A replaced file stays for the retention, so a file is rewritten only once that doubles its size.
+            while group and group[0].size > max(sum(file.size for file in group[1:]), ALWAYS_MERGED_BYTES):
+                del group[0]
+            if len(group) > 1:
+                yield group
+
+
+class Maintenance:
+    """The housekeeping of some queues in a table. It is safe beside other writers.
+
+    A vacuum also deletes uncommitted files that are older than the retention. It commits a version between choosing
+    and deleting them, which makes every writer prepare its commit again; and no writer commits files that are older
+    than half the retention.
+    """
+
+    def __init__(self, destination: Destination, log: DeltaLog, queues: Collection[str]) -> None:
+        self._destination = destination
+        self._root = destination.root
+        self._log = log
+        self._queues = queues
+        self._next_vacuum = -math.inf
+
+    def run(self, count: Count, stopping: Callable[[], bool]) -> None:
+        """Merge, and vacuum if that is due. If a merge fails, the rest is done before its error is raised."""
+        with self._log.latest() as table:
+            files = [file for file in table_files(table, self._root) if file.queue in self._queues]
+            schema = file_schema(table_schema(table))
+        failure = None
+        for group in plan_merges(files, self._destination.file_bytes):
+            if stopping():
+                return
+            target = Target(self._destination.arrow_files(), QueueLayout(self._root, group[0].queue).data, by_date=True)
+            try:
+                if self._merge(group, MergeTask([file.location for file in group], schema, group[0].date, target)):
+                    count({"filesCompacted": len(group)})
+            except SparkStoppedError:
+                raise
+            except (ForebayError, OSError) as error:
+                failure = error
+        if time.monotonic() >= self._next_vacuum and not stopping():
+            self._vacuum(count, stopping)
+            self._next_vacuum = time.monotonic() + VACUUM_SECONDS
+        if failure:
+            raise failure
+
+    def _merge(self, group: list[TableFile], task: MergeTask) -> bool:
+        """Replace the files, unless another writer has removed one of them meanwhile."""
+        began, replaced = time.time(), False
+        added = add_action(self._root, group[0].queue, self._destination.merge(task), data_change=False)
+
+        def prepare(table: DeltaTable) -> Change | None:
+            nonlocal replaced
+            in_time = time.time() - began < MIN_RETENTION.total_seconds() / 2
+            replaced = in_time and self._live_files(table) >= set(task.inputs)
+            return Change([added, *(remove_action(self._root, file) for file in group)]) if replaced else None
+
+        self._log.commit(prepare)
+        return replaced
+
+    def _vacuum(self, count: Count, stopping: Callable[[], bool]) -> None:
+        table = open_table(self._root, self._destination.spark)  # listing takes long, and must not delay commits
+        storage, kept = self._destination.storage, retention(table)
+        with delta_errors(f"vacuum the table {self._root}"):
+            hours = math.ceil(kept / timedelta(hours=1))
+            paths = table.vacuum(hours, dry_run=True, enforce_retention_duration=False, full=True)
+            table.cleanup_metadata()
+            records = [file for queue in self._queues for file in self._old_records(table, queue, kept)]
+        expired = {self._root / path for path in paths}
+        files = {file for queue in self._queues for file in self._own_files(queue, expired)}
+
+        def prepare(latest: DeltaTable) -> Change | None:
+            files.difference_update(self._live_files(latest))
+            return Change() if files else None
+
+        self._log.commit(prepare)
+        for file in (*files, *records):
+            if stopping():
+                return
+            storage.delete(file)
+            count({"filesVacuumed": int(file in files)})
+
+    def _own_files(self, queue: str, expired: set[Location]) -> Iterator[Location]:
+        """Yield the expired files of a queue that still exist. Anything but the table's own files is left alone."""
+        storage, layout = self._destination.storage, QueueLayout(self._root, queue)
+        if not any(file.parent.parent == layout.data for file in expired):
+            return
+        # An earlier release does not know tables, and would write a Parquet archive into one.
+        parquet = read_progress(storage, layout, has_parts=False)
+        for file in storage.files(layout.data):
+            foreign = parquet and not parquet.converted and find_parts([file])
+            if file.location in expired and _is_data_file(file) and not foreign:
+                yield file.location
+
+    def _old_records(self, table: DeltaTable, queue: str, kept: timedelta) -> Iterator[Location]:
+        current = record_number(table, queue)
+        for file in self._destination.storage.files(QueueLayout(self._root, queue).positions):
+            number = file.location.path.stem
+            if number.isdecimal() and int(number) < current and file.modified < time.time() - kept.total_seconds():
+                yield file.location
+
+    def _live_files(self, table: DeltaTable) -> set[Location]:
+        return {file.location for file in table_files(table, self._root)}
+
+
+def _is_data_file(file: FileInfo) -> bool:
+    return file.location.path.match(f"{QUEUE_PREFIX}*/{DATE_PREFIX}*/part-*.parquet")

@@ -1,0 +1,54 @@
+"""Stores the progress of a Delta table's queues.
+
+A Delta transaction holds one number. Here it names an immutable file with the progress of one queue name in every
+Store, so the commit that adds a batch's files also replaces that record.
+"""
+
+import json
+import time
+from collections.abc import Iterable, Mapping
+
+from deltalake import DeltaTable, Transaction
+
+from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import Storage
+
+Record = Mapping[str, Progress]
+"""The progress of one queue name, by Store."""
+
+
+def record_number(table: DeltaTable, queue: str) -> int:
+    """Return the number of a queue's current record, or 0 if it has none."""
+    return table.transaction_version(_application_id(queue)) or 0
+
+
+def read_record(storage: Storage, layout: QueueLayout, number: int) -> dict[str, Progress]:
+    """Return the record with a number. Raises `ArchiveError` or `OSError`."""
+    file = layout.positions / f"{number}.json"
+    try:
+        stores = json.loads(storage.read(file))["stores"] if number else {}
+        return {store: Progress.from_json(fields) for store, fields in stores.items()}
+    except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError) as error:
+        problem = "it is missing" if isinstance(error, FileNotFoundError) else error
+        raise ArchiveError(
+            f"cannot read {file} ({problem}): upgrade Forebay, restore it from a backup, or archive to another location"
+        ) from None
+
+
+def write_record(storage: Storage, layout: QueueLayout, previous: int, record: Record) -> Transaction:
+    """Store a record under a new number, and return the transaction that makes it count."""
+    number = max(previous + 1, time.time_ns() // 1000)
+    data = json.dumps({"stores": {store: progress.to_json() for store, progress in record.items()}})
+    storage.replace(layout.positions / f"{number}.json", data.encode() + b"\n", None)
+    return Transaction(_application_id(layout.queue), number)
+
+
+def largest_body(table: DeltaTable, storage: Storage, root: Location, queues: Iterable[str]) -> int:
+    """Return the size of the largest body that was archived from these queues."""
+    records = (read_record(storage, QueueLayout(root, queue), record_number(table, queue)) for queue in queues)
+    return max((progress.largest_body for record in records for progress in record.values()), default=0)
+
+
+def _application_id(queue: str) -> str:
+    return f"forebay/{queue}"

@@ -1,0 +1,164 @@
+"""Writes the Parquet files of an archive in a task, and verifies them on the driver."""
+
+import os
+from collections import defaultdict
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import date
+from pathlib import Path
+from typing import Any, NamedTuple, Self
+from uuid import uuid4
+
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.parquet as pq  # type: ignore[import-untyped]
+
+from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError
+from forebay_spark.errors import UnsharedPathError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import ArrowFiles
+
+ROW_GROUP_BYTES = 32 << 20
+"""Uncompressed rows that a task buffers, for all dates together."""
+MAX_OPEN_FILES = 16
+_HEADER_COLUMNS = ("headers.key_value.key", "headers.key_value.value")
+
+
+@dataclass(frozen=True)
+class Target:
+    """Where tasks put their files. Each gets a new name, so a repeated task overwrites nothing."""
+
+    files: ArrowFiles
+    directory: Location
+    by_date: bool
+    """Whether the files go into `date=` directories."""
+
+
+class WrittenFile(NamedTuple):
+    """A file as its task reports it."""
+
+    location: Location
+    date: date
+    rows: int
+
+
+class DataFile(NamedTuple):
+    """A file as the driver has found it."""
+
+    location: Location
+    date: date
+    size: int
+    footer: pq.FileMetaData
+
+
+class FileWriter:
+    """Writes rows to one file per date, in the order given. `written` lists the files after the block."""
+
+    def __init__(self, target: Target, max_file_bytes: float = float("inf")) -> None:
+        self._target = target
+        self._file_system = target.files.open()
+        self._max_file_bytes = max_file_bytes
+        self._buffers: dict[date, list[pa.Table]] = defaultdict(list)
+        self._buffered_bytes = 0
+        self._open: dict[date, _OpenFile] = {}
+        self.written: list[WrittenFile] = []
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, error: type[BaseException] | None, *details: object) -> None:
+        try:
+            if error is None:
+                self._flush()
+                for day in list(self._open):
+                    self._close(day)
+        finally:
+            for file in self._open.values():
+                file.discard()
+
+    def write(self, day: date, rows: pa.Table) -> None:
+        """Append rows to the file of a date. Raises `OSError`."""
+        self._buffers[day].append(rows)
+        self._buffered_bytes += rows.nbytes
+        if self._buffered_bytes >= ROW_GROUP_BYTES:
+            self._flush()
+
+    def _flush(self) -> None:
+        while self._buffers:
+            day, tables = self._buffers.popitem()
+            if day not in self._open:
+                directory = self._target.directory / (f"{DATE_PREFIX}{day}" if self._target.by_date else "")
+                self._open[day] = _OpenFile(self._target.files, self._file_system, directory, tables[0].schema)
+            size = self._open[day].write(pa.concat_tables(tables))
+            if size >= self._max_file_bytes or len(self._open) > MAX_OPEN_FILES:
+                self._close(day)
+        self._buffered_bytes = 0
+
+    def _close(self, day: date) -> None:
+        file = self._open[day]
+        file.close()
+        del self._open[day]
+        self.written.append(WrittenFile(file.location, day, file.rows))
+
+
+class _OpenFile:
+    def __init__(self, files: ArrowFiles, file_system: Any, directory: Location, schema: pa.Schema) -> None:
+        self.location = directory / f"part-{uuid4().hex}.parquet"
+        self.rows = 0
+        if directory.is_local:
+            Path(directory.path).mkdir(parents=True, exist_ok=True)
+        self._stream = file_system.open_output_stream(files.path(self.location))
+        # A dictionary of bodies or positions costs time, and is then abandoned for its size.
+        dictionary = [name for name in schema.names if name not in ("body", "position")] + list(_HEADER_COLUMNS)
+        self._writer = pq.ParquetWriter(self._stream, schema, use_dictionary=dictionary, store_schema=False)
+
+    def write(self, rows: pa.Table) -> int:
+        self._writer.write_table(rows)
+        self.rows += len(rows)
+        return int(self._stream.tell())
+
+    def close(self) -> None:
+        self._writer.close()
+        self._stream.close()
+        if self.location.is_local:
+            path = Path(self.location.path)
+            sync(path, *path.parents[:3])  # the directories of the date and the queue may be new
+
+    def discard(self) -> None:
+        for resource in (self._writer, self._stream):
+            with suppress(OSError, pa.ArrowException):
+                resource.close()
+        self._writer.is_open = False
+        if self.location.is_local:  # the disk may be full
+            Path(self.location.path).unlink(missing_ok=True)
+
+
+def sync(*paths: Path) -> None:
+    """Make local files and directories durable. Raises `OSError`."""
+    for path in paths:
+        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+
+
+def read_footer(files: ArrowFiles, file_system: Any, location: Location, day: date) -> DataFile:
+    """Describe a file. Raises `OSError` or `ArchiveError`."""
+    try:
+        with file_system.open_input_file(files.path(location)) as file:
+            return DataFile(location, day, file.size(), pq.read_metadata(file))
+    except pa.ArrowInvalid as error:
+        raise ArchiveError(f"cannot read {location} ({error}): restore it from a backup") from None
+
+
+def verify_files(files: ArrowFiles, written: list[WrittenFile]) -> list[DataFile]:
+    """Check that the driver finds all rows that tasks have written. Raises `UnsharedPathError` or as `read_footer`."""
+    file_system, found = files.open(), []
+    for location, day, rows in written:
+        try:
+            found.append(read_footer(files, file_system, location, day))
+        except FileNotFoundError:
+            raise UnsharedPathError(f"an executor wrote {location}, and the driver cannot find it") from None
+        if (count := found[-1].footer.num_rows) != rows:
+            raise ArchiveError(f"an executor wrote {rows} rows to {location}, and it has {count}: run the job again")
+    return found

@@ -1,0 +1,178 @@
+"""Commits to an archive in the format `parquet`, so that a run that has lost its lock can do no harm.
+
+Only the progress record changes by compare-and-swap; a move or a delete may arrive at any later time. So a move is
+recorded before it is made, and every later run completes it: a name gets one content, whoever writes it and when.
+A name that was deleted is never used for other rows.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from datetime import date
+from uuid import uuid4
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay_spark.archive.columns import PARQUET_FILE_SCHEMA
+from forebay_spark.archive.destination import Count, Destination
+from forebay_spark.archive.files import DataFile, Target
+from forebay_spark.archive.parts import Part, current_parts, find_parts, merge_groups, newer_parts, part_name
+from forebay_spark.archive.progress import (
+    DATE_PREFIX,
+    ArchiveError,
+    Move,
+    Progress,
+    QueueLayout,
+    read_versioned_progress,
+)
+from forebay_spark.archive.sources import Source
+from forebay_spark.archive.tasks import MergeTask, TableRows
+from forebay_spark.storage import ConflictError
+
+
+class ParquetArchive:
+    """Date-partitioned Parquet files, with a progress record for each queue."""
+
+    rows: TableRows | None = None
+
+    def __init__(self, destination: Destination, *, fenced: bool) -> None:
+        """`fenced` is false for a server without conditional writes, where only the lock excludes other runs."""
+        self._destination = destination
+        self._fenced = fenced
+
+    @contextmanager
+    def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator["ParquetLedger"]:
+        """Lock a queue's directory, and complete what an earlier run has begun."""
+        layout = QueueLayout(self._destination.root, source.queue)
+        with self._destination.storage.lock(layout.work) as check_lock:
+            ledger = ParquetLedger(self._destination, layout, check_lock, fenced=self._fenced)
+            if ledger.progress.converted:
+                raise ArchiveError(
+                    f"{layout.root} is being converted to a Delta table: run convert-archive to complete that, "
+                    "and then this job again"
+                )
+            yield ledger
+
+    def maintain(self, count: Count, stopping: Callable[[], bool]) -> None:
+        """Do nothing: each queue's files are merged under its own lock."""
+
+
+class ParquetLedger:
+    """The commits of one queue. The constructor fences earlier runs, and leaves only the committed files."""
+
+    def __init__(
+        self, destination: Destination, layout: QueueLayout, check_lock: Callable[[], None], *, fenced: bool = True
+    ) -> None:
+        self._fenced = fenced
+        self._destination = destination
+        self._storage = storage = destination.storage
+        self._layout = layout
+        self._check_lock = check_lock
+        # Only what is listed before the fence is deleted: no other run can commit it any more.
+        staged, found = storage.files(layout.staging), find_parts(storage.files(layout.data))
+        self._version: str | None
+        stored, self._version = read_versioned_progress(storage, layout, has_parts=bool(found))
+        self.progress = stored or Progress.initial(layout.root)
+        if self.progress.converted:
+            return
+        self._check_not_newer(found)
+        if stored and not stored.revision:
+            # An earlier release moved files before it recorded them. Their batch number is not used again.
+            self._delete_leftovers(found)
+            self._record(replace(stored, batch=stored.batch + 1))
+        else:
+            self._record(self.progress)
+            if self.progress.moves:
+                self._complete_moves()
+                listed = find_parts(storage.files(layout.data))
+                found = [part for part in listed if part.last[0] <= self.progress.batch]  # not those of a later run
+            self._delete_leftovers(found)
+        for file in staged:
+            storage.delete(file.location)
+
+    def target(self) -> Target:
+        """Return the staging directory."""
+        return Target(self._destination.arrow_files(), self._layout.staging, by_date=False)
+
+    def check_current(self) -> None:
+        """Compare the record's version."""
+        if self._fenced and self._storage.version(self._layout.progress) != self._version:
+            raise ConflictError.at(self._layout.progress)
+
+    def commit(self, progress: Progress, files: Sequence[DataFile] = ()) -> None:
+        """Number the files, and move them into place."""
+        numbers = [(progress.batch, index) for index in range(len(files))]
+        self._publish(progress, files, list(map(part_name, numbers, numbers)))
+
+    def compact(self, count: Count) -> None:
+        """Merge small files of the same date."""
+        for group in merge_groups(self.parts(), self._destination.file_bytes):
+            inputs = [part.location for part in group]
+            merged = self._destination.merge(MergeTask(inputs, PARQUET_FILE_SCHEMA, date_of(group[0]), self.target()))
+            self._publish(self.progress, [merged], [part_name(group[0].first, group[-1].last)])
+            for file in inputs:
+                self._storage.delete(file)
+            count({"filesCompacted": len(group)})
+
+    def parts(self) -> list[Part]:
+        """Return the committed files."""
+        return current_parts(find_parts(self._storage.files(self._layout.data)), self.progress.batch)
+
+    def _publish(self, progress: Progress, files: Sequence[DataFile], names: Sequence[str]) -> None:
+        moves = tuple(
+            Move(file.location.name, f"{DATE_PREFIX}{file.date}/{name}")
+            for file, name in zip(files, names, strict=True)
+        )
+        if moves:
+            self._record(replace(self.progress, moves=moves, pending=progress))
+        for move in moves:
+            self._storage.move(self._layout.staging / move.staged, self._layout.data / move.final)
+        self._record(progress)
+
+    def _complete_moves(self) -> None:
+        """Complete the moves of an earlier run. If someone has deleted a staged file, undo them instead."""
+        layout, moves, pending = self._layout, self.progress.moves, self.progress.pending or self.progress
+        for move in moves:
+            with suppress(FileNotFoundError):
+                self._storage.move(layout.staging / move.staged, layout.data / move.final)
+        if not all(self._storage.exists(layout.data / move.final) for move in moves):
+            self._record(self.progress)  # unless another run has completed them, and merged the files
+            for move in moves:
+                self._storage.delete(layout.data / move.final)
+            # The rows are still in the queue, or in the inputs of the merge.
+            pending = replace(self.progress, batch=pending.batch, moves=(), pending=None)
+        self._record(pending)
+
+    def _check_not_newer(self, found: Sequence[Part]) -> None:
+        progress = self.progress
+        newer = newer_parts(found, progress.batch)
+        if progress.revision:
+            moved = {self._layout.data / move.final for move in progress.moves}
+            newer = [part for part in found if part.last[0] > progress.batch and part.location not in moved]
+        if newer:
+            raise ArchiveError(
+                f"{newer[0].location} is newer than {self._layout.progress}: "
+                "restore both from the same backup, or archive to another location"
+            )
+
+    def _delete_leftovers(self, found: Sequence[Part]) -> None:
+        """Delete the inputs of an interrupted merge, and the files of an earlier release's uncommitted batch."""
+        for part in set(found).difference(current_parts(found, self.progress.batch)):
+            self._check_lock()
+            self._storage.delete(part.location)
+
+    def _record(self, progress: Progress) -> None:
+        self._check_lock()
+        progress = replace(progress, revision=uuid4().hex)
+        if self._fenced:
+            self._version = self._storage.replace(self._layout.progress, progress.encode(), self._version)
+        else:
+            self._storage.write(self._layout.progress, progress.encode())
+        self.progress = progress
+
+
+def date_of(part: Part) -> date:
+    """Return the date of a file's directory. Raises `ArchiveError`."""
+    try:
+        return date.fromisoformat(part.location.parent.name.removeprefix(DATE_PREFIX))
+    except ValueError:
+        raise ArchiveError(f"{part.location} is not in a date= directory: move it out of the archive") from None

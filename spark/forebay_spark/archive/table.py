@@ -1,0 +1,142 @@
+"""Opens an archive's Delta table, and describes its settings and files."""
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import date, datetime, timedelta
+from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import unquote
+
+import pyarrow as pa  # type: ignore[import-untyped]
+
+from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA
+from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import Storage, delta_location
+
+if TYPE_CHECKING:
+    from deltalake import DeltaTable
+    from pyspark.sql import SparkSession
+
+LOG = "_delta_log"
+SCHEMA_PROPERTY = "forebay.schema"
+EVENT_TIME_PROPERTY = "forebay.eventTime"
+RETENTION_PROPERTY = "delta.deletedFileRetentionDuration"
+DEFAULT_RETENTION = timedelta(days=7)
+MIN_RETENTION = timedelta(hours=1)
+MAX_ERROR_LENGTH = 500
+
+
+class TableFile(NamedTuple):
+    """A file of a table. What its statistics do not say is None."""
+
+    location: Location
+    size: int
+    rows: int | None
+    queue: str
+    date: date
+    store: str | None
+    """Also None if the rows have several."""
+    incarnation: str | None
+    positions: range | None
+    times: tuple[datetime, datetime] | None
+    """The first and last time of receipt."""
+    null_bodies: int | None = None
+
+
+def is_table(storage: Storage, root: Location) -> bool:
+    """Return whether there is a Delta table at a location, or the beginning of one."""
+    return storage.is_directory(root / LOG)
+
+
+def open_table(root: Location, spark: "SparkSession | None" = None) -> "DeltaTable":
+    """Load the latest version, with the session's settings for S3. Raises `ForebayError` or `OSError`."""
+    from deltalake import DeltaTable
+
+    uri, options = delta_location(root, spark)
+    with delta_errors(f"read the table {root}"):
+        table = DeltaTable(uri, storage_options=options)
+    check_table(table, root)
+    return table
+
+
+def check_table(table: "DeltaTable", root: Location) -> None:
+    """Raise `OptionError` unless a table is an archive, and `ArchiveError` unless its files can be read as they are."""
+    names = {field.name for field in table.schema().fields}
+    if tuple(table.metadata().partition_columns) != PARTITION_COLUMNS or not names >= set(TABLE_SCHEMA.names):
+        raise OptionError(f"the Delta table {root} is not an archive: specify another location")
+    if (version := table.protocol().min_reader_version) > 1:
+        raise ArchiveError(
+            f"the table {root} was upgraded to reader version {version}, e.g. for deletion vectors or column mapping: "
+            "drop those features, or archive to another location"
+        )
+
+
+@contextmanager
+def delta_errors(action: str) -> Iterator[None]:
+    """Convert deltalake's exceptions to `StorageError`, with a message of one line."""
+    from deltalake.exceptions import DeltaError
+
+    try:
+        yield
+    except StorageError:
+        raise
+    except Exception as error:
+        # It raises the errors of its kernel as plain exceptions.
+        if not isinstance(error, DeltaError | OSError) and type(error) is not Exception:
+            raise
+        cause = " ".join(re.sub(r"\x1b\[[0-9;]*m", "", str(error)).split())
+        raise StorageError(f"cannot {action}: {cause[:MAX_ERROR_LENGTH]}") from None
+
+
+def table_schema(table: "DeltaTable") -> pa.Schema:
+    """Return all columns, including the partition columns."""
+    return pa.schema(table.schema().to_arrow())
+
+
+def event_time(table: "DeltaTable") -> str:
+    """Return the column whose date partitions the table, or an empty string for the time of receipt."""
+    return table.metadata().configuration.get(EVENT_TIME_PROPERTY, "")
+
+
+def retention(table: "DeltaTable") -> timedelta:
+    """Return the time for which files are kept after they have left the table."""
+    text = table.metadata().configuration.get(RETENTION_PROPERTY, "").lower()
+    terms = re.findall(r"(\d{1,12}) +(second|minute|hour|day|week)", text)
+    total = sum((timedelta(**{f"{unit}s": int(amount)}) for amount, unit in terms), timedelta())
+    return max(total, MIN_RETENTION) if terms else DEFAULT_RETENTION
+
+
+def table_files(table: "DeltaTable", root: Location) -> list[TableFile]:
+    """Return the files of the loaded version."""
+    with delta_errors(f"read the table {root}"):
+        actions = pa.table(table.get_add_actions(flatten=True))
+    typed = set(table_schema(table).names) - set(TABLE_SCHEMA.names)
+    wanted = [name for name in actions.column_names if [*name.split("."), ""][1] not in typed]
+    batches = actions.select(wanted).to_batches(1024)
+    return [_describe(action, root) for batch in batches for action in batch.to_pylist()]
+
+
+def _describe(action: dict[str, Any], root: Location) -> TableFile:
+    def bounds(column: str) -> tuple[Any, Any] | None:
+        least, most = action.get(f"min.{column}"), action.get(f"max.{column}")
+        return None if least is None or most is None else (least, most)
+
+    def only_value(column: str) -> str | None:
+        found = bounds(column)
+        return found[0] if found and found[0] == found[1] and not action.get(f"null_count.{column}") else None
+
+    positions = bounds("position")
+    return TableFile(
+        root / unquote(action["path"]),
+        action["size_bytes"],
+        action["num_records"],
+        action["partition.queue"],
+        action["partition.date"],
+        only_value("store"),
+        only_value("incarnation"),
+        None if positions is None else range(positions[0], positions[1] + 1),
+        bounds("timestamp"),
+        action.get("null_count.body"),
+    )

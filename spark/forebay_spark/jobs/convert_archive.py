@@ -1,0 +1,27 @@
+"""Turn a Parquet archive into a Delta table in place, keeping its files, positions and claims.
+
+Stop the archive job first. A conversion that fails or is killed can be repeated.
+"""
+
+import argparse
+from typing import TYPE_CHECKING
+
+from forebay_spark.archive.destination import Destination
+from forebay_spark.runtime import arguments as types
+from forebay_spark.runtime.result import JobResult
+from forebay_spark.storage import open_storage
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+
+def arguments(parser: argparse.ArgumentParser) -> None:
+    """Add the job's options."""
+    parser.add_argument("--output", type=types.location, required=True, metavar="URI", help="the archive")
+
+
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+    """Convert the archive. The session only supplies the settings for S3."""
+    from forebay_spark.archive.conversion import convert_archive
+
+    return JobResult(convert_archive(Destination(options.output, open_storage(spark, options.output), spark=spark)))

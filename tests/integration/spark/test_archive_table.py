@@ -1,0 +1,295 @@
+"""Delta tables of the job `archive`: typed columns, housekeeping, conversion and continuous runs, without Spark."""
+
+import json
+import os
+import shutil
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from datetime import UTC, date, datetime
+from decimal import Decimal
+from unittest.mock import patch
+
+import duckdb
+import polars as pl
+import pyarrow as pa
+import pytest
+from deltalake import write_deltalake
+
+from forebay_spark.archive import conversion, rounds
+from forebay_spark.archive.tasks import run_here
+from forebay_spark.errors import OptionError
+from forebay_spark.jobs import archive as job
+from support.common.environment import CHECKOUT
+from support.common.eventually import eventually
+from support.spark.archives import Killed, committed_bodies, committed_files, delta_table, run_archive, table_rows
+from support.spark.jobs import run_job
+from support.spark.queues import blocking_store, numbered
+from support.store.server import StoreServer
+
+pytestmark = pytest.mark.slow
+
+SCHEMA = "id BIGINT, total DECIMAL(8,2), placed_at TIMESTAMP"
+DAY = 86_400
+
+
+@pytest.fixture
+def queue(store):
+    return store.new_queue()
+
+
+@pytest.fixture
+def lake(tmp_path):
+    return tmp_path / "data lake #1"
+
+
+@pytest.fixture
+def archive(store, queue, lake):
+    def archive(*options, name="default", **changes):
+        selection = "--store", f"{name}={store.server.address}", "--queue", queue, "--output", lake
+        return run_archive(*selection, "--format", "delta", *options, **changes)
+
+    return archive
+
+
+def order(number, placed_at="2026-03-01T12:00:00.0005Z", **fields):
+    return json.dumps({"id": number, "total": 9.95, "placed_at": placed_at, **fields}).encode()
+
+
+def test_typed_rows_are_partitioned_by_event_time_and_misfits_are_kept(store, queue, archive, lake):
+    bodies = [order(1), order(2, "2026-03-01T23:30:00-01:00"), order("three"), b"\xff", order(5, None), order(6)]
+    store.publish(queue, bodies, headers={"via": "post"})
+    today = datetime.fromtimestamp(store.messages(queue)[0].taken_ms / 1000, UTC).date()
+
+    result = archive("--schema", SCHEMA, "--event-time", "placed_at")
+
+    assert (result.values["rows"], result.values["bodyErrors"], result.failures) == (6, 2, [])
+    assert table_rows(lake, "position", "id", "date", "body_error", "body") == [
+        (0, 1, date(2026, 3, 1), None, bodies[0]),
+        (1, 2, date(2026, 3, 2), None, bodies[1]),
+        (2, None, today, "field id: expected number, found string", bodies[2]),
+        (3, None, today, "the body is not a JSON object", bodies[3]),
+        (4, 5, today, None, bodies[4]),
+        (5, 6, date(2026, 3, 1), None, bodies[5]),
+    ]
+    incarnation = store.call(lambda client: client.positions(queue)).incarnation
+    assert table_rows(lake, "queue", "store", "incarnation", "headers")[0] == (
+        queue,
+        "default",
+        incarnation,
+        [("via", "post")],
+    )
+
+
+def test_statistics_let_no_reader_skip_a_matching_row(store, queue, archive, tmp_path):
+    output = tmp_path / "lake"
+    store.publish(queue, [order(1), order(2, "2026-03-05T00:00:00Z"), b"text"])
+    archive("--schema", SCHEMA, "--max-rows-per-batch", 1, "--file-size", "1KiB", "--output", output)
+    late = datetime(2026, 3, 1, 12, 0, 0, 400, UTC)
+    for condition, expected in [
+        (pl.col("placed_at") > late, [1, 2]),
+        (pl.col("id") == 2, [2]),
+        (pl.col("total") > 9, [1, 2]),
+        (pl.col("address") == queue, [None, 1, 2]),
+        (pl.col("body_error").is_not_null(), [None]),
+    ]:
+        assert pl.scan_delta(str(output)).filter(condition).collect()["id"].sort().to_list() == expected
+    assert len(delta_table(output).file_uris(file_pruning_predicate="position = 1")) == 1
+
+
+def test_columns_can_be_added_and_omitted_options_keep_the_tables(store, queue, archive, lake):
+    lines = [{"sku": "lamp", "due": "2026-03-04"}]
+    for number, options in enumerate(
+        [
+            [],
+            ["--schema", "id BIGINT", "--drop-bodies"],
+            ["--schema", f"{SCHEMA}, lines ARRAY<STRUCT<sku: STRING, due: DATE>>"],
+            [],
+        ]
+    ):
+        store.publish(queue, [order(number, lines=lines)])
+        assert not archive(*options).failures
+
+    typed = Decimal("9.95"), [{"sku": "lamp", "due": date(2026, 3, 4)}]
+    assert table_rows(lake, "position", "id", "total", "lines", "body") == [
+        (0, None, None, None, order(0, lines=lines)),
+        (1, 1, None, None, None),
+        (2, 2, *typed, order(2, lines=lines)),
+        (3, 3, *typed, order(3, lines=lines)),
+    ]
+
+
+def test_a_body_that_does_not_fit_is_kept_although_bodies_are_dropped(store, queue, archive, lake):
+    store.publish(queue, [order(1), b"text"])
+    archive("--schema", SCHEMA, "--drop-bodies")
+    assert table_rows(lake, "position", "body") == [(0, None), (1, b"text")]
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        (["--schema", "new INT, id STRING, placed_at TIMESTAMP"], "a column cannot change.*id_2 STRING FROM id"),
+        (["--schema", "ID BIGINT, placed_at TIMESTAMP"], "a column cannot change"),
+        (["--schema", "id BIGINT"], "'placed_at' is not a TIMESTAMP or DATE column"),
+        (["--schema", f"{SCHEMA}, due DATE", "--event-time", "due"], "the table is partitioned by placed_at"),
+    ],
+)
+def test_options_that_contradict_the_table_change_nothing(archive, lake, options, problem):
+    archive("--schema", SCHEMA, "--event-time", "placed_at")
+    version = delta_table(lake).version()
+    with pytest.raises(OptionError, match=problem):
+        archive(*options)
+    assert delta_table(lake).version() == version
+
+
+def test_a_path_that_deltalake_cannot_read_back_is_refused_before_a_conversion(archive, tmp_path):
+    output = tmp_path / "lake%20"
+    archive("--format", "parquet", "--output", output)
+    with pytest.raises(OptionError, match="cannot contain '%'"):
+        run_job(None, "convert-archive", "--output", output)
+    assert not archive("--format", "parquet", "--output", output).failures
+
+
+def test_another_programs_table_is_refused(archive, tmp_path):
+    write_deltalake(tmp_path / "other", pa.table({"id": [1]}))
+    with pytest.raises(OptionError, match="is not an archive"):
+        archive("--output", tmp_path / "other")
+
+
+def test_a_store_that_is_renamed_keeps_its_position(store, queue, archive, lake):
+    for number, name in enumerate(["default", "eu", "default"]):
+        store.publish(queue, [b"%d" % number])
+        with patch("forebay_spark.connector.cursor.QueueCursor.commit", return_value=0):  # killed before the removal
+            assert not archive(name=name).failures
+    assert table_rows(lake, "body", "store") == [(b"0", "default"), (b"1", "eu"), (b"2", "default")]
+
+
+def test_replaced_and_abandoned_files_are_vacuumed_after_the_retention(store, queue, archive, lake):
+    def abandon(tasks):
+        run_here(tasks)
+        raise Killed
+
+    store.publish(queue, numbered(4))
+    with pytest.raises(Killed):
+        archive("--retention", "2d", run_tasks=abandon)
+    with patch("forebay_spark.archive.delta_actions._now_ms", return_value=int(time.time() - DAY) * 1000):
+        compacted = archive("--max-rows-per-batch", 8).values["filesCompacted"]
+    foreign = committed_files(lake)[0].parent / "mine.parquet"
+    shutil.copy(committed_files(lake)[0].path, foreign.path)
+    for file in lake.rglob("*"):
+        os.utime(file, (time.time() - DAY,) * 2)
+
+    assert archive().values["filesVacuumed"] == 0
+    assert delta_table(lake).metadata().configuration["delta.deletedFileRetentionDuration"] == "interval 172800 seconds"
+    assert archive("--retention", "1h").values["filesVacuumed"] > compacted > 0
+    assert {str(file) for file in lake.rglob("date=*/*")} == {*map(str, committed_files(lake)), str(foreign)}
+    assert len(list(lake.glob("_forebay/*/positions/*"))) == 1
+    assert (committed_bodies(lake), archive().failures) == (numbered(4), [])
+
+
+def test_a_batch_that_a_vacuum_could_have_deleted_is_not_committed(store, queue, archive, lake):
+    def run_slowly(tasks):
+        clock.time.return_value += 4 * DAY
+        return run_here(tasks)
+
+    store.publish(queue, numbered(2))
+    with patch("forebay_spark.archive.delta_archive.time") as clock:
+        clock.time.return_value = 0
+        (failure,) = archive(run_tasks=run_slowly).failures
+    assert "raise --retention" in failure
+    assert (committed_bodies(lake), store.bodies(queue)) == ([], numbered(2))
+
+
+def test_a_released_archive_is_converted_without_its_leftovers(tmp_path):
+    lake = shutil.copytree(CHECKOUT / "tests" / "data" / "archive-v1", tmp_path / "lake")
+    before = committed_bodies(lake)
+    leftover = lake / "queue=returns" / "date=2026-03-01" / "part-00000002-00000.parquet"
+    shutil.copy(leftover.with_name("part-00000001-00000.parquet"), leftover)
+
+    for _ in range(2):
+        assert run_job(None, "convert-archive", "--output", lake).values == {
+            "queues": 2,
+            "files": 4,
+            "rows": len(before),
+        }
+
+    assert sorted(pl.read_delta(str(lake))["body"]) == before
+    assert (b"lamp", "returns", date(2026, 3, 1), None) in table_rows(lake, "body", "queue", "date", "store")
+    with pytest.raises(OptionError, match="is not an archive"):
+        run_job(None, "convert-archive", "--output", tmp_path)
+
+
+def test_a_converted_archive_continues_at_its_position_under_its_claim(store, queue, archive, lake):
+    store.publish(queue, numbered(2))
+    with patch("forebay_spark.connector.cursor.QueueCursor.commit", return_value=0):  # killed before the removal
+        archive("--format", "parquet")
+    claim = store.status(queue).claimed_by
+    with patch.object(conversion, "create_table", side_effect=Killed), pytest.raises(Killed):
+        run_job(None, "convert-archive", "--output", lake)
+    assert "run convert-archive to complete" in archive("--format", "parquet").failures[0]
+
+    run_job(None, "convert-archive", "--output", lake)
+    store.publish(queue, [order(1)])
+
+    assert not archive("--schema", SCHEMA, name="main").failures
+    assert table_rows(lake, "body", "id") == [(b"000000", None), (b"000001", None), (order(1), 1)]
+    assert (store.status(queue).claimed_by, store.bodies(queue)) == (claim, [])
+
+
+@contextmanager
+def continuous(*arguments):
+    """Run the job during the block, which gets a function that returns the latest status."""
+    stop, reports = threading.Event(), [None]
+
+    def latest():
+        if running.done():
+            raise RuntimeError(running.result())
+        return reports[-1]
+
+    with ThreadPoolExecutor(1) as pool:
+        options = *arguments, "--format", "delta", "--interval", "1s"
+        running = pool.submit(run_archive, *options, report=reports.append, stop=stop)
+        try:
+            yield latest
+        finally:
+            stop.set()
+        assert not running.result(120).failures
+
+
+def test_a_continuous_job_archives_two_stores_through_an_outage_while_others_read(store, queue, tmp_path, monkeypatch):
+    def wait_for(rows, failing):
+        def reached():
+            if (status := latest()) is None:
+                return False
+            snapshot = delta_table(lake).to_pyarrow_dataset()
+            count, distinct = duckdb.from_arrow(snapshot).aggregate("count(*), count(DISTINCT body)").fetchall()[0]
+            if count != distinct or not pl.read_delta(str(lake))["body"].is_unique().all():
+                raise RuntimeError("a reader saw a message twice")
+            errors = [f"{each.store}/{each.queue}" for each in status.queues if each.error]
+            return (count, status.totals["messagesFreed"], errors) == (rows, rows, [*failing, "eu/missing"]) and status
+
+        return store.run(eventually(reached, every=0.3))
+
+    monkeypatch.setattr(job, "CONTINUOUS_RETRY_SECONDS", 0.1)
+    monkeypatch.setattr(rounds, "COMPACTION_SECONDS", 0)
+    lake = tmp_path / "lake"
+    (tmp_path / "us").mkdir()
+    server = StoreServer(tmp_path / "us")
+    server.queue(queue)
+    with blocking_store(server) as other:
+        stores = "--store", f"eu={store.server.address}", "--store", f"us={server.address}"
+        with continuous(*stores, "--queue", queue, "--queue", "eu/missing", "--output", lake) as latest:
+            store.publish(queue, numbered(2))
+            other.publish(queue, numbered(4, 2))
+            wait_for(4, [])
+            other.run(server.kill())
+            store.publish(queue, numbered(6, 4))
+            wait_for(6, [f"us/{queue}"])
+            other.run(server.start())
+            other.publish(queue, numbered(8, 6))
+            status = wait_for(8, [])
+            store.run(eventually(lambda: latest().totals["filesCompacted"] and latest().queues[1].lag == 0))
+
+    assert all(each.last_commit for each in status.queues[:2])
+    assert table_rows(lake, "body", "store") == list(zip(numbered(8), ["eu", "eu", "us", "us"] * 2, strict=True))
