@@ -14,6 +14,8 @@ from forebay.msgstore import RealDisk
 
 STAGING = ".restore"
 """Holds unverified files. It is beside the target so that a rename can put them in place."""
+RESTORED = "restored"
+"""An empty file that makes a Store give its queues new incarnations at its next start. The Store then deletes it."""
 
 
 def restore(archive: ArchiveReader, target: Path) -> None:
@@ -22,6 +24,8 @@ def restore(archive: ArchiveReader, target: Path) -> None:
     parent = RealDisk(target.parent)
     with _staging(target.parent) as staging:
         archive.extract(staging)
+        if archive.info.kind == "Store":
+            (staging / RESTORED).touch()
         for directory, _, _ in os.walk(staging):
             RealDisk(directory).sync_folder()
         try:

@@ -140,17 +140,18 @@ class StoreServicer(GeneratedServicer):
 
     async def GetPositions(self, request: pb.GetPositionsRequest, context: Context) -> pb.GetPositionsResponse:
         """Return the positions of a queue."""
-        return await self._require_hub().positions(request.queue, request.token if request.HasField("token") else None)
+        _check_levels("reached", request.reached)
+        return await self._require_hub().positions(request)
 
-    async def ReadRange(self, request: pb.ReadRangeRequest, context: Context) -> pb.ReadRangeResponse:
-        """Return messages by position without removing them."""
+    async def ReadRange(self, request: pb.ReadRangeRequest, context: Context) -> bytes:  # type: ignore[override]
+        """Return messages by position without removing them. The response is already serialised."""
         return await self._require_hub().read_range(request)
 
     async def CommitPositions(self, request: pb.CommitPositionsRequest, context: Context) -> pb.CommitPositionsResponse:
         """Remove the messages that a reader has processed."""
-        if len(request.positions) > MAX_LEVELS:
-            raise invalid_field("positions", f"has {len(request.positions)} entries: send one per priority level")
-        removed = await self._require_hub().commit_positions(request.queue, request.token, request.positions)
+        _check_levels("positions", request.positions)
+        hub = self._require_hub()
+        removed = await hub.commit_positions(request.queue, request.token, request.positions, request.incarnation)
         return pb.CommitPositionsResponse(removed=removed)
 
     def _require_hub(self) -> QueueHub:
@@ -162,13 +163,14 @@ class StoreServicer(GeneratedServicer):
 
 
 def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
-    """Register the servicer, with handlers for Publish and Consume that leave messages serialised."""
+    """Register the servicer, with handlers for Publish, Consume and ReadRange that leave messages serialised."""
     add_StoreServiceServicer_to_server(servicer, server)
     handlers: dict[str, Handler] = {
         "Publish": grpc.stream_stream_rpc_method_handler(
             servicer.Publish, read_batch, pb.PublishResponse.SerializeToString
         ),
         "Consume": grpc.stream_stream_rpc_method_handler(servicer.Consume, pb.ConsumeRequest.FromString, None),
+        "ReadRange": grpc.unary_unary_rpc_method_handler(servicer.ReadRange, pb.ReadRangeRequest.FromString, None),
     }
     # These override the generated handlers, because the last registration wins.
     server.add_registered_method_handlers(SERVICE, handlers)
@@ -241,3 +243,8 @@ def _registered(streams: set[S], stream: S) -> Iterator[None]:
 def shutdown_error() -> UnavailableError:
     """Return the error for a stream that is interrupted by shutdown."""
     return UnavailableError("the service is shutting down", retry_after=RETRY_SECONDS)
+
+
+def _check_levels(field: str, positions: Sequence[int]) -> None:
+    if len(positions) > MAX_LEVELS:
+        raise invalid_field(field, f"has {len(positions)} entries: send one per priority level")

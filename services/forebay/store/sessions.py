@@ -138,15 +138,15 @@ class QueueHub(Protocol):
         """End the claim on a queue, and return its owner."""
         ...
 
-    async def positions(self, queue: str, token: int | None = None) -> pb.GetPositionsResponse:
+    async def positions(self, request: pb.GetPositionsRequest) -> pb.GetPositionsResponse:
         """Return the positions of a queue. With the token of its claim, reserve them."""
         ...
 
-    async def read_range(self, request: pb.ReadRangeRequest) -> pb.ReadRangeResponse:
-        """Return the leading messages of a range of positions without removing them."""
+    async def read_range(self, request: pb.ReadRangeRequest) -> bytes:
+        """Return a serialised `ReadRangeResponse` with the leading messages of a range, and remove nothing."""
         ...
 
-    async def commit_positions(self, queue: str, token: int, positions: Sequence[int]) -> int:
+    async def commit_positions(self, queue: str, token: int, positions: Sequence[int], incarnation: str = "") -> int:
         """Remove the messages before these positions from a claimed queue, and return their number."""
         ...
 

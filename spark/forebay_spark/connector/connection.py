@@ -67,9 +67,9 @@ class StoreConnection:
         with suppress(PermissionDeniedError):  # that is an answer, and the caller may not need GetStore
             self.start(Store.status, seconds).result()
 
-    def positions(self, queue: str, token: int | None = None) -> pb.GetPositionsResponse:
+    def positions(self, queue: str, token: int | None = None, *, observe: bool = False) -> pb.GetPositionsResponse:
         """Return the positions of a queue; see `Store.positions`."""
-        return self.call(lambda store: store.positions(queue, token))
+        return self.call(lambda store: store.positions(queue, token, observe=observe))
 
     def call(self, call: Call[T]) -> T:
         """Make a call that is safe to repeat, and return its result. Raises `ServiceError`."""

@@ -11,8 +11,6 @@ from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.missing import LOSS_CAUSES, Missing, missing_between, missing_in_page, report_loss
 from forebay_spark.connector.ranges import QueueRanges
 
-__all__ = ["LOSS_CAUSES", "QueueCursor", "ends_of", "report_loss"]
-
 REPLACED = "QUEUE_REPLACED"
 
 

@@ -7,11 +7,10 @@ from dataclasses import dataclass
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql.datasource import InputPartition
 
-from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
-from forebay_spark.connector.cursor import LOSS_CAUSES, report_loss
+from forebay_spark.connector.missing import check_page
 from forebay_spark.connector.pages import decode_page
-from forebay_spark.connector.ranges import QueueRanges, count_outside, overlap
+from forebay_spark.connector.ranges import QueueRanges, overlap
 
 
 @dataclass
@@ -23,12 +22,15 @@ class RangePartition(InputPartition):
     positions: range
     gaps: list[range]
     """Positions that are expected to be empty."""
+    incarnation: str = ""
 
 
 def plan_partitions(batch: Mapping[str, QueueRanges], max_rows: int) -> list[RangePartition]:
     """Divide a batch among tasks, in the same way each time."""
     return [
-        RangePartition(queue, ranges.queue_id, part, [gap for gap in ranges.gaps if overlap(gap, part)])
+        RangePartition(
+            queue, ranges.queue_id, part, [gap for gap in ranges.gaps if overlap(gap, part)], ranges.incarnation
+        )
         for queue, ranges in batch.items()
         for part in ranges.split(max_rows)
     ]
@@ -39,17 +41,19 @@ def read_partition(endpoint: StoreEndpoint, part: RangePartition, *, fail_on_los
     start, end = part.positions.start, part.positions.stop
     with StoreConnection(endpoint) as connection:
 
-        def request(position: int) -> Future[pb.ReadRangeResponse]:
-            return connection.start(lambda store: store.read_range(part.queue, position, end, part.queue_id))
+        def request(position: int) -> Future[bytes]:
+            return connection.start(
+                lambda store: store.read_range_serialised(
+                    part.queue, position, end, part.queue_id, incarnation=part.incarnation
+                )
+            )
 
         pending = request(start)
         while start < end:
-            page, messages = decode_page(part.queue, pending.result().SerializeToString())
+            page, messages = decode_page(part.queue, pending.result())
             if page.next < end:  # the Store reads the next page while this one is written
                 pending = request(page.next)
-            if (lost := count_outside(range(start, page.next), part.gaps) - len(messages)) > 0:
-                problem = f"queue {part.queue} lost {lost} unread messages from position {start} to {page.next - 1}"
-                report_loss(f"{problem}: {LOSS_CAUSES}", fail=fail_on_loss)
+            check_page(part.queue, start, page, part.gaps, fail=fail_on_loss)
             if len(messages):
                 yield messages
             start = page.next

@@ -68,6 +68,14 @@ class QueueRanges:
         """Return the number of messages that are skipped if reading continues at these positions, one per level."""
         return sum(count_outside(between, self.gaps) for between in map(range, self.ends, starts))
 
+    def lag(self, positions: pb.GetPositionsResponse) -> int:
+        """Return the number of messages that follow this batch. It can be too high if not all gaps are listed."""
+        lag = 0
+        for end, level in zip(self.ends, positions.levels, strict=True):
+            gaps = (range(gap.start, gap.end) for gap in level.gaps)
+            lag += min(count_outside(range(max(end, level.first), level.next), gaps), level.count)
+        return lag
+
     def following(
         self, positions: pb.GetPositionsResponse, ends: Sequence[int] | None = None, max_rows: int | None = None
     ) -> "QueueRanges":

@@ -3,16 +3,11 @@
 
 from typing import TYPE_CHECKING
 
-from pyspark.sql.datasource import (
-    DataSource,
-    DataSourceArrowWriter,
-    DataSourceReader,
-    DataSourceStreamArrowWriter,
-    DataSourceStreamReader,
-)
+from pyspark.sql.datasource import DataSource, DataSourceArrowWriter, DataSourceReader, DataSourceStreamReader
 from pyspark.sql.types import StructType
 
 from forebay_spark.connector.schema import SCHEMA
+from forebay_spark.connector.versions import DataSourceStreamArrowWriter, check_stream_reading, check_stream_writing
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -45,7 +40,8 @@ class StoreSource(DataSource):
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:
         """Create the reader for `spark.readStream`."""
-        from forebay_spark.connector.readers import StreamReader
+        check_stream_reading()
+        from forebay_spark.connector.stream_reader import StreamReader
 
         return StreamReader(self.options, schema)
 
@@ -57,6 +53,7 @@ class StoreSource(DataSource):
 
     def streamWriter(self, schema: StructType, overwrite: bool) -> DataSourceStreamArrowWriter:
         """Create the writer for `DataFrame.writeStream`. Every output mode appends."""
+        check_stream_writing()
         from forebay_spark.connector.writers import StreamWriter
 
         return StreamWriter(self.options, schema)

@@ -1,5 +1,6 @@
 """The format `forebay.store` in a real session."""
 
+import json
 from dataclasses import replace
 from datetime import UTC, datetime
 from ipaddress import ip_address
@@ -79,7 +80,9 @@ def test_a_stream_between_queues_that_fails_and_restarts_moves_each_message_once
         source = spark.readStream.format(FORMAT).options(**store.options, queues=f"{first},{second}")
         writer = source.option("maxRowsPerTrigger", 20).load().writeStream.format(FORMAT)
         writer.options(**store.options, address=target, checkpointLocation=str(tmp_path))
-        writer.trigger(availableNow=True).start().awaitTermination()
+        query = writer.trigger(availableNow=True).start()
+        query.awaitTermination()
+        return json.loads(query.lastProgress.json)["sources"][0]["latestOffset"]
 
     with pytest.raises(PySparkException, match=f"queue {target} is full"):
         run()
@@ -87,7 +90,7 @@ def test_a_stream_between_queues_that_fails_and_restarts_moves_each_message_once
     assert [len(store.bodies(queue)) for queue in (first, second, target)] == [10, 10, 25]
     store.server.queue(target)
     store.run(store.server.applied())
-    run()
+    assert run()["queues"][first] == {"lag": 0, "expired": 0}
 
     assert sorted(store.bodies(target)) == numbered(40)
     assert store.bodies(first) == store.bodies(second) == []

@@ -1,8 +1,8 @@
 """The connector's readers and its sink against a real Store, called as Spark calls them but without a JVM."""
 
-import shutil
 import time
 from contextlib import ExitStack
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pyarrow as pa
@@ -13,9 +13,12 @@ from pyspark.sql.streaming.datasource import ReadAllAvailable
 from forebay.client.errors import NotKeptError
 from forebay.runtime import FailedPreconditionError, NotFoundError, UnavailableError
 from forebay_spark.connector import connection, writers
+from forebay_spark.connector.cursor import QueueCursor
 from forebay_spark.connector.errors import DataLossError
-from forebay_spark.connector.readers import BatchReader, StreamReader
+from forebay_spark.connector.missing import Missing
+from forebay_spark.connector.readers import BatchReader
 from forebay_spark.connector.schema import SCHEMA
+from forebay_spark.connector.stream_reader import StreamReader
 from forebay_spark.errors import OptionError
 from support.common.authority import Authority
 from support.common.ports import free_port
@@ -112,7 +115,9 @@ def test_a_checkpoint_of_offset_version_1_continues(store, start):
     token = store.call(lambda client: client.claim(queue, "spark:old"))
     queue_id = store.call(lambda client: client.positions(queue, token)).queue_id
     offset = {"version": 1, "claim": "spark:old", "queues": {queue: {"id": queue_id, "levels": [[0, 2]], "gaps": []}}}
-    assert start(queue, offset).batch() == store.bodies(queue) == numbered(3, 2)
+    query = start(queue, offset)
+    assert query.batch() == store.bodies(queue) == numbered(3, 2)
+    assert query.offset["queues"][queue]["incarnation"]
 
 
 def test_a_queue_can_be_added_to_a_query(store, start):
@@ -156,25 +161,107 @@ def test_messages_that_overflowed_fail_the_query_unless_it_opts_out(store, start
     assert "lost 2 unread messages" in caplog.text
 
 
-def test_a_message_that_expired_between_others_is_a_loss_only_after_the_query_began(store, start):
+def test_expired_messages_are_counted_and_are_no_loss(store, start):
     queue = store.new_queue()
+    query = start(queue)
+    query.plan()
+    for body, ttl in [(b"head", 0.001), (b"before", None), (b"middle", 0.001), (b"after", None)]:
+        store.publish(queue, [body], ttl=ttl)
+    wait_until_ready(store, queue, 2)
 
-    def publish_with_hole(ready):
-        store.publish(queue, [b"before"])
-        store.publish(queue, [b"expires"], ttl=0.001)
-        store.publish(queue, [b"after"])
-        wait_until_ready(store, queue, ready)
+    assert query.batch() == [b"before", b"after"]
+    assert query.reader.reportLatestOffset() == {"lag": 0, "expired": 2, "queues": {queue: {"lag": 0, "expired": 2}}}
 
-    publish_with_hole(2)
-    snapshot = BatchReader({**store.options, "queues": queue}, SCHEMA)
-    assert bodies_of(snapshot, snapshot.partitions()) == [b"before", b"after"]
-    query = start(queue, maxRowsPerTrigger="1")
-    assert query.batch() + query.batch() + query.batch() + query.batch() == [b"before", b"after"]
 
-    publish_with_hole(2)
-    with pytest.raises(DataLossError, match="lost 1 unread messages from position 3 to 5"):
-        start(queue, query.offset).batch()
-    assert start(queue, query.offset, failOnDataLoss="false").batch() == [b"before", b"after"]
+def test_a_message_that_expires_after_a_batch_read_was_planned_is_no_loss(store):
+    queue = store.new_queue()
+    store.publish(queue, [b"kept"])
+    reader = BatchReader({**store.options, "queues": queue}, SCHEMA)
+    (partition,) = reader.partitions()
+    store.publish(queue, [b"expires"], ttl=0.001)
+    wait_until_ready(store, queue, 1)
+    assert bodies_of(reader, [replace(partition, positions=range(2))]) == [b"kept"]
+
+
+def test_a_cursor_counts_expired_and_lost_messages_apart(store):
+    queue = store.new_queue(maxLength=3, overflow="DropHead")
+    with connection.StoreConnection(connection.StoreEndpoint(store.server.address)) as connected:
+        cursor = QueueCursor(connected, queue, None, fail_on_loss=False)
+        cursor.claim("reader")
+        previous = cursor.resume(None, cursor.positions())
+        for body, ttl in [(b"head", 0.001), (b"dropped", None), (b"middle", 0.001), (b"kept", None)]:
+            store.publish(queue, [body], ttl=ttl)
+        wait_until_ready(store, queue, 2)
+        batch = previous.following(positions := cursor.positions())
+        store.publish(queue, numbered(2))
+        wait_until_ready(store, queue, 3)
+        assert cursor.count_missing(previous, batch, positions, rows=1) == Missing(expired=2, lost=1)
+
+
+def test_the_progress_has_the_messages_that_follow_the_batch(store, start):
+    ranked, plain = store.new_queue(maxPriority=1), store.new_queue()
+    store.publish(ranked, numbered(3))
+    store.publish(ranked, numbered(3), priority=1)
+    store.publish(plain, numbered(3))
+    query = start(f"{ranked},{plain}", maxRowsPerTrigger="4")
+    query.plan()
+    progress = query.reader.reportLatestOffset()
+    assert (progress["lag"], progress["queues"][ranked]["lag"], progress["queues"][plain]["lag"]) == (5, 4, 1)
+
+
+def test_a_read_only_query_continues_from_its_checkpoint_and_neither_claims_nor_removes(store, start):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    query = start(queue, readOnly="true")
+    assert query.batch() + query.batch() == numbered(2)
+    store.publish(queue, numbered(4, 2))
+    resumed = start(queue, query.offset, readOnly="true")
+
+    assert resumed.batch() + resumed.batch() == numbered(4, 2)
+    assert (store.bodies(queue), store.status(queue).claimed_by) == (numbered(4), "")
+    with pytest.raises(OptionError, match="checkpoint was written with readOnly=true"):
+        start(queue, resumed.offset).plan()
+
+
+def test_a_read_only_query_reports_messages_that_were_purged(store, start):
+    queue = store.new_queue()
+    query = start(queue, readOnly="true")
+    query.plan()
+    store.publish(queue, numbered(2))
+    store.call(lambda client: client.purge(queue))
+    with pytest.raises(DataLossError, match="lost 2 unread messages"):
+        query.plan()
+
+
+@pytest.mark.parametrize("options", [{}, {"claim": "totals"}])
+def test_a_query_has_no_claim_until_its_first_offset_is_recorded(store, start, options):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    reader = start(queue, **options).reader
+    offset = reader.latestOffset(reader.initialOffset(), ReadAllAvailable())
+    assert store.status(queue).claimed_by == ""
+
+    restarted = start(queue, offset, **options)  # the driver died just after Spark had written the offset
+    assert bodies_of(restarted.reader, restarted.reader.partitions(reader.initialOffset(), offset)) == numbered(2)
+    assert store.status(queue).claimed_by == offset["claim"]
+    assert restarted.batch() == store.bodies(queue) == []
+
+
+@pytest.mark.parametrize("released", [False, True])
+def test_an_old_checkpoint_removes_nothing_from_a_recreated_queue_that_another_query_has_read(store, start, released):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    original = start(queue, claim="totals")
+    original.plan()
+    if released:
+        del original.offset["queues"][queue]["incarnation"]
+    store.recreate(queue, same_uid=True)
+    store.publish(queue, numbered(5))
+    start(queue, claim="totals").plan()
+
+    with pytest.raises(DataLossError, match="created again"):
+        start(queue, original.offset, claim="totals").plan()
+    assert store.bodies(queue) == numbered(5)
 
 
 def test_a_recreated_queue_is_not_mistaken_for_the_old_one(store, start):
@@ -205,7 +292,7 @@ def test_a_query_that_dies_while_it_starts_over_removes_nothing_unread(store, st
     store.publish(queue, numbered(count))
     store.publish(other, [b"unread"])
 
-    with pytest.raises(FailedPreconditionError, match="was released"):
+    with pytest.raises(DataLossError, match="created again"):
         query.plan()
     start(queues, query.offset, failOnDataLoss="false").plan()  # it dies before Spark has written the offset
     with pytest.raises(DataLossError, match="was restored to an older state"):
@@ -216,35 +303,62 @@ def test_a_query_that_dies_while_it_starts_over_removes_nothing_unread(store, st
     assert start(queues, resumed.offset).batch() == numbered(count)
 
 
-def test_new_messages_of_a_store_that_was_restored_are_not_removed_unread(store, start, tmp_path):
-    queue, other = store.new_queue(), store.new_queue()
-    query, idle = start(queue), start(other)
-    query.plan()
-    idle.plan()
-    server = store.server
-    store.run(server.stop())
-    shutil.copytree(server.data, tmp_path / "backup")
-    store.run(server.start())
-    store.publish(queue, [b"read before the restore"])
-    store.publish(other, [b"read and removed"])
-    query.batch()
-    assert idle.batch() + idle.batch() == [b"read and removed"]
-    store.run(server.stop())
-    shutil.rmtree(server.data)
-    shutil.copytree(tmp_path / "backup", server.data)
-    store.run(server.start())
-    store.publish(queue, [b"at the same position"])
-
-    with pytest.raises(FailedPreconditionError, match="has not offered position 1"):
+@pytest.mark.parametrize("as_snapshot", [False, True])
+def test_a_restore_under_running_queries_is_reported_and_nothing_is_removed_unread(store, start, as_snapshot):
+    options = {
+        "uncommitted": {},
+        "idle": {},
+        "read-only": {"readOnly": "true"},
+        "tolerant": {"failOnDataLoss": "false"},
+        "stopped": {},
+    }
+    queues = {name: store.new_queue(maxPriority=1) for name in options}
+    queries = {name: start(queues[name], **options[name]) for name in options}
+    for query in queries.values():
         query.plan()
-    with pytest.raises(DataLossError, match="was restored to an older state"):
-        start(queue, query.offset).plan()
-    with pytest.raises(DataLossError, match="was restored to an older state"):
-        idle.plan()
-    start(queue, query.offset, failOnDataLoss="false").plan()  # it dies before Spark has written the offset
-    resumed = start(queue, query.offset, failOnDataLoss="false")
-    assert resumed.batch() + resumed.batch() == store.bodies(queue) == [b"at the same position"]
-    assert resumed.batch() == store.bodies(queue) == []
+    backup = store.back_up()
+    for name, query in queries.items():
+        store.publish(queues[name], [b"read before the restore"])
+        query.batch()
+    queries["idle"].plan()
+    store.restore(backup, as_snapshot=as_snapshot)
+    for queue in queues.values():
+        store.publish(queue, numbered(3))
+
+    for name in ("uncommitted", "idle", "read-only"):
+        for query in (queries[name], start(queues[name], queries[name].offset, **options[name])):
+            with pytest.raises(DataLossError, match="was restored to an older state"):
+                query.plan()
+        assert store.bodies(queues[name]) == numbered(3)
+    assert queries["tolerant"].batch() == numbered(3)
+    assert queries["tolerant"].batch() == store.bodies(queues["tolerant"]) == []
+
+    queue, old = queues["stopped"], queries["stopped"].offset
+    start(queue, old, failOnDataLoss="false").plan()  # it dies before Spark has written the offset
+    resumed = start(queue, old, failOnDataLoss="false")
+    assert resumed.batch() + resumed.batch() == store.bodies(queue) == numbered(3)
+    assert resumed.offset["queues"][queue]["incarnation"] != old["queues"][queue]["incarnation"]
+
+
+def test_a_restore_ends_the_incarnation_and_token_once_even_for_a_detached_queue(store):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    token = store.call(lambda client: client.claim(queue, "released reader"))
+    before = store.call(lambda client: client.positions(queue, token))
+    del store.server.queues[queue]
+    store.run(store.server.applied())
+    store.restore(store.back_up())
+    store.server.queue(queue)
+    store.run(store.server.applied())
+    after = store.call(lambda client: client.positions(queue))
+
+    assert after.incarnation != before.incarnation
+    assert (after.claimed_by, after.reserved_without_incarnation) == ("released reader", False)
+    with pytest.raises(FailedPreconditionError, match="the claim on queue"):
+        store.call(lambda client: client.commit(queue, token, [2]))
+    store.run(store.server.kill())
+    store.run(store.server.start())
+    assert store.call(lambda client: client.positions(queue)) == after
 
 
 def test_a_batch_read_takes_ranges_and_removes_nothing(store):

@@ -37,7 +37,10 @@ async def test_what_was_confirmed_is_there_after_the_primary_is_killed(pods):
     assert await bodies(server, "ranked") == [b"high", b"low"]
 
 
-async def test_a_claim_and_its_positions_survive_a_failover(pods):
+async def test_a_claim_with_its_incarnation_and_positions_survives_a_failover(pods):
+    async def has_expired(store):
+        return (await store.queue("ranked")).status.counters.expired
+
     first = pods.holder
     async with pods.primary.client() as store:
         async with store.publisher() as publisher:
@@ -46,15 +49,20 @@ async def test_a_claim_and_its_positions_survive_a_failover(pods):
         token = await store.claim("ranked", "reader")
         before = await store.positions("ranked", token)
         assert await store.commit("ranked", token, [4]) == 4
+        await store.publish("ranked", b"expires", ttl=0.001)
+        await eventually(lambda: has_expired(store))
+        await store.positions("ranked")  # it returns once the mirrors have the expiry
     await pods.primary.kill()
 
     async with (await pods.led_by_another(first)).client() as store:
         await store.publish("ranked", b"new", priority=3)
-        after = await store.positions("ranked", token)
+        after = await store.positions("ranked", token, incarnation=before.incarnation)
+        assert after.incarnation == before.incarnation != ""
         page = await store.read_range("ranked", 0, after.levels[0].next, before.queue_id)
         assert [(each.start, each.end) for each in page.positions] == [(4, 10), (11, 12)]
         assert [message.body for message in page.messages] == [*numbered(6, 4), b"new"]
         assert await store.commit("ranked", token, [11]) == 6
+        assert [each.end - each.start for level in after.levels for each in level.expired] == [1]
 
 
 async def test_a_primary_that_ends_in_order_lets_another_lead_at_once(pods):

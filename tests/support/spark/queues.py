@@ -1,12 +1,17 @@
 """A running Store for tests whose code blocks, as Spark's does."""
 
 import asyncio
+import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from io import BytesIO
 from itertools import count
 from pathlib import Path
 
+from forebay.backup.reader import ArchiveReader
+from forebay.backup.restore import RESTORED, restore
 from forebay.client import make_message
+from forebay.client.backup import BackupClient
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from support.store.server import StoreServer
 
@@ -42,6 +47,29 @@ class BlockingStore:
         self.run(self.server.purge_detached())
         self.server.queue(queue)
         self.run(self.server.applied())
+
+    def back_up(self) -> bytes:
+        """Return a backup of the running Store."""
+        parts = []
+
+        async def receive(response):
+            parts.append(response.data)
+
+        async def fetch():
+            async with BackupClient.connect(self.server.address) as client:
+                await client.backup(receive)
+
+        self.run(fetch())
+        return b"".join(parts)
+
+    def restore(self, backup: bytes, *, as_snapshot: bool = False) -> None:
+        """Replace the Store's data. A volume snapshot has the same files, and no sign of the restore."""
+        self.run(self.server.kill())
+        shutil.rmtree(self.server.data)
+        restore(ArchiveReader(BytesIO(backup)), self.server.data)
+        if as_snapshot:
+            (self.server.data / RESTORED).unlink()
+        self.run(self.server.start())
 
     def publish(self, address: str, bodies: Sequence[bytes], **fields) -> None:
         async def send(store):

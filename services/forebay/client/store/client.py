@@ -492,9 +492,32 @@ class Store(Closing):
             NotFoundError: The queue does not exist.
             FailedPreconditionError: The queue has another ID or incarnation.
         """
+        page = await self.read_range_serialised(queue, start, end, queue_id, incarnation=incarnation)
+        return pb.ReadRangeResponse.FromString(page)
+
+    async def read_range_serialised(
+        self, queue: str, start: int, end: int, queue_id: str = "", *, incarnation: str = ""
+    ) -> bytes:
+        """Like `read_range`, for a reader with a faster decoder of its own.
+
+        Args:
+            queue: Name of the queue.
+            start: The first position.
+            end: The position after the last, in the same priority level.
+            queue_id: ID from `positions`.
+            incarnation: Incarnation from `positions`.
+
+        Returns:
+            The serialised `ReadRangeResponse`.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+            FailedPreconditionError: The queue has another ID or incarnation.
+        """
         positions = pb.PositionRange(start=start, end=end)
         request = pb.ReadRangeRequest(queue=queue, queue_id=queue_id, range=positions, incarnation=incarnation)
-        return await self._call(lambda stub: stub.ReadRange(request, timeout=TIMEOUT))
+        page: bytes = await self._call(lambda stub: vars(stub)["ReadRangeSerialised"](request, timeout=TIMEOUT))
+        return page
 
     async def commit(self, queue: str, token: int, positions: Sequence[int], *, incarnation: str = "") -> int:
         """Remove the processed messages from a claimed queue. The call is safe to repeat.

@@ -14,7 +14,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel, cancellation, from_rpc_error
 
-PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['StoreService'].full_name}/Publish"
+SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
+PUBLISH, READ_RANGE = f"/{SERVICE}/Publish", f"/{SERVICE}/ReadRange"
 NOT_PRIMARY = "NOT_PRIMARY"
 """Error reason with which a mirror redirects a call."""
 ADDRESS = "address"
@@ -96,13 +97,14 @@ class PrimaryRoute:
 
 
 def _stub(channel: grpc.aio.Channel) -> StoreServiceStub:
-    """Create a stub whose Publish accepts serialised requests.
+    """Create a stub whose Publish accepts serialised requests, and that can return a ReadRange page unparsed.
 
     `PublishOnce` is the same method for a stream of one request. It opens, writes and ends the stream in one step, so
     the request does not wait for other work on the event loop in between.
     """
     stub = StoreServiceStub(channel)
     stub.Publish = channel.stream_stream(PUBLISH, response_deserializer=pb.PublishResponse.FromString)
+    vars(stub)["ReadRangeSerialised"] = channel.unary_unary(READ_RANGE, pb.ReadRangeRequest.SerializeToString)
     vars(stub)["PublishOnce"] = channel.unary_stream(PUBLISH, response_deserializer=pb.PublishResponse.FromString)
     return stub
 

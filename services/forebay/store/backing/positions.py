@@ -18,8 +18,11 @@ class Level(BackingQueue, Protocol):
         """Sequence number of the next message to be published."""
         ...
 
-    def occupied(self) -> list[range]:
-        """Return the sequence numbers of the ready and held messages, as ascending ranges that do not touch."""
+    def occupied(self, within: range) -> list[range]:
+        """Return the sequence numbers of the ready and held messages, as ascending ranges that do not touch.
+
+        Those outside `within` may be omitted.
+        """
         ...
 
     @property

@@ -281,14 +281,15 @@ class VariableQueue:
         """See `Level`."""
         return self._writer.next_seq
 
-    def occupied(self) -> list[range]:
+    def occupied(self, within: range) -> list[range]:
         """See `Level`."""
         stages, arriving = self._stages, self._uncommitted.arrivals
         end = arriving[0].first if arriving else self.next_seq
         if (head := stages.head) and end - head.first == len(stages) and not self._pending.count:
             return [range(head.first, end)]
         in_memory = (run.seqs for runs in (stages.q4, stages.q3, self._pending, stages.q2, stages.q1) for run in runs)
-        return merged([*in_memory, *(self._index.holding(stages.delta.seqs) if stages.delta.count else ())])
+        on_disk = range(max(stages.delta.start, within.start), min(stages.delta.stop, within.stop))
+        return merged([*in_memory, *(self._index.holding(on_disk) if stages.delta.count and on_disk else ())])
 
     @property
     def runs(self) -> int:

@@ -103,7 +103,7 @@ class DeadLetterPublisher:
             core.wake()
             return
         if runs:
-            core.ack(spans_of(runs))
+            self._remove(spans_of(runs), reason)
         if rejection:
             core.wait(rejection)
 
@@ -209,12 +209,18 @@ class DeadLetterPublisher:
         core = self._core
         for span, cause in batches:
             core.end_dead_lettering(core.backing.held([span]))
-            core.ack([span])
+            self._remove([span], cause.reason)
             cause.remaining -= span.count
             if cause.rejection and not cause.remaining:
                 core.wait(cause.rejection)
         if not self._batches:
             self.problem = ""
+
+    def _remove(self, spans: Sequence[Span], reason: Reason) -> None:
+        core = self._core
+        if core.on_expired and reason == deadletters.EXPIRED:
+            core.on_expired(spans)
+        core.ack(spans)
 
     def _release_unreadable(self, batch: _PendingBatch, readable: Sequence[int]) -> None:
         lost = sorted(set(range(batch.span.first, batch.span.first + batch.span.count)).difference(readable))

@@ -213,17 +213,17 @@ class QueueHub:
         """See `sessions.QueueHub`."""
         return await self._named(queue).release()
 
-    async def positions(self, queue: str, token: int | None = None) -> pb.GetPositionsResponse:
+    async def positions(self, request: pb.GetPositionsRequest) -> pb.GetPositionsResponse:
         """See `sessions.QueueHub`."""
-        return await self._named(queue).positions(token)
+        return await self._named(request.queue).positions(request)
 
-    async def read_range(self, request: pb.ReadRangeRequest) -> pb.ReadRangeResponse:
+    async def read_range(self, request: pb.ReadRangeRequest) -> bytes:
         """See `sessions.QueueHub`."""
         return await self._named(request.queue).read_range(request)
 
-    async def commit_positions(self, queue: str, token: int, positions: Sequence[int]) -> int:
+    async def commit_positions(self, queue: str, token: int, positions: Sequence[int], incarnation: str = "") -> int:
         """See `sessions.QueueHub`."""
-        return await self._named(queue).commit_positions(token, positions)
+        return await self._named(queue).commit_positions(token, positions, incarnation)
 
     def list(self) -> Sequence[pb.QueueStatus]:
         """See `sessions.QueueHub`."""

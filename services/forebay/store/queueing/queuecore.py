@@ -57,6 +57,8 @@ class QueueCore:
         self.uncommitted = 0
         """Number of published messages that become ready with their commit."""
         self.uncommitted_bytes = 0
+        self.on_expired: Callable[[Sequence[Span]], None] | None = None
+        """Called with expired messages just before they are removed."""
 
     @property
     def now_ms(self) -> int:

@@ -323,18 +323,18 @@ class QueueProcess:
             await live.committed()
             return owner
 
-    async def positions(self, token: int | None) -> pb.GetPositionsResponse:
+    async def positions(self, request: pb.GetPositionsRequest) -> pb.GetPositionsResponse:
         """Return the positions of the messages published so far, once they are durable."""
         with self._call() as live:
-            ends = live.claim.ends(token)
+            offer = live.claim.offer(request)
             await live.committed()
-            return live.claim.positions(ends)
+            return live.claim.positions(offer)
 
-    async def read_range(self, request: pb.ReadRangeRequest) -> pb.ReadRangeResponse:
-        """Return the leading messages of a range of positions without removing them."""
+    async def read_range(self, request: pb.ReadRangeRequest) -> bytes:
+        """Return a serialised `ReadRangeResponse` with the leading messages of a range, and remove nothing."""
         start, end = request.range.start, request.range.end
         async with self._reading_call(max(0, end - start)) as live:
-            return await live.claim.read(request.queue_id, start, end, request.max_bytes)
+            return await live.claim.read(request)
 
     async def last_number(self, publisher: bytes) -> int | None:
         """Return the highest number accepted from a publisher, once it is durable, or None."""
@@ -343,10 +343,10 @@ class QueueProcess:
                 await live.committed()
             return number
 
-    async def commit_positions(self, token: int, positions: Sequence[int]) -> int:
+    async def commit_positions(self, token: int, positions: Sequence[int], incarnation: str) -> int:
         """Remove the messages before these positions and return their number; the removal is durable on return."""
         with self._call() as live:
-            removed = await live.claim.commit(token, positions)
+            removed = await live.claim.commit(token, positions, incarnation)
             await live.committed(removals_only=True)
             return removed
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 import structlog
 
 from forebay.api.v1alpha1.store import IndexStorage, StoreSpec
+from forebay.backup.restore import RESTORED
 from forebay.msgstore import (
     Disk,
     DiskIndex,
@@ -34,7 +35,7 @@ from forebay.store.backing import queue_directory as queuefolder
 from forebay.store.backing.protocol import BackingQueue, get_damage
 from forebay.store.backing.queue_directory import DATA, in_thread
 from forebay.store.backing.registry import Site, open_queue
-from forebay.store.queueing.claim import OWNER_MARK
+from forebay.store.queueing.incarnation import OWNER_MARK, renew_after_restore
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -110,11 +111,30 @@ class Storage:
         reserve = await in_thread(lambda: Reserve.in_directory(directory))
         await in_thread(lambda: reserve.retry(lambda: path.mkdir(parents=True, exist_ok=True)))
         if index_location is IndexStorage.DISK:
-            return await cls.open_on(
+            storage = await cls.open_on(
                 RealDisk(path), clock, index=lambda name: DiskIndex(path / INDEXES / name, reserve), reserve=reserve
             )
-        await in_thread(lambda: shutil.rmtree(path / INDEXES, ignore_errors=True))
-        return await cls.open_on(RealDisk(path), clock, reserve=reserve)
+        else:
+            await in_thread(lambda: shutil.rmtree(path / INDEXES, ignore_errors=True))
+            storage = await cls.open_on(RealDisk(path), clock, reserve=reserve)
+        await in_thread(lambda: storage._finish_restore(RealDisk(directory)))
+        return storage
+
+    def _finish_restore(self, directory: Disk) -> None:
+        """At the first start after a restore, renew the incarnation of every queue, detached ones too. Blocks."""
+        if not directory.exists(RESTORED):
+            return
+        for uid in self.stored():
+            try:
+                # The index stays open for its queue, because recovery reports damage only once.
+                home = min((site.folder for site in self._levels(uid)), key=lambda path: not path.endswith("/p0"))
+                self.preloaded[home] = index = self.site.open_index(self.disk, home)
+                renew_after_restore(index.mark, index.marks())
+                index.sync()
+            except (MessageStoreError, OSError) as error:
+                log.warning("a restored queue keeps its incarnation", uid=uid, problem=str(error))
+        directory.unlink(RESTORED)
+        directory.sync_folder()
 
     @classmethod
     async def open_on(

@@ -7,7 +7,7 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import FailedPreconditionError, InvalidArgumentError
 from support.common.environment import DATA
-from support.store.hub import Tap, queue
+from support.store.hub import Source, Tap, message, queue
 
 LOWER = 1 << 48
 """First position of the second highest priority level."""
@@ -18,7 +18,12 @@ def bodies(count, size=0):
 
 
 async def read(hub, start, end, **fields):
-    return await hub.read_range(pb.ReadRangeRequest(queue="q", range=pb.PositionRange(start=start, end=end), **fields))
+    request = pb.ReadRangeRequest(queue="q", range=pb.PositionRange(start=start, end=end), **fields)
+    return pb.ReadRangeResponse.FromString(await hub.read_range(request))
+
+
+async def positions_of(hub, token=None, **fields):
+    return await hub.positions(pb.GetPositionsRequest(queue="q", token=token, **fields))
 
 
 async def refusal(call):
@@ -35,7 +40,7 @@ async def test_commit_removes_the_messages_before_a_position_once(queues):
     hub = await queues.open(queue("q"))
     await queues.publish("q", *bodies(10))
     token = await hub.claim("q", "reader")
-    (level,) = (await hub.positions("q", token)).levels
+    (level,) = (await positions_of(hub, token)).levels
 
     assert (level.first, level.next, level.count, level.reserved) == (0, 10, 10, 10)
     assert [await hub.commit_positions("q", token, [position]) for position in (7, 7, 3)] == [7, 0, 0]
@@ -49,7 +54,7 @@ async def test_a_queue_on_disk_is_read_in_pages_and_committed(queues, size):
     await queues.publish("q", *bodies(2500, size))
     hub = await queues.reopen()
     token = await hub.claim("q", "reader")
-    await hub.positions("q", token)
+    await positions_of(hub, token)
 
     found, start = [], 100
     while start < 2400:
@@ -70,7 +75,7 @@ async def test_a_commit_frees_the_disk_without_further_traffic(queues, tmp_path)
     await queues.publish("q", *bodies(3000, 3000))
     hub = await queues.reopen()
     token = await hub.claim("q", "reader")
-    await hub.positions("q", token)
+    await positions_of(hub, token)
     assert list(tmp_path.rglob("*.segment"))
 
     await hub.commit_positions("q", token, [3000])
@@ -89,7 +94,7 @@ async def test_each_priority_level_has_its_own_positions(queues):
     await queues.publish("q", b"low 0", b"low 1")
     await queues.publish("q", b"high 0", b"high 1", priority=1)
     token = await hub.claim("q", "reader")
-    levels = (await hub.positions("q", token)).levels
+    levels = (await positions_of(hub, token)).levels
 
     assert [(each.priority, each.first, each.next) for each in levels] == [(1, 0, 2), (0, LOWER, LOWER + 2)]
     assert [message.body for message in (await read(hub, 1, 5)).messages] == [b"high 1"]
@@ -106,7 +111,7 @@ async def test_gaps_are_reported_and_a_commit_does_not_reach_past_them(queues):
     await tap.settle_safely(2, 3)
     tap.close()
     token = await hub.claim("q", "reader")
-    (level,) = (await hub.positions("q", token)).levels
+    (level,) = (await positions_of(hub, token)).levels
 
     assert (level.first, level.count, pairs(level.gaps)) == (0, 5, [(1, 4)])
     assert pairs((await read(hub, 0, 5)).positions) == [(0, 1), (4, 5)]
@@ -141,12 +146,12 @@ async def test_a_new_run_of_the_owner_fences_the_old_one(queues):
     hub = await queues.open(queue("q"))
     await queues.publish("q", b"one")
     old = await hub.claim("q", "reader")
-    await hub.positions("q", old)
+    await positions_of(hub, old)
     new = await hub.claim("q", "reader")
     hub = await queues.reopen()
 
     assert await refusal(hub.commit_positions("q", old, [1])) == "CLAIM_LOST"
-    assert await refusal(hub.positions("q", old)) == "CLAIM_LOST"
+    assert await refusal(positions_of(hub, old)) == "CLAIM_LOST"
     assert await hub.commit_positions("q", new, [1]) == 1
 
 
@@ -155,7 +160,7 @@ async def test_the_positions_of_lost_transient_messages_are_not_assigned_again(v
     hub = await volatile.open(queue("q"))
     await volatile.publish("q", *bodies(3), transient=True)
     token = await hub.claim("q", "reader")
-    await hub.positions("q", token)
+    await positions_of(hub, token)
     hub = await volatile.restart(clean=clean)
     await volatile.publish("q", b"unread")
 
@@ -168,7 +173,7 @@ async def test_a_position_that_was_never_offered_cannot_be_committed(queues):
     hub = await queues.open(queue("q"))
     token = await hub.claim("q", "reader")
     await queues.publish("q", b"unread")
-    await hub.positions("q")
+    await positions_of(hub)
 
     assert await refusal(hub.commit_positions("q", token, [1])) == "POSITION_NOT_RESERVED"
     assert await queues.contents("q") == [b"unread"]
@@ -192,12 +197,115 @@ async def test_a_recorded_claim_keeps_its_owner_token_and_positions(queues, tmp_
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(tmp_path)  # noqa: S202
     hub = await queues.open(queue("q", max_priority=1))
-    positions = await hub.positions("q")
+    positions = await positions_of(hub)
 
-    assert positions.claimed_by == "reader"
+    assert (positions.claimed_by, positions.reserved_without_incarnation) == ("reader", True)
     assert [(each.first, each.reserved, each.next) for each in positions.levels] == [
         (1, 1, 1),
         (LOWER + 1, LOWER + 2, LOWER + 3),
     ]
     assert await hub.commit_positions("q", 7279145282336346588, [1, LOWER + 2]) == 1
     assert await queues.contents("q") == [b"later"]
+
+
+async def test_the_incarnation_survives_a_crash_and_changes_when_the_queue_is_created_again(volatile):
+    hub = await volatile.open(queue("q", max_priority=1))
+    first = (await positions_of(hub)).incarnation
+    hub = await volatile.restart(clean=False)
+    assert (await positions_of(hub, incarnation=first)).incarnation == first
+
+    await volatile.apply()
+    await hub.erase("uid-q")
+    await volatile.apply(queue("q", max_priority=1))
+    await volatile.publish("q", b"unread", priority=1)
+    token = await hub.claim("q", "reader")
+    await positions_of(hub, token)
+
+    calls = read(hub, 0, 1, incarnation=first), positions_of(hub, token, incarnation=first)
+    assert {await refusal(call) for call in (*calls, hub.commit_positions("q", token, [1], first))} == {
+        "QUEUE_REPLACED"
+    }
+    assert await volatile.contents("q") == [b"unread"]
+
+
+async def test_a_queue_that_is_not_durable_has_another_incarnation_after_a_restart(queues):
+    first = await positions_of(await queues.open(queue("q", durable=False)))
+    assert (await positions_of(await queues.reopen())).incarnation != first.incarnation
+
+
+async def test_only_the_claims_owner_ends_the_incarnation_with_a_position_that_the_queue_has_forgotten(queues):
+    hub = await queues.open(queue("q"))
+    await queues.publish("q", *bodies(5))
+    token = await hub.claim("q", "reader")
+    first = (await positions_of(hub)).incarnation
+
+    assert await refusal(positions_of(hub, observe=True, reached=[3])) == "QUEUE_REPLACED"
+    assert (await positions_of(hub)).incarnation == first
+    assert await refusal(positions_of(hub, token, incarnation=first, reached=[3])) == "QUEUE_REPLACED"
+    after = await positions_of(await queues.reopen())
+    assert after.incarnation != first
+    assert (after.levels[0].reserved, after.levels[0].observed) == (0, 0)
+
+
+async def test_a_reservation_without_the_incarnation_is_remembered(queues):
+    hub = await queues.open(queue("q"))
+    token = await hub.claim("q", "reader")
+    await queues.publish("q", b"one")
+    await positions_of(hub, token, incarnation=(await positions_of(hub)).incarnation)
+    hub = await queues.reopen()
+    assert not (await positions_of(hub)).reserved_without_incarnation
+
+    await queues.publish("q", b"two")
+    await positions_of(hub, token)
+    assert (await positions_of(await queues.reopen())).reserved_without_incarnation
+
+
+async def test_observed_positions_are_not_assigned_again_and_cannot_be_committed(volatile):
+    hub = await volatile.open(queue("q"))
+    await volatile.publish("q", *bodies(3), transient=True)
+    await positions_of(hub, observe=True)
+    hub = await volatile.restart(clean=False)
+    await volatile.publish("q", b"new")
+
+    assert [each.position for each in await volatile.browse("q")] == [3]
+    assert await refusal(hub.commit_positions("q", await hub.claim("q", "reader"), [3])) == "POSITION_NOT_RESERVED"
+
+
+@pytest.mark.parametrize("dead_letter_address", ["", "dead"])
+async def test_expired_positions_are_told_from_dropped_ones_after_a_crash(volatile, dead_letter_address):
+    spec = queue("q", max_priority=1, max_length=4, dead_letter_address=dead_letter_address)
+    hub = await volatile.open(spec, queue("dead"))
+    token = await hub.claim("q", "reader")
+    for body, ttl in [(b"dropped", None), (b"head", 1000), (b"kept", None), (b"middle", 1000), (b"kept", None)]:
+        await volatile.publish("q", body, ttl_ms=ttl)
+    await volatile.pass_time(2)
+    await volatile.until(lambda: volatile.status("q").ready == 2 and not volatile.status("q").dead_letters_pending)
+    await positions_of(hub, token)
+    hub = await volatile.restart(clean=False)
+
+    expired = [(LOWER + 1, LOWER + 2), (LOWER + 3, LOWER + 4)]
+    assert pairs((await positions_of(hub)).levels[1].expired) == expired
+    assert pairs((await read(hub, LOWER, LOWER + 5)).expired) == expired
+    await hub.commit_positions("q", token, [LOWER + 3])
+    assert pairs((await positions_of(hub)).levels[1].expired) == expired[1:]
+
+
+@pytest.mark.parametrize("claimed_first", [True, False])
+async def test_more_expired_ranges_than_the_store_lists_are_accounted_for(timed, claimed_first):
+    timed.checked = False
+    hub = await timed.open(queue("q"))
+    if claimed_first:
+        await hub.claim("q", "reader")
+    source = Source(hub)
+    source.send([message("q", b"", ttl_ms=1000 if number % 2 else None) for number in range(2201)])
+    await source.outcomes(2201)
+    await timed.pass_time(2)
+    await timed.until(lambda: timed.status("q").ready == 1101)
+    await hub.claim("q", "reader")
+    hub = await timed.reopen()
+
+    expired, start = [], 0
+    while start < 2201:
+        page = await read(hub, start, 2201)
+        expired, start = expired + pairs(page.expired), page.next
+    assert expired == [(position, position + 1) for position in range(1, 2201, 2)]

@@ -9,10 +9,12 @@ from pyspark.sql.types import BinaryType, IntegerType, StringType, StructField, 
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import AddressError, CertificateError
+from forebay_spark.connector import StoreSource
 from forebay_spark.connector.errors import RowError
-from forebay_spark.connector.readers import BatchReader, StreamReader
+from forebay_spark.connector.readers import BatchReader
 from forebay_spark.connector.rows import encode_rows
 from forebay_spark.connector.schema import SCHEMA
+from forebay_spark.connector.stream_reader import StreamReader
 from forebay_spark.connector.writers import BatchWriter, StreamWriter
 from forebay_spark.errors import OptionError
 
@@ -40,6 +42,7 @@ def columns(**types):
         (StreamReader, {"maxRowsPerPartition": "1e6"}, "use a whole number"),
         (StreamReader, {"failOnDataLoss": "no"}, "use true or false"),
         (StreamReader, {"retryTimeout": "soon"}, "option retryTimeout has the invalid value 'soon'"),
+        (StreamReader, {"readOnly": "true", "claim": "totals"}, "a query with readOnly takes no claim"),
         (StreamReader, {"tls": ""}, "omit the option"),
     ],
 )
@@ -53,6 +56,23 @@ def test_a_malformed_address_or_tls_directory_is_reported(tmp_path):
         BatchReader({"store": "no port", "queues": "orders"}, SCHEMA).partitions()
     with pytest.raises(CertificateError, match=str(tmp_path)):
         BatchReader({**STORE, "queues": "orders", "tls": str(tmp_path)}, SCHEMA).partitions()
+
+
+@pytest.mark.parametrize(
+    ("version", "create", "problem"),
+    [
+        (
+            "4.1.4",
+            lambda source: source.streamReader(SCHEMA),
+            r"needs Spark 4.2 or later, and this is 4.1.4.*spark.read",
+        ),
+        ("4.0.1", lambda source: source.streamWriter(SCHEMA, overwrite=False), "needs Spark 4.1.*foreachBatch"),
+    ],
+)
+def test_streaming_on_an_older_spark_is_refused_with_the_remedy(monkeypatch, version, create, problem):
+    monkeypatch.setattr("pyspark.__version__", version)
+    with pytest.raises(OptionError, match=problem):
+        create(StoreSource({**STORE, "queues": "orders"}))
 
 
 def test_a_reader_refuses_another_schema():

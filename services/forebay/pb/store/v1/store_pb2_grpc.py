@@ -181,7 +181,7 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetPositions(self, request, context):
-        """Returns the positions that each priority level of a queue holds.
+        """Returns a queue's incarnation, and the positions that each of its priority levels holds.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,0 +1,167 @@
+"""The streaming reader, which needs Spark 4.2."""
+# ruff: noqa: N802 - Spark names the methods
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from typing import Any
+from uuid import uuid4
+
+from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
+from pyspark.sql.streaming.datasource import ReadAllAvailable, ReadLimit, ReadMaxRows, SupportsTriggerAvailableNow
+from pyspark.sql.types import StructType
+
+from forebay_spark.connector.connection import StoreConnection
+from forebay_spark.connector.cursor import QueueCursor, ends_of
+from forebay_spark.connector.missing import expired_between
+from forebay_spark.connector.options import SourceOptions, parse_count, parse_flag
+from forebay_spark.connector.partitions import plan_partitions
+from forebay_spark.connector.ranges import QueueRanges, share_rows
+from forebay_spark.connector.readers import READ_OPTIONS, Batch, RangeReader
+from forebay_spark.errors import OptionError
+
+Offset = dict[str, Any]
+
+OFFSET_VERSION = 1
+
+
+class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailableNow):
+    """Reads queues in micro-batches. Unless it is read-only, it claims them and removes each committed batch.
+
+    An offset holds the whole of its batch, start and end, so a batch that is repeated has the same rows. It also holds
+    the name of the claim, so only a query with the same checkpoint can continue.
+    """
+
+    def __init__(self, options: Mapping[str, str], schema: StructType) -> None:
+        parsed = SourceOptions(options, "readStream", (*READ_OPTIONS, "maxRowsPerTrigger", "claim", "readOnly"))
+        super().__init__(parsed, schema)
+        self._max_rows: int | None = parsed.get("maxRowsPerTrigger", parse_count, None)
+        self._read_only = parsed.get("readOnly", parse_flag, default=False)
+        self._claim = parsed.get("claim", str, "")
+        if self._read_only and self._claim:
+            raise OptionError(f"option claim is {self._claim!r}, but a query with readOnly takes no claim: omit one")
+        self._has_claims = False
+        self._connection: StoreConnection | None = None
+        self._cursors: dict[str, QueueCursor] = {}
+        self._available_now = False
+        self._ends: dict[str, Sequence[int]] = {}
+        """With the trigger availableNow: where the queues ended when the first batch was planned."""
+        self._lags: dict[str, int] = {}
+        self._expired: Counter[str] = Counter()
+
+    def initialOffset(self) -> Offset:
+        """Return a constant: Spark asks again if it has to repeat the first batch."""
+        return {"version": OFFSET_VERSION, "claim": "", "queues": {}}
+
+    def getDefaultReadLimit(self) -> ReadLimit:
+        """Return the row limit of a trigger."""
+        return ReadMaxRows(self._max_rows) if self._max_rows else ReadAllAvailable()
+
+    def prepareForTriggerAvailableNow(self) -> None:
+        """Read no further than the messages that exist at the start."""
+        self._available_now = True
+
+    def latestOffset(self, start: Offset, limit: ReadLimit) -> Offset:
+        """Remove the batch that ends at `start` from the queues, and plan the next one.
+
+        Spark asks only after it has committed that batch. Its own call of `commit` comes when another batch follows,
+        which would leave the last one in the queues.
+        """
+        last = self._attach(start)
+        with self._claimed(recorded=start != self.initialOffset()):
+            batch = self._plan(last, limit.max_rows if isinstance(limit, ReadMaxRows) else None)
+        if batch is None:
+            return start
+        queues = {queue: ranges.to_json() for queue, ranges in batch.items()}
+        offset = {"version": OFFSET_VERSION, "claim": self._claim, "queues": queues}
+        return {**offset, "readOnly": True} if self._read_only else offset
+
+    def reportLatestOffset(self) -> Offset | None:
+        """Return the figures that the query's progress shows as the source's `latestOffset`."""
+        queues = {queue: {"lag": lag, "expired": self._expired[queue]} for queue, lag in self._lags.items()}
+        return {"lag": sum(self._lags.values()), "expired": self._expired.total(), "queues": queues} if queues else None
+
+    def partitions(self, start: Offset, end: Offset) -> Sequence[InputPartition]:
+        """Plan the tasks of the batch that `end` describes. Spark also runs batches without data, for its state."""
+        if start == end:
+            return []
+        batch = self._attach(end)
+        with self._claimed(recorded=True):
+            stale = self._stale_queues(batch)
+        return plan_partitions({queue: batch[queue] for queue in batch if queue not in stale}, self._partition_rows)
+
+    def stop(self) -> None:
+        """Disconnect. The claims remain, and keep the messages for the next run."""
+        if self._connection:
+            self._connection.close()
+
+    def _plan(self, last: Batch, max_rows: int | None) -> Batch | None:
+        """Return the batch that follows `last`, or None if there is nothing to record."""
+        # A stale batch could look valid to the next run once the queue's new positions are reserved. So its queue is
+        # left out of one offset, and starts over when Spark has recorded that.
+        stale = self._stale_queues(last)
+        states = {}
+        for queue, cursor in self._cursors.items():
+            if queue in stale:
+                continue
+            if not self._read_only:
+                cursor.commit(last.get(queue))
+            positions = cursor.positions()
+            previous = cursor.resume(last.get(queue), positions)
+            if self._available_now and (queue not in self._ends or previous is not last.get(queue)):
+                self._ends[queue] = ends_of(positions)
+            states[queue] = previous, positions
+
+        def plan(limits: Mapping[str, int]) -> Batch:
+            return {
+                queue: previous.following(positions, self._ends.get(queue), limits.get(queue))
+                for queue, (previous, positions) in states.items()
+            }
+
+        batch = plan({})
+        if max_rows:
+            batch = plan(share_rows({queue: sum(map(len, ranges.levels)) for queue, ranges in batch.items()}, max_rows))
+        changed = bool(stale)
+        for queue, (previous, positions) in states.items():
+            self._lags[queue] = batch[queue].lag(positions)
+            self._expired[queue] += expired_between(previous, batch[queue].ends, positions)
+            changed |= previous is not last.get(queue) or batch[queue].ends != previous.ends
+        return batch if changed else None
+
+    def _stale_queues(self, batch: Batch) -> set[str]:
+        """Return the queues that a batch of an earlier run no longer describes."""
+        return {queue for queue, cursor in self._cursors.items() if queue in batch and cursor.stale == batch[queue]}
+
+    def _attach(self, offset: Offset) -> Batch:
+        """Parse an offset. On first use, check it against the queues."""
+        if offset.get("version") != OFFSET_VERSION:
+            raise OptionError(f"the checkpoint has offsets of version {offset.get('version')}: upgrade Forebay")
+        if offset != self.initialOffset() and offset.get("readOnly", False) != self._read_only:
+            value = str(not self._read_only).lower()
+            raise OptionError(f"the checkpoint was written with readOnly={value}: keep that, or use a new checkpoint")
+        batch = {queue: QueueRanges.from_json(ranges) for queue, ranges in offset["queues"].items()}
+        if self._connection is None:
+            self._connection = connection = StoreConnection(self._endpoint)
+            connection.check()
+            self._claim = "" if self._read_only else self._claim or offset["claim"] or f"spark:{uuid4()}"
+            self._cursors = {
+                queue: QueueCursor(
+                    connection, queue, batch.get(queue), fail_on_loss=self._fail_on_loss, read_only=self._read_only
+                )
+                for queue in self._queues
+            }
+        return batch
+
+    @contextmanager
+    def _claimed(self, *, recorded: bool) -> Iterator[None]:
+        """Hold the claims during a block. They outlast it once the checkpoint has `recorded` an offset.
+
+        Until then the start can still fail, for example in another source, and no later run would know of them.
+        """
+        with ExitStack() as releases:
+            for cursor in () if self._read_only or self._has_claims else self._cursors.values():
+                cursor.claim(self._claim)
+                if not recorded and cursor.claimed_by != self._claim:
+                    releases.callback(cursor.release)
+            self._has_claims = recorded
+            yield

@@ -1,0 +1,33 @@
+"""What differs between the supported versions of PySpark."""
+
+from typing import TYPE_CHECKING
+
+import pyspark
+from pyspark.sql import datasource
+
+from forebay_spark.errors import OptionError
+
+if TYPE_CHECKING or hasattr(datasource, "DataSourceStreamArrowWriter"):
+    from pyspark.sql.datasource import DataSourceStreamArrowWriter
+else:  # a base class that lets the writers' module load; `check_stream_writing` refuses its use
+    DataSourceStreamArrowWriter = datasource.DataSourceStreamWriter
+
+__all__ = ["DataSourceStreamArrowWriter", "check_stream_reading", "check_stream_writing"]
+
+
+def check_stream_reading() -> None:
+    """Raise `OptionError` if Spark does not tell a source which offset it has committed."""
+    _require((4, 2), "readStream", "use spark.read or the job archive")
+
+
+def check_stream_writing() -> None:
+    """Raise `OptionError` if Spark has no Arrow writer for streams."""
+    _require((4, 1), "writeStream", "call write inside foreachBatch")
+
+
+def _require(version: tuple[int, int], operation: str, alternative: str) -> None:
+    if tuple(map(int, pyspark.__version__.split(".")[:2])) < version:
+        raise OptionError(
+            f"{operation} with forebay.store needs Spark {version[0]}.{version[1]} or later, "
+            f"and this is {pyspark.__version__}: upgrade Spark, or {alternative}"
+        )
