@@ -3,8 +3,12 @@
 A file is only replaced atomically, with a superset of its rows, so readers always see each row exactly once. Merging is
 idempotent: if a run is killed before it deletes its input, the next run adds no duplicates. The driver, executors and
 readers must share a file system or a bucket.
+
+The lock cannot stop a write that is already on its way, so a file is replaced only if it still has the version that
+was merged. A late deletion can hit only staged files, which fails a later run before it releases its input.
 """
 
+import sys
 import uuid
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -18,7 +22,7 @@ from pyspark.sql import functions as sf
 from forebay_spark.errors import UnsharedPathError
 from forebay_spark.outcomes.schema import ParquetTable, deduplicate_and_sort
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import FileInfo, open_storage
+from forebay_spark.storage import FileInfo, UnfencedError, open_storage
 
 FILE = "rows.parquet"
 STAGING = "_staging"
@@ -31,6 +35,8 @@ class StagedMerge:
 
     files: dict[Location, Location]
     """The staged file for each destination path."""
+    versions: dict[Location, str | None]
+    """The version of each destination before it was read, or None if it did not exist."""
     rows_before: int
     """Rows in the files that will be replaced."""
     rows_after: int
@@ -46,6 +52,8 @@ class OutcomeStore:
         self._session = session
         self._directory = directory
         self._storage = open_storage(session, directory)
+        self._staging = directory / STAGING / uuid.uuid4().hex
+        self._fenced = True
 
     def exists(self) -> bool:
         """Return whether the directory exists."""
@@ -59,8 +67,13 @@ class OutcomeStore:
         """
         with self._storage.lock(self._directory) as check_lock:
             self._storage.delete(self._directory / STAGING)
+            try:
+                self._storage.check_fencing(self._staging)
+            except UnfencedError as error:
+                self._fenced = False
+                sys.stderr.write(f"Warning: {error}\n")
             yield check_lock
-            self._storage.delete(self._directory / STAGING)
+            self._storage.delete(self._staging)
 
     def read(self, table: ParquetTable) -> DataFrame:
         """Return all rows of a table."""
@@ -75,23 +88,30 @@ class OutcomeStore:
         `rows` must come from `deduplicate_and_sort`.
         """
         # A new name, because tasks of a killed run may still be writing, and some S3 servers keep empty directories.
-        fresh, merged = (self._directory / STAGING / uuid.uuid4().hex for _ in range(2))
+        fresh, merged = (self._staging / uuid.uuid4().hex for _ in range(2))
         files = self._write(rows, fresh)
         targets = {partition: self._directory / table.name / partition / FILE for partition in files}
-        before = {partition: target for partition, target in targets.items() if self._storage.exists(target)}
+        versions = {target: self._storage.version(target) for target in targets.values()}
+        before = {partition: target for partition, target in targets.items() if versions[target] is not None}
         if before:
             kept = self._read(table, self._directory / table.name, before.values())
             new = self._read(table, fresh, [files[partition].location for partition in before])
             files |= self._write(deduplicate_and_sort(table, kept.unionByName(new)), merged)
         staged = {targets[partition]: file.location for partition, file in files.items()}
         size = sum(file.size for file in files.values())
-        return StagedMerge(staged, self._count(before.values()), self._count(staged.values()), size)
+        return StagedMerge(staged, versions, self._count(before.values()), self._count(staged.values()), size)
 
     def put(self, merge: StagedMerge, check_lock: Callable[[], None]) -> None:
-        """Move staged files into place durably, one at a time. If this is interrupted, the next run completes it."""
+        """Move staged files into place durably, one at a time. If this is interrupted, the next run completes it.
+
+        Raises `ConflictError` if another run has written one of them since `merge`.
+        """
         for target, staged in merge.files.items():
             check_lock()
-            self._storage.move(staged, target)
+            if self._fenced:
+                self._storage.move_if_unchanged(staged, target, merge.versions[target])
+            else:
+                self._storage.move(staged, target)
 
     def _write(self, rows: DataFrame, directory: Location) -> dict[PurePosixPath, FileInfo]:
         """Write rows partitioned by day and peer, and return each partition's file by relative directory.

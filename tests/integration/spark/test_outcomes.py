@@ -15,6 +15,7 @@ from forebay_spark.outcomes.logs import MountedLog
 from forebay_spark.outcomes.parquet_store import OutcomeStore
 from forebay_spark.outcomes.schema import OUTCOMES, parse_lines, table_rows
 from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import ConflictError
 from support.spark.jobs import run_job
 from support.spark.outcomelogs import DAY, HOUR, START, outcome, sample, write
 
@@ -189,6 +190,21 @@ def test_run_killed_before_it_removed_its_input_is_made_good(spark, compact, log
     compact()
     assert all_ids(kept) == ["<1@example.org>", "<2@example.org>", "<3@example.org>"]
     assert not list(log.iterdir())
+
+
+def test_a_file_that_changed_after_it_was_merged_is_not_replaced(compact, log, kept, monkeypatch):
+    file, put = write(log, "1.jsonl", outcome(1)), OutcomeStore.put
+    target = kept / "outcomes" / DAY_FOLDER / "peer=hub" / "rows.parquet"
+
+    def put_after_another_run(*arguments):
+        target.parent.mkdir(parents=True)
+        target.write_bytes(b"another run's rows")
+        put(*arguments)
+
+    monkeypatch.setattr(OutcomeStore, "put", put_after_another_run)
+    with pytest.raises(ConflictError, match="another run has changed"):
+        compact()
+    assert (target.read_bytes(), file.exists()) == (b"another run's rows", True)
 
 
 def test_what_a_killed_run_has_staged_is_swept(compact, kept):

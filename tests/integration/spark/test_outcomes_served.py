@@ -1,6 +1,7 @@
 """The outcome log of a running Outfeed reaches Spark over gRPC, and is stored on a real S3 server."""
 
 import asyncio
+import io
 
 import grpc
 import pytest
@@ -13,6 +14,7 @@ from forebay.runtime.tls import server_credentials
 from forebay_spark.errors import JobError, StorageError
 from forebay_spark.outcomes.logs import ServedLog
 from forebay_spark.runtime.endpoint import ServiceEndpoint
+from forebay_spark.storage.s3_client import S3Client
 from support.common.authority import Authority
 from support.common.ports import free_port
 from support.outfeed.server import OutfeedServer
@@ -68,6 +70,29 @@ async def test_the_log_is_merged_into_a_bucket_and_reported_on(spark, outfeed, l
     assert report.values["outcomes"] == {"accepted": 10_002}
     with s3_server.files.open_input_stream(f"{bucket.removeprefix('s3a://')}/hub.html") as page:
         assert b"misc.test" in page.read()
+
+
+def test_a_delayed_write_of_a_killed_run_cannot_undo_a_later_run(spark, s3_server, bucket, tmp_path, monkeypatch):
+    delayed, send = [], S3Client.send
+
+    def delay_first_result(client, request, action):
+        if request.method == "PUT" and request.key.endswith("rows.parquet") and not delayed:
+            request.body.seek(0)
+            delayed.extend((client, request._replace(body=io.BytesIO(request.body.read())), action))
+            raise KeyboardInterrupt
+        return send(client, request, action)
+
+    monkeypatch.setattr(S3Client, "send", delay_first_result)
+    job = ("compact-outcomes", "--outcomes", tmp_path, "--to", f"{bucket}/lake")
+    write(tmp_path, "1.jsonl", outcome(1))
+    with pytest.raises(KeyboardInterrupt):
+        run_job(spark, *job)
+    write(tmp_path, "2.jsonl", outcome(2))
+    run_job(spark, *job)
+
+    assert send(*delayed).status == 412
+    [key] = s3_server.keys(bucket)
+    assert len(read_table(f"{bucket.removeprefix('s3a://')}/{key}", filesystem=s3_server.files, partitioning=None)) == 2
 
 
 async def test_only_closed_files_are_served_and_deleted_ones_are_skipped(outfeed, log):
