@@ -56,6 +56,7 @@ nav:
       - store/replication.md
       - store/spark.md
       - store/archive.md
+      - store/replay.md
   - Outfeed:
       - outfeed/index.md
       - outfeed/peers.md

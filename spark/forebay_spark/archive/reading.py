@@ -1,77 +1,208 @@
-"""Reads an archive, with each message once even while it is being written or after a crash."""
+"""Reads an archive in either format, with each message once even while it is being written or after a crash."""
 
-from collections.abc import Collection, Iterable
+import json
+from collections.abc import Collection, Sequence
+from datetime import UTC, date, datetime, time, timedelta
+from typing import NamedTuple
 
 from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import functions as sql
 from pyspark.sql.types import DateType, StructField, StructType
 
+from forebay_spark.archive.columns import TABLE_SCHEMA
 from forebay_spark.archive.parts import Part, current_parts, find_parts
-from forebay_spark.archive.progress import QUEUE_PREFIX, WORK, QueueLayout, read_progress
+from forebay_spark.archive.progress import (
+    DATE_PREFIX,
+    WORK,
+    ArchiveError,
+    QueueLayout,
+    parquet_queues,
+    read_progress,
+)
+from forebay_spark.archive.table import TableFile, event_time, is_table, open_table, table_files
 from forebay_spark.connector.schema import SCHEMA
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import FileInfo, open_storage
+from forebay_spark.storage import Storage, open_storage
 
 ARCHIVE_SCHEMA = StructType([*SCHEMA.fields, StructField("date", DateType())])
-FILE_SCHEMA = StructType([field for field in SCHEMA.fields if field.name != "queue"])
-"""The other columns are directory names."""
 READ_BATCH_BYTES = 32 << 20
+LISTING_ATTEMPTS = 10
 _READ_BATCH_ROWS = "spark.sql.parquet.columnarReaderBatchSize"
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_DAY, _MILLISECOND, _UNBOUNDED = 86_400_000_000, 1000, 1 << 62
 
 
-def read_archive(spark: SparkSession, archive: str | Location, queues: Collection[str] = ()) -> DataFrame:
-    """Return the messages in an archive.
+def microseconds(moment: date) -> int:
+    """Return the microseconds since the epoch. A date, or a time without an offset, is in UTC."""
+    if not isinstance(moment, datetime):
+        moment = datetime.combine(moment, time())
+    return ((moment if moment.tzinfo else moment.replace(tzinfo=UTC)) - _EPOCH) // timedelta(microseconds=1)
+
+
+class TimeRange(NamedTuple):
+    """Times of receipt in microseconds since the epoch, without the end. The default is all times."""
+
+    start: int = -_UNBOUNDED
+    end: int = _UNBOUNDED
+
+    @classmethod
+    def between(cls, since: date | None, until: date | None) -> "TimeRange":
+        """Return the range with these optional bounds."""
+        return cls(microseconds(since) if since else -_UNBOUNDED, microseconds(until) if until else _UNBOUNDED)
+
+    @classmethod
+    def of_day(cls, day: date) -> "TimeRange":
+        """Return the range of a UTC date."""
+        return cls(microseconds(day), microseconds(day) + _DAY)
+
+    def overlaps(self, other: "TimeRange") -> bool:
+        """Return whether a time is in both ranges."""
+        return max(self.start, other.start) < min(self.end, other.end)
+
+
+class ArchiveFile(NamedTuple):
+    """A committed file."""
+
+    location: Location
+    queue: str
+    times: TimeRange
+    """Contains the times of all its rows."""
+    lacks_bodies: bool = False
+    """Whether some rows may have no body."""
+
+
+class Selection(NamedTuple):
+    """The files of an archive that can have rows in a time range."""
+
+    root: Location
+    schema: StructType
+    times: TimeRange
+    files: list[ArchiveFile]
+    largest_body: int = 0
+    """Size in bytes, or 0 if it is unknown."""
+
+    def to_frame(self, spark: SparkSession) -> DataFrame:
+        """Return the rows in the time range. Call `open_storage` for the session first."""
+        _limit_read_batches(spark, self.largest_body)
+        reader = spark.read.schema(self.schema).option("basePath", self.root.uri)
+        rows = reader.parquet(*(file.location.pattern for file in self.files)).select(*self.schema.fieldNames())
+        if self.times.start > -_UNBOUNDED:
+            rows = rows.where(sql.col("timestamp") >= sql.timestamp_micros(sql.lit(self.times.start)))
+        if self.times.end < _UNBOUNDED:
+            rows = rows.where(sql.col("timestamp") < sql.timestamp_micros(sql.lit(self.times.end)))
+        return rows
+
+
+def read_archive(
+    spark: SparkSession,
+    archive: str | Location,
+    queues: Collection[str] = (),
+    *,
+    since: date | None = None,
+    until: date | None = None,
+) -> DataFrame:
+    """Return the messages in an archive of either format.
 
     Args:
         spark: The session. If the archive has large messages, its Parquet reader gets a smaller batch size.
         archive: The path or URI that the archive job writes to.
         queues: The queues to read; all if empty.
+        since: The first time of receipt to include. A date, or a `datetime` without an offset, is in UTC.
+        until: The first time of receipt to exclude. Files outside these times are not accessed.
 
     Returns:
-        The columns of `forebay.store`, and `date`.
+        The columns of `forebay.store` and `date`, followed by the other columns of a Delta table.
 
     Raises:
-        OptionError: There is no such archive, or it lacks one of the queues.
+        OptionError: There is no such archive, it lacks one of the queues, or a time is of another type.
         ArchiveError: A progress record is missing or unreadable.
         OSError: The location cannot be accessed.
     """
+    for name, moment in (("since", since), ("until", until)):
+        if not isinstance(moment, date | None):
+            raise OptionError(f"{name} is {moment!r}: pass a date or a datetime")
     root = Location.parse(archive) if isinstance(archive, str) else archive
+    return select_files(spark, root, queues, TimeRange.between(since, until)).to_frame(spark)
+
+
+def select_files(spark: SparkSession | None, root: Location, queues: Collection[str], times: TimeRange) -> Selection:
+    """Find the committed files of some queues, or of all. Raises as `read_archive` does."""
     storage = open_storage(spark, root)
-    # The records are read after the listing, so that a file that is merged meanwhile cannot look uncommitted.
-    archived = _files_by_queue(root, storage.files(root))
-    if not archived:
+    if is_table(storage, root):
+        return _select_from_table(spark, storage, root, queues, times)
+    if not (archived := parquet_queues(storage, root)):
         raise OptionError(f"{root} is not an archive: specify the directory that contains {WORK} and queue=NAME")
+    _check_queues(root, queues, archived)
+    files, largest_body = [], 0
+    for queue in sorted(set(queues) or archived):
+        layout = QueueLayout(root, queue)
+        # The record is read after the listing, so that a file that is merged meanwhile cannot look uncommitted.
+        parts = _stable_listing(storage, layout.data, times)
+        if progress := read_progress(storage, layout, has_parts=bool(parts)):
+            current = (part.location for part in current_parts(parts, progress.batch))
+            files += [ArchiveFile(file, queue, _times_of_directory(file.parent.name)) for file in current]
+            largest_body = max(largest_body, progress.largest_body)
+    return Selection(root, ARCHIVE_SCHEMA, times, files, largest_body)
+
+
+def _select_from_table(
+    spark: SparkSession | None, storage: Storage, root: Location, queues: Collection[str], times: TimeRange
+) -> Selection:
+    from forebay_spark.archive.delta_records import largest_body  # tasks need not import deltalake
+
+    table = open_table(root, spark)
+    listed, by_receipt = table_files(table, root), not event_time(table)
+    _check_queues(root, queues, {*storage.directories(root / WORK), *(file.queue for file in listed)})
+    schema = StructType.fromJson(json.loads(table.schema().to_json()))
+    # Only a table with typed columns drops bodies. Other writers' files do not say how many.
+    if_unknown = len(schema) > len(TABLE_SCHEMA)
+    files = [
+        ArchiveFile(file.location, file.queue, extent, if_unknown if file.null_bodies is None else file.null_bodies > 0)
+        for file in listed
+        if (not queues or file.queue in queues) and (extent := _times_of_file(file, by_receipt)).overlaps(times)
+    ]
+    return Selection(root, schema, times, files, largest_body(table, storage, root, {file.queue for file in files}))
+
+
+def _check_queues(root: Location, queues: Collection[str], archived: Collection[str]) -> None:
     if unknown := sorted(set(queues).difference(archived)):
         raise OptionError(f"{root} has no queue {unknown[0]}: use one of {', '.join(sorted(archived))}")
-    current: list[Part] = []
-    for queue in sorted(set(queues) or archived):
-        parts = find_parts(archived[queue])
-        if progress := read_progress(storage, QueueLayout(root, queue), has_parts=bool(parts)):
-            current += current_parts(parts, progress.batch)
-            limit_read_batches(spark, progress.largest_body)
-    reader = spark.read.schema(ARCHIVE_SCHEMA).option("basePath", root.uri)
-    return reader.parquet(*(part.location.pattern for part in current)).select(*ARCHIVE_SCHEMA.fieldNames())
 
 
-def read_files(spark: SparkSession, files: Iterable[Location]) -> DataFrame:
-    """Return the columns that are stored in these files."""
-    return spark.read.schema(FILE_SCHEMA).parquet(*(file.pattern for file in files)).select(*FILE_SCHEMA.fieldNames())
+def _stable_listing(storage: Storage, data: Location, times: TimeRange) -> list[Part]:
+    """List until no file has disappeared. A listing during a merge can miss both its inputs and its output."""
+    parts = _list_parts(storage, data, times)
+    for _ in range(LISTING_ATTEMPTS):
+        earlier, parts = parts, _list_parts(storage, data, times)
+        if set(earlier) <= set(parts):
+            return parts
+    raise ArchiveError(f"the files of {data} are being merged: try again when the archive job has finished")
 
 
-def limit_read_batches(spark: SparkSession, largest_body: int) -> None:
+def _list_parts(storage: Storage, data: Location, times: TimeRange) -> list[Part]:
+    directories: Sequence[Location] = [data]
+    if times != TimeRange():
+        directories = [data / name for name in storage.directories(data) if _times_of_directory(name).overlaps(times)]
+    files = (file for directory in directories for file in storage.files(directory))
+    return find_parts(file for file in files if file.location.parent.parent == data)
+
+
+def _times_of_directory(name: str) -> TimeRange:
+    try:
+        return TimeRange.of_day(date.fromisoformat(name.removeprefix(DATE_PREFIX)))
+    except ValueError:
+        return TimeRange()
+
+
+def _times_of_file(file: TableFile, by_receipt: bool) -> TimeRange:
+    if file.times:  # Delta's statistics are truncated to milliseconds
+        return TimeRange(microseconds(file.times[0]), microseconds(file.times[1]) + _MILLISECOND)
+    return TimeRange.of_day(file.date) if by_receipt else TimeRange()
+
+
+def _limit_read_batches(spark: SparkSession, largest_body: int) -> None:
     """Lower the number of rows that Spark decodes at once, which is thousands whatever their size."""
     rows = max(READ_BATCH_BYTES // max(largest_body, 1), 1)
     if rows < int(spark.conf.get(_READ_BATCH_ROWS) or 0):
         spark.conf.set(_READ_BATCH_ROWS, rows)
-
-
-def _files_by_queue(root: Location, files: Iterable[FileInfo]) -> dict[str, list[FileInfo]]:
-    """Return the data files of each queue that has some, or that has a record."""
-    queues: dict[str, list[FileInfo]] = {}
-    for file in files:
-        match file.location.path.relative_to(root.path).parts:
-            case (directory, _, _) if directory.startswith(QUEUE_PREFIX):
-                queues.setdefault(directory.removeprefix(QUEUE_PREFIX), []).append(file)
-            case (_, queue, _) if file.location == QueueLayout(root, queue).progress:
-                queues.setdefault(queue, [])
-    return queues

@@ -1,32 +1,29 @@
 """The batch writer and the streaming writer, which publish rows as messages."""
 
 from collections.abc import Iterator, Mapping
-from functools import partial
-from hashlib import sha256
+from typing import TYPE_CHECKING
 from uuid import uuid4
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark import TaskContext
-from pyspark.sql.datasource import DataSourceArrowWriter, DataSourceStreamArrowWriter, WriterCommitMessage
+from pyspark.sql import datasource
+from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 from pyspark.sql.types import StructType
 
-from forebay.client.settings import PublishSettings
-from forebay.client.store.client import Store
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.options import SourceOptions
+from forebay_spark.connector.publishing import BatchPublisher
 from forebay_spark.connector.rows import check_columns, encode_rows
 from forebay_spark.errors import OptionError
 
-BATCH_MESSAGES = 1024
-WINDOW_MESSAGES = 16_384
+if TYPE_CHECKING or hasattr(datasource, "DataSourceStreamArrowWriter"):
+    from pyspark.sql.datasource import DataSourceStreamArrowWriter
+else:  # Spark 4.0
+    DataSourceStreamArrowWriter = object
 
 
 class _Publisher:
-    """The settings and the executor's side of both writers.
-
-    Each Arrow batch is published under a name that is derived from its place in the job and from its content. A retry
-    with the same rows is therefore deduplicated, and one with other rows is never mistaken for a duplicate.
-    """
+    """The settings and the executor's side of both writers. An Arrow batch is identified by its place in the job."""
 
     def __init__(self, options: SourceOptions, schema: StructType) -> None:
         self._endpoint = options.endpoint()
@@ -38,22 +35,12 @@ class _Publisher:
             connection.check()
 
     def _publish_partition(self, write_id: str, batches: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
-        settings = PublishSettings(
-            batch_messages=BATCH_MESSAGES, window_messages=WINDOW_MESSAGES, patience=self._endpoint.retry_seconds
-        )
         partition = _task().partitionId()
         with StoreConnection(self._endpoint) as connection:
-            pending = None
+            publisher = BatchPublisher(connection)
             for number, batch in enumerate(batches):
-                contents = encode_rows(batch, self._address)
-                digest = sha256(f"{write_id}/{partition}/{number}/".encode())
-                digest.update(b"".join(contents))
-                if pending:  # one batch at a time keeps the order of the rows
-                    pending.result()
-                publish = partial(_publish, f"spark-{digest.hexdigest()[:32]}", contents, settings)
-                pending = connection.start(publish, retry_seconds=0)  # the publisher retries by itself
-            if pending:
-                pending.result()
+                publisher.publish(f"{write_id}/{partition}/{number}/".encode(), encode_rows(batch, self._address))
+            publisher.flush()
         return WriterCommitMessage()
 
 
@@ -77,6 +64,8 @@ class StreamWriter(_Publisher, DataSourceStreamArrowWriter):
     """Publishes the micro-batches of a streaming query."""
 
     def __init__(self, options: Mapping[str, str], schema: StructType) -> None:
+        if not hasattr(datasource, "DataSourceStreamArrowWriter"):
+            raise OptionError("writeStream needs Spark 4.1 or later: upgrade Spark, or write in foreachBatch")
         super().__init__(SourceOptions(options, "writeStream", ("address",)), schema)
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
@@ -85,11 +74,6 @@ class StreamWriter(_Publisher, DataSourceStreamArrowWriter):
         if batch == "0":  # Spark creates a writer for each batch, and later ones must outlast a failover
             self._check_store()
         return self._publish_partition(f"{query}/{batch}" if query and batch else str(uuid4()), iterator)
-
-
-async def _publish(name: str, contents: list[bytes], settings: PublishSettings, store: Store) -> None:
-    async with store.publisher(name, settings=settings) as publisher:
-        await publisher.send_serialised(contents)
 
 
 def _task() -> TaskContext:

@@ -5,7 +5,7 @@ import re
 from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
-from forebay_spark.errors import OptionError
+from forebay_spark.errors import SHARING_REMEDY, OptionError
 
 _URI = re.compile(r"(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):(?=/|$)(//(?P<authority>[^/]*))?(?P<path>.*)", re.DOTALL)
 _BUCKET = re.compile(r"[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]")
@@ -95,6 +95,13 @@ class Location:
 
     def __str__(self) -> str:
         return str(self.path) if self.is_local else self.uri
+
+
+def missing_file_problem(file: str, *, on_driver: bool) -> str:
+    """Explain why an executor cannot find a file that the driver has listed, and whether the driver still can."""
+    if on_driver:
+        return f"an executor cannot find {file}: {SHARING_REMEDY}"
+    return f"{file} was removed after it was listed, e.g. by a merge of small files: run the job again"
 
 
 def parse_local_path(text: str) -> Path:

@@ -5,8 +5,10 @@ from typing import TYPE_CHECKING
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
 from forebay_spark.storage.clients import ArrowFiles, arrow_files, delta_location, s3_access
+from forebay_spark.storage.hadoop import HadoopStorage
 from forebay_spark.storage.local import LocalStorage
 from forebay_spark.storage.s3 import S3Storage
+from forebay_spark.storage.s3a_settings import S3aSettings
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -33,9 +35,6 @@ def open_storage(spark: "SparkSession | None", location: Location) -> Storage:
         return LocalStorage()
     if spark is None:
         return S3Storage(s3_access(location, None), location)
-    from forebay_spark.storage.hadoop import HadoopStorage
-    from forebay_spark.storage.s3a_settings import S3aSettings
-
     if location.bucket and (settings := S3aSettings(spark, location)).has_fixed_keys and not settings.s3a_only:
         return S3Storage(settings.access(), location)
     return HadoopStorage(spark, location)

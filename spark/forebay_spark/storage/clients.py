@@ -7,8 +7,9 @@ from urllib.parse import quote, urlsplit
 
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.runtime.s3 import S3Access, check_keys, s3_settings
+from forebay_spark.runtime.s3 import KEYS, S3Access, check_keys, s3_settings
 from forebay_spark.storage.s3_client import RETRY_DELAYS, TIMEOUT
+from forebay_spark.storage.s3a_settings import S3aSettings
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -49,9 +50,16 @@ class ArrowFiles:
         return f"{location.bucket}{location.path}"
 
 
-def arrow_files(location: Location, spark: "SparkSession | None" = None) -> ArrowFiles:
-    """Return the means to reach a location with pyarrow. See `delta_location` for the session and the errors."""
-    return ArrowFiles() if location.is_local else ArrowFiles(s3_access(location, spark), location.bucket)
+def arrow_files(location: Location, spark: "SparkSession | None" = None, *, lasting: bool = False) -> ArrowFiles:
+    """Return the means to reach a location with pyarrow. See `delta_location` for the session and the errors.
+
+    `lasting` is for tasks that can run for hours. It also refuses a provider's credentials, which only Hadoop renews.
+    """
+    if location.is_local:
+        return ArrowFiles()
+    if lasting and spark and location.bucket and not S3aSettings(spark, location).has_fixed_keys:
+        raise OptionError(f"the credentials for {location} can expire during a task: set {' and '.join(KEYS)}")
+    return ArrowFiles(s3_access(location, spark), location.bucket)
 
 
 def delta_location(location: Location, spark: "SparkSession | None" = None) -> tuple[str, dict[str, str]]:
@@ -88,6 +96,4 @@ def s3_access(location: Location, spark: "SparkSession | None") -> S3Access:
     if spark is None:
         check_keys(os.environ)
         return S3Access.from_settings(s3_settings(os.environ))
-    from forebay_spark.storage.s3a_settings import S3aSettings
-
     return S3aSettings(spark, location).access()

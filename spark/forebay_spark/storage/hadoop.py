@@ -104,7 +104,9 @@ class HadoopStorage(Storage):
         return None
 
     def read_versioned(self, file: Location) -> tuple[bytes, str]:
-        """Ask for the version first, so that a write in between makes it stale."""
+        """Ask for the version first, so that a write in between makes it stale. Only S3 has versions."""
+        if not self._is_s3:
+            return self.read(file), ""
         if (version := self.version(file)) is None:
             raise FileNotFoundError(f"cannot read {file}: no such object")
         return self.read(file), version

@@ -1,0 +1,84 @@
+"""Publishes batches of serialised messages in order, optionally at a limited rate."""
+
+from functools import partial
+from hashlib import sha256
+from typing import TYPE_CHECKING
+
+from forebay.client.settings import PublishSettings
+from forebay.client.store.client import Store
+from forebay.runtime import Clock, SystemClock
+from forebay_spark.connector.connection import StoreConnection
+
+if TYPE_CHECKING:
+    from concurrent.futures import Future
+
+BATCH_MESSAGES = 1024
+WINDOW_MESSAGES = 16_384
+BURST_SECONDS = 0.1
+"""At a limited rate, the messages of this much time are sent together."""
+
+
+class RateLimit:
+    """Spaces bursts of messages evenly. Time lost to an outage is not made up."""
+
+    def __init__(self, per_second: float, clock: Clock | None = None) -> None:
+        self.burst = max(int(per_second * BURST_SECONDS), 1)
+        self._per_second = per_second
+        self._clock = clock or SystemClock()
+        self._due = self._clock.monotonic()
+
+    async def wait(self) -> None:
+        """Wait until the next burst is due."""
+        now = self._clock.monotonic()
+        self._due = max(self._due, now)
+        if self._due > now:
+            await self._clock.sleep(self._due - now)
+
+    def count(self, messages: int) -> None:
+        """Record the messages of a burst."""
+        self._due += messages / self._per_second
+
+
+class BatchPublisher:
+    """Publishes one batch while the caller prepares the next. Its methods raise `ServiceError` and `ClientError`.
+
+    Each batch is published under a name that is derived from its identity and its content. A retry with the same rows
+    is therefore deduplicated, and one with other rows is never mistaken for a duplicate.
+    """
+
+    def __init__(self, connection: StoreConnection, limit: RateLimit | None = None) -> None:
+        self._connection = connection
+        self._limit = limit
+        self._settings = PublishSettings(
+            batch_messages=BATCH_MESSAGES,
+            window_messages=WINDOW_MESSAGES,
+            retry_timeout=connection.endpoint.retry_seconds,
+        )
+        self._pending: Future[None] | None = None
+
+    def publish(self, identity: bytes, contents: list[bytes]) -> None:
+        """Start a batch as soon as the previous one is confirmed, which keeps the order."""
+        digest = sha256(identity)
+        digest.update(b"".join(contents))
+        self.flush()
+        send = partial(self._send, f"spark-{digest.hexdigest()[:32]}", contents)
+        self._pending = self._connection.start(send, retry_seconds=0)  # the publisher retries by itself
+
+    def flush(self) -> None:
+        """Wait until the Store has confirmed every batch."""
+        if pending := self._pending:
+            self._pending = None
+            pending.result()
+
+    async def _send(self, name: str, contents: list[bytes], store: Store) -> None:
+        async with store.publisher(name, settings=self._settings) as publisher:
+            if (limit := self._limit) is None:
+                await publisher.send_serialised(contents)
+                return
+            for start in range(0, len(contents), limit.burst):
+                await limit.wait()
+                confirmed = publisher.counts.confirmed
+                await publisher.send_serialised(contents[start : start + limit.burst])
+                await publisher.flush()
+                # Duplicates reach no consumer, so a resumed run passes over them at once.
+                limit.count(publisher.counts.confirmed - confirmed)

@@ -1,0 +1,1 @@
+"""Publishes the messages of an archive again."""

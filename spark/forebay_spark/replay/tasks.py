@@ -1,0 +1,107 @@
+"""The executors' side of a replay: publishes the selected rows of each queue in order."""
+
+import json
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from operator import itemgetter
+from typing import NamedTuple
+
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
+
+from forebay.runtime import ForebayError
+from forebay_spark.archive.reading import ArchiveFile, TimeRange
+from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
+from forebay_spark.connector.publishing import BatchPublisher, RateLimit
+from forebay_spark.connector.rows import encode_rows
+from forebay_spark.errors import JobError
+from forebay_spark.replay.batches import divide, identify
+from forebay_spark.replay.ordering import MissingFileError, OrderedReader, conform
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import ArrowFiles
+
+MESSAGE_COLUMNS = ("address", "priority", "headers", "body")
+OUTCOME_SCHEMA = "queue string, rows long, body_bytes long, problem string"
+"""The fields of `Outcome` that pass through a DataFrame."""
+
+
+class DroppedBodyError(JobError):
+    """A selected row was archived without its body."""
+
+    def __init__(self, queue: str, position: int) -> None:
+        super().__init__(
+            f"the message at position {position} of queue {queue} cannot be replayed, because it was archived with "
+            '--drop-bodies: select other times or queues, or add --where "body is not null"'
+        )
+
+
+class Outcome(NamedTuple):
+    """The result for one queue."""
+
+    queue: str
+    rows: int
+    """Messages in the batches that the Store has confirmed."""
+    body_bytes: int
+    problem: str = ""
+    missing: Location | None = None
+    """A file that the task could not find."""
+
+
+@dataclass(frozen=True)
+class Replay:
+    """What all tasks of a run share."""
+
+    endpoint: StoreEndpoint
+    run_id: str
+    address: str = ""
+    """Empty for each message's own."""
+    rate: float | None = None
+    """Messages per second of one task."""
+
+    def publish_files(
+        self,
+        files: ArrowFiles,
+        times: TimeRange,
+        largest_body: int,
+        queues: Iterable[tuple[str, Sequence[ArchiveFile]]],
+    ) -> Iterator[Outcome]:
+        """Publish a time range from the files of each queue."""
+        reader = OrderedReader(files, largest_body)
+        return self._publish((queue, reader.read(selected, times)) for queue, selected in queues)
+
+    def publish_rows(self, batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        """Publish rows that Spark has sorted by queue and `ORDER`, and yield the outcomes as `OUTCOME_SCHEMA`."""
+        queues = groupby(_split_by_queue(batches), itemgetter(0))
+        for outcome in self._publish((queue, map(itemgetter(1), parts)) for queue, parts in queues):
+            yield pa.record_batch([[value] for value in outcome[:4]], names=Outcome._fields[:4])
+
+    def _publish(self, queues: Iterable[tuple[str, Iterable[pa.Table]]]) -> Iterator[Outcome]:
+        limit = RateLimit(self.rate) if self.rate else None
+        for queue, tables in queues:
+            with StoreConnection(self.endpoint) as connection:
+                outcome = self._publish_queue(BatchPublisher(connection, limit), queue, tables)
+            yield outcome
+
+    def _publish_queue(self, publisher: BatchPublisher, queue: str, tables: Iterable[pa.Table]) -> Outcome:
+        prefix = json.dumps([self.run_id, queue]).encode()
+        confirmed = started = Outcome(queue, 0, 0)
+        try:
+            for batch in divide(tables):
+                if batch["body"].null_count:
+                    raise DroppedBodyError(queue, batch.filter(batch["body"].is_null())["position"][0].as_py())
+                publisher.publish(prefix + identify(batch), encode_rows(batch.select(MESSAGE_COLUMNS), self.address))
+                size = pc.sum(pc.binary_length(batch["body"])).as_py()
+                confirmed, started = started, Outcome(queue, started.rows + len(batch), started.body_bytes + size)
+            publisher.flush()
+        except MissingFileError as error:
+            return confirmed._replace(missing=error.file)
+        except (ForebayError, OSError) as error:
+            return confirmed._replace(problem=str(error))
+        return started
+
+
+def _split_by_queue(batches: Iterable[pa.RecordBatch]) -> Iterator[tuple[str, pa.Table]]:
+    for batch in batches:
+        for queue in batch["queue"].unique().to_pylist():
+            yield queue, conform(batch.filter(pc.equal(batch["queue"], queue)))

@@ -1,0 +1,158 @@
+"""The job `replay` and `read_archive`, on both formats."""
+
+import json
+import re
+from datetime import date
+
+import pytest
+
+from forebay_spark.archive import read_archive
+from forebay_spark.archive.reading import TimeRange, select_files
+from forebay_spark.connector.connection import StoreEndpoint
+from forebay_spark.connector.publishing import RateLimit
+from forebay_spark.errors import OptionError
+from forebay_spark.jobs import replay as replay_job
+from forebay_spark.replay.tasks import DroppedBodyError, Replay
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import ArrowFiles, open_storage
+from support.common.environment import CHECKOUT
+from support.spark.archive_files import row, write_part
+from support.spark.jobs import run_job
+
+pytestmark = pytest.mark.slow
+
+FIXTURE = CHECKOUT / "tests" / "data" / "archive-v1"
+ORDERS = [b"early", b"noon", b"abroad", b"dusk", b"dawn", b"late"]
+
+
+@pytest.fixture
+def replay(spark, store):
+    return lambda *options: run_job(spark, "replay", "--store", store.server.address, "--input", FIXTURE, *options)
+
+
+def contents(store, queue):
+    return [(each.body, each.priority, dict(each.headers)) for each in store.messages(queue)]
+
+
+def test_a_selection_is_published_in_order_and_a_rerun_adds_nothing(store, replay):
+    queue = store.new_queue()
+    selection = ["--from", "2026-03-01T13:00+01:00", "--until", "2026-03-03", "--where", "address like 'orders.eu.%'"]
+    for _ in range(2):
+        result = replay(*selection, "--address", queue, "--run-id", "again")
+
+    assert (result.values, result.failures) == ({"rows": 3, "bytes": 12}, [])
+    assert contents(store, queue) == [(b"noon", 0, {}), (b"dusk", 1, {"via": "post"}), (b"dawn", 0, {})]
+
+
+def test_original_addresses_are_kept_and_a_selection_may_be_empty(store, replay):
+    queue = store.new_queue(bindings=["returns.#"])
+    result = replay()
+    assert [(each.address, each.body) for each in store.messages(queue)] == [("returns.eu", b"lamp")]
+    assert result.values["rows"] == 1
+    assert [failure.partition(":")[0] for failure in result.failures] == ["orders"]  # no queue is bound to those
+    assert replay("--from", "2030-01-01").values == {"rows": 0, "bytes": 0}
+
+
+def test_a_typed_table_is_replayed_exactly_and_can_be_filtered_by_its_columns(spark, store, replay, tmp_path):
+    source, everything, some = (store.new_queue() for _ in range(3))
+    bodies = [json.dumps({"id": day, "at": f"2020-01-0{day}T00:00:00Z"}, indent=day).encode() for day in (3, 1, 2)]
+    store.publish(source, [*bodies, b"\xff", b""], priority=2, headers={"via": "post", "": "é"})
+    published = contents(store, source)
+    options = ["--format", "delta", "--schema", "id BIGINT, at TIMESTAMP", "--event-time", "at"]
+    run_job(spark, "archive", "--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
+
+    assert not any(file.lacks_bodies for file in select_files(None, Location.of(tmp_path), (), TimeRange()).files)
+    for where in ([], ["--where", "true"]):  # Arrow's reader and Spark's give the same batches
+        replay("--input", tmp_path, "--from", "2021-01-01", "--address", everything, "--run-id", "typed", *where)
+    replay("--input", tmp_path, "--address", some, "--where", "id > 1 and date < '2021-01-01'")
+
+    assert contents(store, everything) == published
+    assert store.bodies(some) == [bodies[0], bodies[2]]
+
+
+def test_rows_without_bodies_are_refused_before_anything_is_published(spark, store, replay, tmp_path):
+    source, queue = store.new_queue(), store.new_queue()
+    store.publish(source, [b"kept", b'{"id": 1}'])
+    options = ["--format", "delta", "--schema", "id BIGINT", "--drop-bodies"]
+    run_job(spark, "archive", "--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
+    with pytest.raises(DroppedBodyError, match=f"position 1 of queue {source} .* --drop-bodies"):
+        replay("--input", tmp_path, "--address", queue)
+    assert store.bodies(queue) == []
+    replay("--input", tmp_path, "--address", queue, "--where", "body is not null")
+    assert store.bodies(queue) == [b"kept"]
+
+
+def test_a_replay_that_a_merge_interrupted_is_resumed_without_duplicates(store, replay, tmp_path, monkeypatch):
+    queue = store.new_queue()
+    rows = [row(9998 + number, number) for number in range(6)]
+    write_part(tmp_path, rows[:4], 0)
+    write_part(tmp_path, [row(1, queue="other")], 0)
+    removed = write_part(tmp_path, rows[4:], 1)
+
+    def select_then_merge(*arguments):
+        monkeypatch.undo()
+        selection = select_files(*arguments)
+        write_part(tmp_path, rows, 0, 1)
+        removed.unlink()
+        return selection
+
+    monkeypatch.setattr(replay_job, "select_files", select_then_merge)
+    (failure,) = replay("--input", tmp_path, "--address", queue).failures
+    assert f"{removed} was removed after it was listed, e.g. by a merge" in failure
+    assert store.bodies(queue) == [b"1"]
+
+    assert not replay("--input", tmp_path, "--address", queue, *re.findall(r"--run-id|\w{32}$", failure)).failures
+    assert store.bodies(queue) == [b"1", *(each["body"] for each in rows)]
+
+
+def test_the_rate_covers_all_queues_and_omits_duplicates(store, monkeypatch):
+    queue, bursts, count = store.new_queue(), [], RateLimit.count
+    monkeypatch.setattr(RateLimit, "count", lambda limit, size: bursts.append((limit, size)) or count(limit, size))
+    files = select_files(None, Location.of(FIXTURE), (), TimeRange()).files
+    queues = [(name, [file for file in files if file.queue == name]) for name in ("orders", "returns")]
+    task = Replay(StoreEndpoint(store.server.address), "limited", queue, rate=40)
+    for expected in ([4, 2, 1], [0, 0, 0]):
+        bursts.clear()
+        assert [outcome.rows for outcome in task.publish_files(ArrowFiles(), TimeRange(), 0, queues)] == [6, 1]
+        assert [size for _, size in bursts] == expected
+        assert len({limit for limit, _ in bursts}) == 1
+    assert store.bodies(queue) == [*ORDERS, b"lamp"]
+
+
+def test_an_archive_is_replayed_from_s3(store, replay, bucket):
+    queue, root = store.new_queue(), Location.parse(f"{bucket}/shop")
+    storage = open_storage(None, root)
+    for file in filter(lambda path: path.is_file(), FIXTURE.rglob("*")):
+        storage.write(root / file.relative_to(FIXTURE), file.read_bytes())
+    uri = root.uri.replace("s3a:", "s3:")
+    replay("--input", uri, "--queue", "orders", "--from", "2026-03-02", "--address", queue, "--rate", 1000)
+    assert store.bodies(queue) == ORDERS[4:]
+
+
+def test_an_archive_is_replayed_from_another_hadoop_file_system(spark, store, replay):
+    queue = store.new_queue()
+    spark.sparkContext._jsc.hadoopConfiguration().set("fs.viewfs.mounttable.replay.link./shop", FIXTURE.as_uri())
+    replay("--input", "viewfs://replay/shop", "--address", queue, "--rate", 1000)
+    assert store.bodies(queue) == [*ORDERS, b"lamp"]
+
+
+def test_read_archive_opens_only_the_dates_in_its_range(spark):
+    messages = read_archive(spark, str(FIXTURE), since=date(2026, 3, 2), until=date(2026, 3, 3))
+    assert len(messages.inputFiles()) == 1
+    assert [each.body for each in messages.collect()] == [b"dawn"]
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        (["--where", "recipient = 'x'"], "invalid --where.*recipient"),
+        (["--where", "address ="], "invalid --where"),
+        (["--queue", "ordres"], "has no queue ordres: use one of orders, returns"),
+        (["--input", FIXTURE / "queue=orders"], "is not an archive"),
+        (["--from", "2026-03-02", "--until", "2026-03-01"], "is not before --until"),
+        (["--address", " "], "--address is empty"),
+    ],
+)
+def test_a_wrong_selection_is_explained(replay, options, problem):
+    with pytest.raises(OptionError, match=problem):
+        replay(*options)
