@@ -1,10 +1,12 @@
 """The Spark pipeline on two cores: `python -m bench.pipeline_bench [ROWS]` in tests/.
 
-`archive` beside a plain gRPC-to-pyarrow script, and `replay` beside a plain pyarrow-to-gRPC script, with bodies of 200
-bytes: 200,000 messages, or 2,000,000 with SCALE=10. A first run with a tenth of them shows the fixed costs.
+It archives and replays messages of 200 bytes with three headers: 200,000, or 2,000,000 with SCALE=10. The rivals are
+the jobs and the Store of the last release, and plain gRPC and pyarrow scripts. A first run with a tenth of the messages
+shows how the driver's memory grows.
 
-The rows `archive` and `replay` count the whole job, from its command to its exit; the scripts run in this process. The
-rows `-without-start` omit Spark's start, and the rows `-without-warm-up` count only the difference between both runs.
+Every row counts a whole job, from its command to its exit. The rows `-cpu` compare messages per CPU second with the
+release, and include the driver, the JVM, its workers and the Store. The others compare messages per second with the
+scripts.
 """
 
 import asyncio
@@ -14,114 +16,180 @@ import random
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
+from unittest.mock import patch
 
 import grpc
+import psutil
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from bench.common import ratio_line, scratch_folder
-from bench.spark_bench import shown, watched
+from bench.common import cost, ratio_line, scratch_folder
+from bench.spark_bench import shown
 from bench.sparkjobs import job, warmed_up
 from forebay.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.environment import CHECKOUT
 from support.store.server import StoreServer, run_store
 
 ROWS = 200_000 * int(os.environ.get("SCALE", "1"))
+RELEASED = "f5426c90"
 BODY_BYTES = 200
 BATCH = 1000
-QUEUES = ("ours", "plain")
+QUEUE = "orders"
+FORMATS = ("parquet", "delta")
+SAMPLE_INTERVAL = 0.2
 
 
 class Run(NamedTuple):
+    """One job."""
+
     seconds: float
-    """Duration of the work itself."""
-    overhead: float = 0.0
-    """Seconds spent starting and stopping Spark."""
-    peak: dict[str, int] = {}  # noqa: RUF012 never modified
+    cpu: dict[str, float]
+    """CPU seconds by kind of process."""
+    peak: dict[str, int]
+    """Peak resident bytes of the driver's processes."""
+
+    @property
+    def total_cpu(self) -> float:
+        return sum(self.cpu.values())
 
 
 def main() -> None:
     rows = int(sys.argv[1]) if sys.argv[1:] else ROWS
     with warmed_up():
-        small, large = (asyncio.run(measure(count)) for count in (rows // 10, rows))
-    for name, (ours, rival) in large.items():
-        growth = sum(ours.peak.values()) / sum(small[name][0].peak.values())
-        print(f"{name}: driver memory is {growth:.2f} times that of a tenth of the rows")
-        # A job's seconds include its first query, for which Spark starts Python workers and loads classes.
-        extra = [
-            (rows - rows // 10) / (big.seconds - few.seconds) for big, few in zip(large[name], small[name], strict=True)
-        ]
-        print(ratio_line(f"{name}-without-warm-up", *extra))
-        print(ratio_line(f"{name}-without-start", rows / ours.seconds, rows / rival.seconds))
-        print(ratio_line(name, rows / (ours.seconds + ours.overhead), rows / rival.seconds))
+        small, large = (asyncio.run(measure_formats(count)) for count in (rows // 10, rows))
+        with released_code():
+            released = asyncio.run(measure_release(rows))
+        plain = asyncio.run(measure_scripts(rows))
+    for (name, form), run in large.items():
+        growth = sum(run.peak.values()) / sum(small[name, form].peak.values())
+        print(f"{name}-{form}: driver memory is {growth:.2f} times that of a tenth of the rows")
+        print(ratio_line(f"{name}-{form}-cpu", rows / run.total_cpu, rows / released[name].total_cpu))
+        print(ratio_line(f"{name}-{form}", rows / run.seconds, rows / plain[name]))
 
 
-async def measure(rows: int) -> dict[str, tuple[Run, Run]]:
-    """Move the same number of messages out of a Store and back, with Spark and without."""
-    with scratch_folder() as folder:
-        async with run_store({name: {} for name in QUEUES}, folder) as server:
-            address, file, archive = server.address, folder / "plain.parquet", str(folder / "archive")
-            await fill(server, "plain", rows)
-            plain_out = timed(plain_archive, address, file)
-            await fill(server, "ours", rows)
-            ours_out = spark(rows, "archive", "--store", address, "--queue", "ours", "--output", archive)
-            assert await depths(server) == [0, 0]
-            plain_in = timed(plain_replay, address, file)
-            assert await depths(server) == [0, rows]
-            ours_in = spark(rows, "replay", "--store", address, "--input", archive)
-            assert await depths(server) == [rows, rows]
-    runs = {"archive": (ours_out, plain_out), "replay": (ours_in, plain_in)}
-    for name, (ours, plain) in runs.items():
-        print(f"{name} of {rows} messages: besides {ours.overhead:.1f} s to start and stop Spark:")
-        memory = ", ".join(map(shown, ours.peak.items()))
-        print(f"  spark {rows / ours.seconds:10,.0f} rows/s in {ours.seconds:.1f} s, memory at most {memory}")
-        print(f"  plain {rows / plain.seconds:10,.0f} rows/s in {plain.seconds:.1f} s", flush=True)
+async def measure_formats(rows: int) -> dict[tuple[str, str], Run]:
+    """Run both jobs with each format. A replay fills the queue for the next archive."""
+    async with filled_store(rows) as (server, directory):
+        return {
+            (name, form): run
+            for form in FORMATS
+            for name, run in (await round_trip(server, rows, directory / form, "--format", form)).items()
+        }
+
+
+async def measure_release(rows: int) -> dict[str, Run]:
+    async with filled_store(rows) as (server, directory):
+        return await round_trip(server, rows, directory / RELEASED)
+
+
+async def measure_scripts(rows: int) -> dict[str, float]:
+    """Return the seconds that each script takes in this process."""
+    seconds = {}
+    async with filled_store(rows) as (server, directory):
+        for name, script, left in (("archive", plain_archive, 0), ("replay", plain_replay, rows)):
+            began = time.perf_counter()
+            with grpc.insecure_channel(server.address) as channel:
+                script(StoreServiceStub(channel), directory / "plain.parquet")
+            seconds[name] = time.perf_counter() - began
+            assert await depth(server) == left
+    return seconds
+
+
+async def round_trip(server: StoreServer, rows: int, archive: Path, *options: str) -> dict[str, Run]:
+    """Move the messages out of the Store and back."""
+    runs = {"archive": run_job(server, rows, "archive", "--queue", QUEUE, "--output", str(archive), *options)}
+    assert await depth(server) == 0
+    async with server.client() as store:
+        await store.release(QUEUE)
+    runs["replay"] = run_job(server, rows, "replay", "--input", str(archive))
+    assert await depth(server) == rows
+    for name, run in runs.items():
+        parts = ", ".join(f"{seconds:.1f} {kind}" for kind, seconds in run.cpu.items())
+        print(f"{name} of {rows} messages, {archive.name}: {run.seconds:.1f} s, {run.total_cpu:.1f} s of CPU ({parts})")
+        print(f"  driver memory at most {', '.join(map(shown, run.peak.items()))}", flush=True)
     return runs
 
 
-async def fill(server: StoreServer, queue: str, rows: int) -> None:
+@contextmanager
+def released_code() -> Iterator[None]:
+    """Make child processes run the release, which is unpacked from the git history."""
+    command = ["git", "archive", RELEASED, "services", "spark"]
+    archive = subprocess.run(command, cwd=CHECKOUT, capture_output=True, check=False)
+    assert not archive.returncode, f"this needs commit {RELEASED} in the git history: {archive.stderr.decode()}"
+    with scratch_folder() as directory:
+        subprocess.run(["tar", "-x"], input=archive.stdout, cwd=directory, check=True)
+        with patch.dict(os.environ, PYTHONPATH=f"{directory}/services:{directory}/spark"):
+            # This also compiles the modules, as the first run does for the current ones.
+            modules = "forebay.store.service, forebay_spark.jobs.archive, forebay_spark.jobs.replay"
+            program = f"import {modules}; print(forebay.__file__, forebay_spark.__file__)"
+            assert subprocess.check_output([sys.executable, "-c", program], text=True).count(str(directory)) == 2
+            yield
+
+
+@asynccontextmanager
+async def filled_store(rows: int) -> AsyncIterator[tuple[StoreServer, Path]]:
     generator = random.Random(0)
-    async with server.client() as store, store.publisher() as publisher:
-        for start in range(0, rows, BATCH):
-            count = min(BATCH, rows - start)
-            await publisher.send([make_message(queue, generator.randbytes(BODY_BYTES)) for _ in range(count)])
+
+    def message() -> pb.Message:
+        headers = {"content-type": "application/json", "source": "shop", "trace-id": generator.randbytes(8).hex()}
+        return make_message(QUEUE, generator.randbytes(BODY_BYTES), headers=headers)
+
+    with scratch_folder() as directory:
+        async with run_store({QUEUE: {}}, directory) as server:
+            async with server.client() as store, store.publisher() as publisher:
+                for start in range(0, rows, BATCH):
+                    await publisher.send([message() for _ in range(min(BATCH, rows - start))])
+            yield server, directory
 
 
-async def depths(server: StoreServer) -> list[int]:
+async def depth(server: StoreServer) -> int:
     async with server.client() as store:
-        return [(await store.queue(name)).status.ready for name in QUEUES]
+        return (await store.queue(QUEUE)).status.ready
 
 
-def spark(rows: int, name: str, *arguments: str) -> Run:
+def run_job(server: StoreServer, rows: int, name: str, *arguments: str) -> Run:
     """Run a job as users do."""
-    began = time.perf_counter()
-    with subprocess.Popen(job(name, *arguments), stdout=subprocess.PIPE, text=True) as process:
-        peak = watched(process)
-        output = process.stdout.read()
-    assert process.returncode == 0, output
-    figures = json.loads(output.splitlines()[-1])["figures"]
-    assert figures["rows"] == rows, figures
-    return Run(figures["seconds"], time.perf_counter() - began - figures["seconds"], peak)
+    began, before = time.perf_counter(), cost(server.pid)
+    with subprocess.Popen(
+        job(name, "--store", server.address, *arguments), stdout=subprocess.PIPE, text=True
+    ) as driver:
+        cpu, peak = watch(driver)
+        seconds, output = time.perf_counter() - began, driver.stdout.read()
+    assert driver.returncode == 0, output
+    assert json.loads(output.splitlines()[-1])["figures"]["rows"] == rows, output
+    return Run(seconds, {**cpu, "Store": (cost(server.pid) - before).cpu}, peak)
 
 
-def timed(script, address: str, file: Path) -> Run:
-    began = time.perf_counter()
-    with grpc.insecure_channel(address) as channel:
-        script(StoreServiceStub(channel), file)
-    return Run(time.perf_counter() - began)
+def watch(process: "subprocess.Popen[str]") -> tuple[dict[str, float], dict[str, int]]:
+    """Sample a job's processes until it ends. Nobody waits for Spark's workers, so `getrusage` would omit them."""
+    driver = psutil.Process(process.pid)
+    used: dict[int, tuple[str, float]] = {}
+    peak = {"Python": 0, "Java": 0}
+    while process.poll() is None:
+        for each in (driver, *driver.children(recursive=True)):
+            with suppress(psutil.NoSuchProcess):
+                kind = "Python" if each == driver else "Java" if each.name() == "java" else "workers"
+                used[each.pid] = kind, sum(each.cpu_times()[:2])
+                if kind in peak:
+                    peak[kind] = max(peak[kind], each.memory_info().rss)
+        time.sleep(SAMPLE_INTERVAL)
+    kinds = (*peak, "workers")
+    return {kind: sum(seconds for other, seconds in used.values() if other == kind) for kind in kinds}, peak
 
 
 def plain_archive(store: StoreServiceStub, file: Path) -> None:
     """Write the same columns to one file, then remove the messages from the queue."""
-    token = store.ClaimQueue(pb.ClaimQueueRequest(queue="plain", owner="plain")).token
-    (level,) = store.GetPositions(pb.GetPositionsRequest(queue="plain", token=token)).levels
+    token = store.ClaimQueue(pb.ClaimQueueRequest(queue=QUEUE, owner="plain")).token
+    (level,) = store.GetPositions(pb.GetPositionsRequest(queue=QUEUE, token=token)).levels
     start, writer = level.first, None
     while start < level.next:
-        page = store.ReadRange(pb.ReadRangeRequest(queue="plain", range=pb.PositionRange(start=start, end=level.next)))
+        page = store.ReadRange(pb.ReadRangeRequest(queue=QUEUE, range=pb.PositionRange(start=start, end=level.next)))
         messages = list(page.messages)
         table = pa.table(
             {
@@ -140,7 +208,7 @@ def plain_archive(store: StoreServiceStub, file: Path) -> None:
         writer.write_table(table)
         start = page.next
     writer.close()
-    store.CommitPositions(pb.CommitPositionsRequest(queue="plain", token=token, positions=[level.next]))
+    store.CommitPositions(pb.CommitPositionsRequest(queue=QUEUE, token=token, positions=[level.next]))
 
 
 def plain_replay(store: StoreServiceStub, file: Path) -> None:
@@ -148,10 +216,10 @@ def plain_replay(store: StoreServiceStub, file: Path) -> None:
 
     def requests() -> Iterator[pb.PublishRequest]:
         first = 1
-        for batch in pq.ParquetFile(file).iter_batches(BATCH, columns=["address", "priority", "body"]):
+        for batch in pq.ParquetFile(file).iter_batches(BATCH, columns=["address", "priority", "headers", "body"]):
             request = pb.PublishRequest(publisher="plain", first=first)
-            for address, priority, body in zip(*batch.to_pydict().values(), strict=True):
-                request.messages.add(address=address, priority=priority, body=body)
+            for address, priority, headers, body in zip(*batch.to_pydict().values(), strict=True):
+                request.messages.add(address=address, priority=priority, headers=dict(headers), body=body)
             first += len(batch)
             yield request
 
