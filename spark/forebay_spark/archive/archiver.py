@@ -126,6 +126,8 @@ class QueueArchiver:
             )
             return results, verify_files(target.files, [file for result in results for file in result.files])
         except (ForebayError, OSError):
+            with suppress(OSError):
+                session.ledger.check_current()  # to a task, what another run has archived looks like a loss
             if session.ledger.progress.ranges is None:  # let the next attempt choose another location
                 with suppress(ServiceError):
                     session.cursor.release()

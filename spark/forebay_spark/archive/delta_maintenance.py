@@ -38,7 +38,9 @@ def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[
     """Yield groups of small files that follow one another in one priority level of one source and date."""
     series: dict[object, dict[tuple[int, Location], TableFile]] = defaultdict(dict)
     for file in files:
-        if file.positions and (level := file.positions[0] >> LEVEL_BITS) == file.positions[-1] >> LEVEL_BITS:
+        if not (file.store and file.positions):  # converted, or rewritten by another program: its order is unknown
+            continue
+        if (level := file.positions[0] >> LEVEL_BITS) == file.positions[-1] >> LEVEL_BITS:
             key = file.queue, file.date, file.store, file.incarnation, level
             series[key][file.positions.start, file.location] = file
     for by_position in series.values():

@@ -1,6 +1,7 @@
 """Writes the Parquet files of an archive in a task, and verifies them on the driver."""
 
 import os
+import re
 from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass
@@ -20,6 +21,8 @@ from forebay_spark.storage import ArrowFiles
 ROW_GROUP_BYTES = 32 << 20
 """Uncompressed rows that a task buffers, for all dates together."""
 MAX_OPEN_FILES = 16
+UNIQUE_NAME = re.compile(r"part-[0-9a-f]{32}\.parquet")
+"""Matches the names that tasks give their files."""
 _HEADER_COLUMNS = ("headers.key_value.key", "headers.key_value.value")
 
 

@@ -6,7 +6,7 @@ A name that was deleted is never used for other rows.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from datetime import date
 from uuid import uuid4
@@ -14,7 +14,7 @@ from uuid import uuid4
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.columns import PARQUET_FILE_SCHEMA
 from forebay_spark.archive.destination import Count, Destination
-from forebay_spark.archive.files import DataFile, Target
+from forebay_spark.archive.files import UNIQUE_NAME, DataFile, Target
 from forebay_spark.archive.parts import Part, current_parts, find_parts, merge_groups, newer_parts, part_name
 from forebay_spark.archive.progress import (
     DATE_PREFIX,
@@ -25,6 +25,7 @@ from forebay_spark.archive.progress import (
     read_versioned_progress,
 )
 from forebay_spark.archive.sources import Source
+from forebay_spark.archive.table import LOG
 from forebay_spark.archive.tasks import MergeTask, TableRows
 from forebay_spark.storage import ConflictError
 
@@ -68,7 +69,12 @@ class ParquetLedger:
         self._layout = layout
         self._check_lock = check_lock
         # Only what is listed before the fence is deleted: no other run can commit it any more.
-        staged, found = storage.files(layout.staging), find_parts(storage.files(layout.data))
+        staged, listed = storage.files(layout.staging), storage.files(layout.data)
+        if any(UNIQUE_NAME.fullmatch(file.location.name) for file in listed):
+            raise ArchiveError(
+                f"{layout.data} has the files of a Delta table: restore {layout.root / LOG} from a backup"
+            )
+        found = find_parts(listed)
         self._version: str | None
         stored, self._version = read_versioned_progress(storage, layout, has_parts=bool(found))
         self.progress = stored or Progress.initial(layout.root)
@@ -83,8 +89,8 @@ class ParquetLedger:
             self._record(self.progress)
             if self.progress.moves:
                 self._complete_moves()
-                listed = find_parts(storage.files(layout.data))
-                found = [part for part in listed if part.last[0] <= self.progress.batch]  # not those of a later run
+                found = find_parts(storage.files(layout.data))
+                found = [part for part in found if part.last[0] <= self.progress.batch]  # not those of a later run
             self._delete_leftovers(found)
         for file in staged:
             storage.delete(file.location)
@@ -132,7 +138,7 @@ class ParquetLedger:
         """Complete the moves of an earlier run. If someone has deleted a staged file, undo them instead."""
         layout, moves, pending = self._layout, self.progress.moves, self.progress.pending or self.progress
         for move in moves:
-            with suppress(FileNotFoundError):
+            if self._storage.exists(layout.staging / move.staged):
                 self._storage.move(layout.staging / move.staged, layout.data / move.final)
         if not all(self._storage.exists(layout.data / move.final) for move in moves):
             self._record(self.progress)  # unless another run has completed them, and merged the files

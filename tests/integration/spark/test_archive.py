@@ -14,6 +14,7 @@ from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.storage import UnfencedError
 from forebay_spark.storage.local import LocalStorage
 from support.common.environment import CHECKOUT
+from support.common.eventually import eventually
 from support.spark.archives import Killed, committed_bodies, committed_files, read_file, run_archive
 from support.spark.jobs import run_job
 from support.spark.queues import numbered
@@ -107,6 +108,20 @@ def test_a_loss_stops_only_its_queue_until_it_is_accepted(store, archive, tmp_pa
 
     assert archive(lossy, options=["--allow-data-loss"]).values["messagesLost"] == 2
     assert committed_bodies(tmp_path) == [b"000002", b"other"]
+
+
+@both_formats
+def test_expired_messages_are_counted_and_are_no_loss(store, archive, tmp_path, kind):
+    queue = store.new_queue()
+    archive(queue, options=["--format", kind])
+    store.publish(queue, [b"brief"], ttl=0.01)
+    store.publish(queue, [b"lasting"])
+    store.run(eventually(lambda: store.status(queue).ready == 1))
+
+    result = archive(queue)
+
+    assert (result.failures, result.values["messagesExpired"], result.values["messagesLost"]) == ([], 1, 0)
+    assert committed_bodies(tmp_path) == [b"lasting"]
 
 
 @both_formats

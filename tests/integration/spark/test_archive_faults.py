@@ -1,12 +1,12 @@
-"""The job `archive` on S3 while processes are killed. Starting them takes long, so one run suffers every fault."""
+"""The job `archive` on S3 while processes are killed. Starting them takes long, so one run suffers several faults."""
 
 import asyncio
 import json
 import os
 import sys
 from contextlib import suppress
+from http import HTTPStatus
 
-import pyarrow.dataset as ds
 import pytest
 
 from forebay.client import make_message
@@ -15,16 +15,97 @@ from forebay_spark.errors import StorageError
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.processes import Running
+from support.spark.archives import committed_bodies, run_archive, table_rows
 from support.spark.cluster import LocalCluster, executors_of, kill_tree
+from support.spark.delaying_proxy import delaying_proxy
 from support.spark.jobs import run_job
 from support.spark.queues import numbered
 from support.store.pods import StorePods
 
 pytestmark = pytest.mark.slow
 
-BATCH = 500
-MESSAGES = 9 * BATCH
+BATCH = 100
 SECONDS = 600
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Start a program of `support.programs`, which is killed after the test."""
+    started = []
+
+    def start(program, *arguments, **variables):
+        environment = {**os.environ, "PYTHONPATH": str(CHECKOUT / "tests"), **variables}
+        command = [sys.executable, "-m", f"support.programs.{program}", *arguments]
+        started.append(Running(command, tmp_path / f"{len(started)}.log", environment))
+        return started[-1]
+
+    yield start
+    for each in started:
+        if each.running:
+            kill_tree(each.process.pid)
+        each.wait()
+
+
+async def while_running(job, check):
+    """Wait for a condition, but not beyond the end of a job."""
+
+    def checked():
+        if not job.running:
+            raise RuntimeError(job.tail())
+        return check()
+
+    await eventually(checked, within=SECONDS, every=0.1)
+
+
+@pytest.mark.parametrize("kind", ["parquet", "delta"])
+def test_the_delayed_commit_of_a_killed_run_is_refused(store, s3_server, bucket, start, kind):
+    def is_commit(requests):
+        written = [request for request in requests if request.startswith("PUT ")]
+        commits = requests[-1] in written[-1:] and ("_delta_log" in requests[-1] or "progress.json" in requests[-1])
+        return commits and any("/lake/queue" in request for request in written)
+
+    queue, lake = store.new_queue(), f"{bucket}/lake"
+    store.publish(queue, numbered(4))
+    job = "--store", store.server.address, "--queue", queue, "--output", lake, "--format", kind
+    with delaying_proxy(s3_server.endpoint, is_commit) as proxy:
+        first = start("archive", *job, "--max-rows-per-batch", 2, AWS_ENDPOINT_URL=proxy.endpoint)
+        store.run(while_running(first, proxy.has_whole_request))
+        first.kill()
+        # As if its lease had expired.
+        s3_server.files.delete_dir_contents(f"{bucket[6:]}/lake/_forebay/{queue}/_lock", missing_dir_ok=True)
+        assert not run_archive(*job).failures
+        assert proxy.deliver() == HTTPStatus.PRECONDITION_FAILED
+
+    assert not run_archive(*job, "--allow-data-loss").failures
+    assert (committed_bodies(lake), store.bodies(queue)) == (numbered(4), [])
+    assert run_job(None, "convert-archive", "--output", lake).values["rows"] == 4
+    assert table_rows(lake, "body") == [(body,) for body in numbered(4)]
+
+
+@pytest.mark.timeout(900)
+def test_two_live_writers_archive_each_message_once_through_an_outage_and_a_kill(store, s3_server, bucket, start):
+    def publish_and_wait(job, left):
+        published.extend(bodies := numbered(len(published) + 2 * BATCH, len(published)))
+        store.publish(queue, bodies)
+        store.run(while_running(job, lambda: store.status(queue).ready <= left))
+
+    queue, published = store.new_queue(), []
+    job = "--store", store.server.address, "--queue", queue, "--output", bucket, "--format", "delta"
+    one, other = (start("archive", *job, "--interval", "1s", "--max-rows-per-batch", rows) for rows in (BATCH, 70))
+    for _ in range(SECONDS):
+        publish_and_wait(one, BATCH)
+        if all("at a time" in each.log.read_text() for each in (one, other)):  # each has displaced the other
+            break
+    publish_and_wait(one, BATCH)
+    s3_server.kill()
+    s3_server.start()
+    publish_and_wait(other, BATCH)
+    other.kill()
+    publish_and_wait(one, 0)
+
+    assert one.stop(SECONDS) == 0, one.tail()
+    assert json.loads(one.tail(1))["figures"]["messagesLost"] == 0
+    assert committed_bodies(bucket) == published
 
 
 @pytest.fixture
@@ -35,82 +116,59 @@ async def pods(tmp_path):
     try:
         await pods.start()
         await pods.whole()
-        async with pods.primary.client() as client, client.publisher() as publisher:
-            await publisher.send([make_message("orders", body) for body in numbered(MESSAGES)])
         yield pods
     finally:
         await pods.close()
 
 
-async def depth(server):
-    with suppress(ServiceError):
-        async with server.client() as client:
-            return (await client.queue("orders")).status.ready
-    return MESSAGES
-
-
-async def in_next_batch(server, s3_server, bucket, running):
-    """Wait until another batch has left the queue, and tasks have begun to write the one after it."""
-    before = await depth(server)
-
-    async def advanced():
-        if not running():
-            raise RuntimeError("the job ended before all faults were injected")
-        return await depth(server) < before and any("/staging/" in key for key in s3_server.keys(bucket))
-
-    await eventually(advanced, within=SECONDS, every=0.1)
-
-
 @pytest.mark.timeout(1500)
-async def test_each_message_is_archived_once_whatever_is_killed(spark, pods, s3_server, bucket, tmp_path):
-    cluster, mirror = LocalCluster(tmp_path), pods.mirrors()[0]
-    job = ["archive", "--store", mirror.address, "--queue", "orders", "--max-rows-per-batch", str(BATCH), "--output"]
-    unshared = cluster.disk / "archive"
-    runs = [json.dumps([*job, output]) for output in (str(unshared), bucket)]
-    command = [sys.executable, "-m", "support.programs.sparkjobs", cluster.master, json.dumps(cluster.conf), *runs]
-    environment = {**os.environ, **cluster.environment, "PYTHONPATH": str(CHECKOUT / "tests")}
-    driver = Running(command, tmp_path / "driver.log", environment)
-    try:
-        # A local path is another disk on each executor.
-        await eventually(lambda: '"job"' in driver.log.read_text() or not driver.running, within=SECONDS, every=0.5)
-        assert "mount the same volume" in driver.log.read_text(), driver.tail()
+async def test_each_message_is_archived_once_whatever_is_killed_in_a_cluster(pods, bucket, start, tmp_path):
+    async def has_at_most(count):
+        with suppress(ServiceError):
+            async with mirror.client() as client:
+                return (await client.queue("orders")).status.ready <= count
 
-        await in_next_batch(mirror, s3_server, bucket, lambda: driver.running)
-        executors = executors_of(driver.process.pid)
-        assert len(executors) == 2
-        kill_tree(executors[0].pid)
+    async def publish_and_wait():
+        """Return when the job is between the first and the last batch of new messages, or beyond."""
+        published.extend(bodies := numbered(len(published) + 2 * BATCH, len(published)))
+        async with pods.primary.client() as client, client.publisher() as publisher:
+            await publisher.send([make_message("orders", body) for body in bodies])
+        await while_running(driver, lambda: has_at_most(BATCH))
 
-        await in_next_batch(mirror, s3_server, bucket, lambda: driver.running)
-        primary = pods.holder
-        await pods.primary.kill()
-        await pods.led_by_another(primary)
+    cluster, mirror, published = LocalCluster(tmp_path), pods.mirrors()[0], numbered(1)
+    async with pods.primary.client() as client, client.publisher() as publisher:
+        await publisher.send([make_message("orders", published[0])])
+    job = ["--store", mirror.address, "--queue", "orders", "--max-rows-per-batch", str(BATCH), "--output"]
+    outputs = [str(cluster.disk / "archive")], [bucket, "--format", "delta", "--interval", "1s"]
+    runs = [json.dumps(["archive", *job, *output]) for output in outputs]
+    driver = start("sparkjobs", cluster.master, json.dumps(cluster.conf), *runs, **cluster.environment)
 
-        await in_next_batch(mirror, s3_server, bucket, lambda: driver.running)
-    finally:
-        kill_tree(driver.process.pid)
-        driver.wait()
+    # A local path is another disk on each executor.
+    await while_running(driver, lambda: '"job"' in driver.log.read_text())
+    assert "mount the same volume" in driver.log.read_text(), driver.tail()
 
-    def rerun():
-        # As if the lease of the last run had expired.
-        s3_server.files.delete_dir_contents(f"{bucket[6:]}/_forebay/orders/_lock", missing_dir_ok=True)
-        return asyncio.create_task(asyncio.to_thread(run_job, spark, *job, bucket))
+    await publish_and_wait()
+    executors = executors_of(driver.process.pid)
+    assert len(executors) == 2
+    kill_tree(executors[0].pid)
 
-    interrupted = rerun()
-    await in_next_batch(mirror, s3_server, bucket, lambda: not interrupted.done())
-    s3_server.kill()
-    await asyncio.to_thread(s3_server.start)
-    await interrupted  # it may or may not outlast the outage
+    await publish_and_wait()
+    primary = pods.holder
+    await pods.primary.kill()
+    await pods.led_by_another(primary)
 
-    assert not (await rerun()).failures
-    table = ds.dataset(bucket.removeprefix("s3a://"), filesystem=s3_server.files, partitioning="hive").to_table()
-    assert sorted(table["body"].to_pylist()) == numbered(MESSAGES)
-    assert await depth(mirror) == 0
-    assert sum(key.endswith(".parquet") for key in s3_server.keys(bucket)) == len(table["date"].unique())
+    await publish_and_wait()
+    kill_tree(driver.process.pid)
+
+    assert not (await asyncio.to_thread(run_archive, *job, bucket)).failures
+    assert committed_bodies(bucket) == published
+    assert await has_at_most(0)
 
 
-def test_a_wrong_credential_fails_before_the_queue_is_claimed(spark, store, bucket, monkeypatch):
+@pytest.mark.parametrize("kind", ["parquet", "delta"])
+def test_a_wrong_credential_fails_before_the_queue_is_claimed(store, bucket, monkeypatch, kind):
     queue = store.new_queue()
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
     with pytest.raises(StorageError, match="AWS_SECRET_ACCESS_KEY"):
-        run_job(spark, "archive", "--store", store.server.address, "--queue", queue, "--output", bucket)
+        run_archive("--store", store.server.address, "--queue", queue, "--output", bucket, "--format", kind)
     assert store.status(queue).claimed_by == ""

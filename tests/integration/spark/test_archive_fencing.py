@@ -109,6 +109,19 @@ def test_a_run_that_was_overtaken_while_its_tasks_ran_commits_nothing(store, tmp
     assert (committed_bodies(tmp_path), store.bodies(queue)) == (numbered(6), [])
 
 
+def test_a_run_whose_batch_was_archived_by_another_reports_that_and_no_loss(store, tmp_path):
+    def run_late(tasks):
+        archive()
+        return run_here(tasks)
+
+    queue = store.new_queue()
+    archive = partial(run_archive, "--store", store.server.address, "--queue", queue, "--output", tmp_path)
+    store.publish(queue, numbered(2))
+    (failure,) = archive("--format", "delta", run_tasks=run_late).failures
+    assert "another run is archiving this queue" in failure
+    assert store.status(queue).claimed_by
+
+
 def test_jobs_that_create_and_fill_one_table_at_the_same_time_all_succeed(store, tmp_path):
     queues, start = [store.new_queue() for _ in range(3)], threading.Barrier(3)
     for index, queue in enumerate(queues):

@@ -18,6 +18,7 @@ import pytest
 from deltalake import write_deltalake
 
 from forebay_spark.archive import conversion, rounds
+from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.errors import OptionError
 from forebay_spark.jobs import archive as job
@@ -149,6 +150,41 @@ def test_a_path_that_deltalake_cannot_read_back_is_refused_before_a_conversion(a
     with pytest.raises(OptionError, match="cannot contain '%'"):
         run_job(None, "convert-archive", "--output", output)
     assert not archive("--format", "parquet", "--output", output).failures
+
+
+def test_a_table_that_has_lost_its_log_is_not_taken_for_a_parquet_archive(store, queue, archive, lake):
+    store.publish(queue, numbered(1))
+    archive()
+    shutil.rmtree(lake / "_delta_log")
+    with pytest.raises(ArchiveError, match="_delta_log from a backup"):
+        run_job(None, "convert-archive", "--output", lake)
+    assert "_delta_log from a backup" in archive("--format", "parquet").failures[0]
+
+
+def test_a_running_job_removes_nothing_once_its_tables_log_is_deleted(store, queue, archive, lake):
+    def delete_log(tasks):
+        for file in (lake / "_delta_log").iterdir():
+            file.unlink()
+        return run_here(tasks)
+
+    store.publish(queue, numbered(2))
+    assert archive(run_tasks=delete_log).failures
+    assert store.bodies(queue) == numbered(2)
+
+
+def test_a_table_is_continued_from_a_checkpoint_after_another_program_has_changed_it(store, queue, archive, lake):
+    store.publish(queue, numbered(3))
+    with patch("forebay_spark.connector.cursor.QueueCursor.commit", return_value=0):  # killed before the removal
+        archive()
+    table = delta_table(lake)
+    table.delete("position = 0")
+    table.create_checkpoint()
+    for file in sorted((lake / "_delta_log").glob("*.json"))[:-1]:
+        file.unlink()
+    store.publish(queue, numbered(4, 3))
+
+    assert not archive().failures
+    assert table_rows(lake, "body") == [(body,) for body in numbered(4, 1)]
 
 
 def test_another_programs_table_is_refused(archive, tmp_path):
