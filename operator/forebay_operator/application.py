@@ -20,7 +20,7 @@ from forebay_operator.health import HealthServer, Heartbeat
 from forebay_operator.kube import Kind, KubeClient, connect
 from forebay_operator.kube.kinds import RESOURCES
 from forebay_operator.leadership import leadership
-from forebay_operator.metrics import Metrics, NamespaceCollector, QueueCollector, RunCollector
+from forebay_operator.metrics import ArchiveCollector, Metrics, NamespaceCollector, QueueCollector, RunCollector
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import WorkQueue
 from forebay_operator.reconcile import Reconciler, make_context
@@ -49,6 +49,7 @@ class Application:
         context = make_context(kube, pods, settings, namespace, self._workers.put, lambda: datetime.now(UTC))
         self._reconciler = Reconciler(context)
         self.registry.register(RunCollector(self._reconciler.compactions.counts))
+        self.registry.register(ArchiveCollector(self._reconciler.compactions.archives))
         self.registry.register(NamespaceCollector(self._reconciler.namespaces))
 
     async def run(self) -> None:

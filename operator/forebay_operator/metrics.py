@@ -1,11 +1,13 @@
 """The operator's Prometheus metrics."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 from prometheus_client import CollectorRegistry, Counter, Histogram
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from forebay.api.archive_job import archive_metrics
+from forebay.api.v1alpha1.status import ArchiveProgress
 from forebay_operator.compactions import RunCounts, State
 from forebay_operator.kube import KubeClient
 from forebay_operator.namespaces import NamespaceAccess
@@ -110,3 +112,15 @@ class RunCollector(Collector):
                 success.add_metric((name,), counts.last_success.timestamp())
         yield runs
         yield success
+
+
+class ArchiveCollector(Collector):
+    """Collects the progress of continuous archives."""
+
+    def __init__(self, archives: Callable[[], Mapping[Key, ArchiveProgress]]) -> None:
+        self._archives = archives
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the current values."""
+        archives = {(f"{key.namespace}/{key.name}",): progress for key, progress in self._archives().items()}
+        return archive_metrics("forebay_operator_archive", ("compaction",), archives)

@@ -472,11 +472,32 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A run of Compaction {{ $labels.compaction }} failed after all retries."
+          summary: "A run of Compaction {{ $labels.compaction }} failed."
           runbook: >-
             No data is lost: whatever the run did not process is unchanged. `kubectl describe compaction` shows the
             cause under Degraded, and status.lastRun.failures lists the unprocessed items. The driver's log has the
             details.
+      - alert: ForebayArchiveStalled
+        expr: >-
+          forebay_operator_archive_lag_messages > 0
+          unless time() - forebay_operator_archive_last_commit_timestamp_seconds < 900
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Compaction {{ $labels.compaction }} commits nothing of {{ $labels.store }}/{{ $labels.queue }}, where {{ $value }} messages wait."
+          runbook: >-
+            The messages stay in the queue, up to its limits. `kubectl describe compaction` shows the cause under Ready
+            or Degraded, and status.archive has each queue's last error. The driver's log has the details.
+      - alert: ForebayArchiveBodyErrors
+        expr: increase(forebay_operator_archive_body_errors_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Compaction {{ $labels.compaction }} archived bodies that do not fit its schema."
+          runbook: >-
+            The rows are in the table with their raw bodies, and the column body_error has the reason. Correct the
+            publisher, or add a column to spec.archive.bodySchema.
       - alert: ForebayOperatorBehind
         expr: max by (namespace, kind) (forebay_operator_queue_age_seconds) > 120
         for: 10m

@@ -31,7 +31,7 @@ def min_overhead(spec: CompactionSpec) -> int | None:
 def uses_s3(spec: CompactionSpec) -> bool:
     """Return whether the job reads or writes a bucket."""
     has_location = spec.job not in (Job.COMPACT_SPILL, Job.VERIFY_MESSAGES)
-    return has_location and _location(spec)[1].startswith("s3a:")
+    return has_location and _location(spec)[1].startswith(("s3:", "s3a:"))
 
 
 def mounts_outfeed(spec: CompactionSpec) -> bool:
@@ -60,8 +60,8 @@ def location_problem(spec: CompactionSpec) -> str:
         return ""
     mounts = [volume for volume in spec.volumes if path.is_relative_to(volume.path)]
     if not mounts:
-        return f"{field} {uri} is not on a volume: specify an s3a:// URI, or mount a claim there with spec.volumes"
-    if spec.job is Job.ARCHIVE and max(mounts, key=lambda volume: len(volume.path)).read_only:
+        return f"{field} {uri} is not on a volume: specify an s3:// URI, or mount a claim there with spec.volumes"
+    if spec.job in (Job.ARCHIVE, Job.CONVERT_ARCHIVE) and max(mounts, key=lambda volume: len(volume.path)).read_only:
         return f"{field} {uri} is on a read-only volume: remove readOnly from its entry in spec.volumes"
     return ""
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from forebay.api.v1alpha1 import CompactionSpec, Concurrency
+from forebay_operator.compactions.continuous import restart_time
 from forebay_operator.compactions.run import Run, State, Trigger, newest_first
 from forebay_operator.compactions.schedule import Schedule
 
@@ -57,6 +58,8 @@ class Decision:
 
 def decide(inputs: PlanInput, now: datetime) -> Decision:
     """Return the actions that are due now."""
+    if inputs.spec.is_continuous or any(run.trigger is Trigger.CONTINUOUS for run in inputs.active):
+        return _decide_continuous(inputs, now)
     late = [run for run in inputs.active if is_overdue(inputs.spec, run, now)]
     if late:
         message = f"did not finish within {inputs.spec.deadline}; raise spec.deadline or check the driver's log"
@@ -69,6 +72,17 @@ def decide(inputs: PlanInput, now: datetime) -> Decision:
     if not inputs.active and not inputs.lingering:
         return Decision(until, start=pending)
     return _resolve_overlap(inputs, trigger, until)
+
+
+def _decide_continuous(inputs: PlanInput, now: datetime) -> Decision:
+    """Keep one run of the current spec active. It starts only once the driver of the previous one is gone."""
+    if outdated := [run for run in inputs.active if run.generation != inputs.generation]:
+        message = "stopped by spec.suspend" if inputs.spec.suspend else "stopped because the spec changed"
+        return Decision(inputs.until, ends=tuple((run, State.CANCELLED, message) for run in outdated))
+    is_due = (restart_time(inputs.runs, inputs.generation) or now) <= now
+    if inputs.spec.suspend or inputs.active or inputs.lingering or not is_due:
+        return Decision(inputs.until)
+    return Decision(inputs.until, start=(Trigger.CONTINUOUS, now))
 
 
 def _resolve_overlap(inputs: PlanInput, trigger: Trigger, until: datetime) -> Decision:

@@ -20,6 +20,8 @@ class Trigger(StrEnum):
     THRESHOLD = "Threshold"
     CHANGE = "Change"
     """A change to a spec that has neither a schedule nor a threshold."""
+    CONTINUOUS = "Continuous"
+    """The start or restart of a continuous archive."""
 
 
 class State(StrEnum):

@@ -5,8 +5,10 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from forebay.api.v1alpha1 import CompactionSpec
+from forebay.api.v1alpha1.status import ArchiveProgress
 from forebay_operator.body import Body
-from forebay_operator.compactions import Run, Schedule, State, newest_first
+from forebay_operator.compactions import Run, Schedule, State, Trigger, newest_first
+from forebay_operator.compactions.continuous import REPORT_TIMEOUT, DriverReport, restart_time
 from forebay_operator.compactions.planning import PICKUP_TIMEOUT, is_not_picked_up
 from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN, ConditionState, ResourceIssue, build_status
@@ -27,6 +29,10 @@ class CompactionProgress:
     """Scheduled times up to this one have been handled."""
     pod_issue: ResourceIssue | None = None
     """The problem that keeps a pod of the active run from starting."""
+    archive: ArchiveProgress | None = None
+    """None unless it is a continuous archive."""
+    report: DriverReport | None = None
+    """What the running driver of a continuous archive last reported."""
 
 
 def compaction_status(
@@ -43,7 +49,16 @@ def compaction_status(
         "Progressing": compaction_progressing(runs[0] if runs else None),
         "Degraded": compaction_degraded(runs, compaction["metadata"]["namespace"], progress.pod_issue, now),
     }
+    restart = None
+    if spec and spec.is_continuous and not spec.suspend:
+        restart = restart_time(runs, compaction["metadata"]["generation"])
+    if progress.report:
+        states |= _running_archive(progress.report, now)
     status = build_status(compaction, states, now)
+    if restart:
+        status["nextRun"] = format_time(restart)
+    if progress.archive:
+        status["archive"] = progress.archive.given()
     if runs:
         status["lastRun"] = runs[0].status()
     if earlier := runs[1 : MAX_EARLIER_RUNS + 1]:
@@ -66,6 +81,8 @@ def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -
         return ConditionState(FALSE, reason, message)
     if spec.suspend:
         return ConditionState(TRUE, "Suspended", "no runs are started; set spec.suspend to false to resume")
+    if spec.is_continuous:
+        return ConditionState(TRUE, "Continuous", "one job runs continuously, and is restarted if it ends")
     if spec.schedule:
         return ConditionState(TRUE, "Scheduled", "runs start on schedule")
     if spec.threshold:
@@ -96,15 +113,34 @@ def compaction_degraded(
     active = next((run for run in runs if not run.state.is_final), None)
     if active and (problem := _stuck(active, namespace, pod_issue, now)):
         return ConditionState(TRUE, problem.reason, problem.message)
-    # Cancelled runs are ignored: they were deleted on purpose.
-    ended = next((run for run in runs if run.state.is_failure or run.state is State.SUCCEEDED), None)
-    if ended is None or ended.state is State.SUCCEEDED:
+    # Cancelled runs are ignored: they were deleted on purpose. But that is how a healthy continuous run ends.
+    ended = next((run for run in runs if _has_result(run)), None)
+    if ended is None or not ended.state.is_failure:
         return ConditionState(FALSE, "AsExpected", "no run has failed since the last successful run")
     if ended.state is State.OVERDUE:
         return ConditionState(TRUE, "DeadlineExceeded", f"{ended.name} {ended.message}")
-    return ConditionState(
-        TRUE, "RunFailed", f"{ended.name} failed after all retries: {ended.message or 'no cause given'}"
-    )
+    failed = "failed" if ended.trigger is Trigger.CONTINUOUS else "failed after all retries"
+    return ConditionState(TRUE, "RunFailed", f"{ended.name} {failed}: {ended.message or 'no cause given'}")
+
+
+def _running_archive(report: DriverReport, now: datetime) -> dict[str, ConditionState]:
+    """Return the conditions that a running driver determines. Until its first round, an earlier failure stands."""
+    if now >= report.answered + REPORT_TIMEOUT:
+        message = f"the driver of {report.run} reports no status: {report.problem}; check its log and NetworkPolicies"
+        return {"Degraded": ConditionState(TRUE, "StatusUnavailable", message)}
+    if report.progress is None:
+        return {}
+    errors = [f"{each.store}/{each.queue}: {each.error}" for each in report.progress.queues if each.error]
+    errors += filter(None, [report.progress.error])
+    degraded = ConditionState(FALSE, "AsExpected", "all queues are being archived")
+    if errors:
+        more = f"; and {len(errors) - 1} more in status.archive" if errors[1:] else ""
+        degraded = ConditionState(TRUE, "ArchiveFailing", f"{errors[0]}{more}")
+    return {"Progressing": ConditionState(TRUE, "Archiving", f"{report.run} is archiving"), "Degraded": degraded}
+
+
+def _has_result(run: Run) -> bool:
+    return run.state.is_final and (run.state is not State.CANCELLED or run.trigger is Trigger.CONTINUOUS)
 
 
 def _stuck(run: Run, namespace: str, pod_issue: ResourceIssue | None, now: datetime) -> ResourceIssue | None:

@@ -8,6 +8,7 @@ SUMMARY_INTERVAL = timedelta(minutes=1)
 THROTTLED_FIELDS = frozenset(
     {
         "answers",
+        "archive",
         "backlog",
         "connections",
         "consumers",
@@ -55,4 +56,5 @@ def _merge_patch(old: Body, new: Body) -> Body:
 def _urgent_part(status: Body) -> Body:
     """Return the part of a status whose changes are never throttled."""
     conditions = [{**condition, "message": ""} for condition in status.get("conditions", [])]
-    return {name: value for name, value in status.items() if name not in THROTTLED_FIELDS} | {"conditions": conditions}
+    urgent = {name: value for name, value in status.items() if name not in THROTTLED_FIELDS}
+    return urgent | {"conditions": conditions, "hasCommitted": "lastCommit" in status.get("archive", {})}

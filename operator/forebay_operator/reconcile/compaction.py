@@ -1,14 +1,15 @@
 """Reconciles Compactions: starts runs when they are due, tracks them, and prunes old ones."""
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 import structlog
 
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Engine, Outfeed, Spill, Store, TargetKind
-from forebay.pb.store.v1.store_pb2 import QueueStatus
+from forebay.api.v1alpha1.status import ArchiveProgress
 from forebay_operator.body import Body, identity_of, is_terminating
 from forebay_operator.compactions import (
     Decision,
@@ -29,8 +30,9 @@ from forebay_operator.errors import ConflictError, MissingError, ReconcileError
 from forebay_operator.kube import KubeClient, kind_of
 from forebay_operator.kube.kinds import COMPACTION, OUTFEED, SPILL, STORE, STORE_QUEUE
 from forebay_operator.queue import Depth, Key
+from forebay_operator.reconcile.archive_monitor import ArchiveMonitor, ArchiveState, Driver, StoreQueues
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, check_ours, parse_resource, to_issue
-from forebay_operator.reconcile.compaction_access import check_queues, check_storage, ensure_access
+from forebay_operator.reconcile.compaction_access import check_queues, check_storage, ensure_access, ensure_certificate
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.run_objects import RunObjects, list_run_objects, recorded_runs
 from forebay_operator.reconcile.spill_purger import DETACHED_AT
@@ -40,8 +42,6 @@ from forebay_operator.workers import Outcome
 
 BacklogSize = Callable[[str, str], int]
 """Returns the bytes in the largest peer backlog on a Spill, given its namespace and name."""
-StoreQueues = Callable[[str, str], Sequence[QueueStatus]]
-"""Returns the latest status of a Store's queues, given its namespace and name."""
 TARGET_KINDS = {TargetKind.SPILL: SPILL, TargetKind.OUTFEED: OUTFEED, TargetKind.STORE: STORE}
 
 log = structlog.stdlib.get_logger(__name__)
@@ -54,6 +54,7 @@ class CompactionTarget:
     resource: Spill | Outfeed | Store
     services: Sequence[Mapping[str, str]] = ()
     """The services that use the target, if it is a Spill."""
+    additional_stores: Sequence[Store] = ()
 
 
 @dataclass
@@ -69,11 +70,16 @@ class ObservedCompaction:
     until: datetime | None = None
     pod_issue: ResourceIssue | None = None
     issue: ResourceIssue | None = None
+    driver: Driver | None = None
+    archive: ArchiveState | None = None
+    """None unless it is a continuous archive."""
 
     @property
     def progress(self) -> CompactionProgress:
         """The run information for the status."""
-        return CompactionProgress(self.runs, self.schedule, self.until, self.pod_issue)
+        archive = self.archive.progress if self.archive else None
+        report = self.archive.report if self.archive and self.driver else None
+        return CompactionProgress(self.runs, self.schedule, self.until, self.pod_issue, archive, report)
 
 
 class CompactionReconciler:
@@ -85,6 +91,15 @@ class CompactionReconciler:
         self._context = context
         self._size = size
         self._queues = queues
+        self.monitor = ArchiveMonitor(queues, context.now)
+
+    def archives(self) -> dict[Key, ArchiveProgress]:
+        """Return the progress of each continuous archive that is not suspended."""
+        return {
+            key: observed.archive.progress
+            for key, observed in self.states.items()
+            if observed.archive and observed.spec and not observed.spec.suspend
+        }
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
         """Reconcile one Compaction, which may have been deleted."""
@@ -95,7 +110,10 @@ class CompactionReconciler:
             self.states.pop(key, None)
             return await self._absent(key, body)
         self._context.known.add(key)
-        return await self._present(key, ObservedCompaction(body, runs=recorded_runs(body)), depth)
+        observed = ObservedCompaction(body, runs=recorded_runs(body))
+        if (previous := self.states.get(key)) and previous.compaction["metadata"]["uid"] == body["metadata"]["uid"]:
+            observed.archive = previous.archive
+        return await self._present(key, observed, depth)
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
         """Handle a deleted or paused Compaction. Kubernetes garbage-collects the runs of a deleted one."""
@@ -122,9 +140,7 @@ class CompactionReconciler:
         context = self._context
         check_allowed(observed.compaction, context.settings)
         compaction = parse_resource(observed.compaction, Compaction)
-        target, archive = compaction.spec.target_ref, compaction.spec.archive
-        queues = [Key(STORE_QUEUE.kind, key.namespace, name) for name in (archive.queues if archive else ())]
-        context.dependents.depend(key, [Key(target.kind.value, key.namespace, target.name), *queues])
+        context.dependents.depend(key, dependencies(compaction))
         objects = await list_run_objects(context.kube, observed.compaction)
         observed.runs = objects.runs(observed.runs, context.now())
         observed.lingering, observed.pod_issue = objects.lingering(observed.runs), objects.pod_issue(observed.runs)
@@ -132,6 +148,7 @@ class CompactionReconciler:
         observed.spec = compaction.spec
         decision = decide(self._plan_input(observed), context.now())
         await self._execute(observed, compaction, decision, objects, depth)
+        observed.driver = objects.running_driver(observed.runs)
         await self._write_status(observed)
         await self._prune(observed, objects)
 
@@ -153,19 +170,25 @@ class CompactionReconciler:
             await check_queues(self._context, compaction)
             await check_storage(self._context, compaction)
             if not isinstance(target.resource, Spill):
-                await ensure_access(self._context, compaction, target.resource)
+                await ensure_access(self._context, compaction, [target.resource, *target.additional_stores])
             if policy := spark_policy(compaction):
                 await self._context.objects.ensure(policy, depth)
             if decision.start:
                 observed.runs.append(await self._start(compaction, target, *decision.start))
         except ReconcileError as error:
             observed.issue = to_issue(error)
+            if compaction.spec.is_continuous and any(not run.state.is_final for run in observed.runs):
+                # The job keeps archiving its other queues, so its certificate must not expire.
+                with suppress(ReconcileError):
+                    names = compaction.spec.archived_queues
+                    stores = await find_stores(self._context.kube, compaction.metadata.namespace, names)
+                    await ensure_certificate(self._context, compaction, stores)
             return
         observed.until = decision.until
 
     async def _start(self, compaction: Compaction, target: CompactionTarget, trigger: Trigger, due: datetime) -> Run:
         """Create a run's object, or adopt the one that an interrupted reconcile created."""
-        run = SparkRun(compaction, target.resource, target.services, trigger, due)
+        run = SparkRun(compaction, target.resource, target.services, trigger, due, target.additional_stores)
         build = spark_application if compaction.spec.engine is Engine.SPARK_APPLICATION else spark_job
         body = build(run, self._context.settings)
         try:
@@ -214,16 +237,36 @@ class CompactionReconciler:
         """Return the bytes and the number of messages to compare with the threshold."""
         if spec.archive is None:
             return self._size(namespace, spec.target_ref.name), 0
-        queues = [queue for queue in self._queues(namespace, spec.target_ref.name) if queue.name in spec.archive.queues]
+        queues = [
+            queue
+            for store, names in spec.archived_queues.items()
+            for queue in self._queues(namespace, store)
+            if queue.name in names
+        ]
         return max((queue.ready_bytes for queue in queues), default=0), max((each.ready for each in queues), default=0)
 
     async def _write_status(self, observed: ObservedCompaction) -> None:
+        if observed.spec and observed.spec.is_continuous:
+            observed.archive = await self.monitor.poll(
+                observed.compaction, observed.spec, observed.driver, observed.archive
+            )
+        elif observed.spec:
+            observed.archive = None
         now = self._context.now()
         status = compaction_status(observed.compaction, observed.spec, observed.progress, now, observed.issue)
         before = recorded_runs(observed.compaction)
         await self._context.statuses.write(observed.compaction, status)
         # If the write failed, a later reconcile records and counts the run.
         self.counts[Key(*identity_of(observed.compaction))].note(before, recorded_runs(observed.compaction))
+
+
+def dependencies(compaction: Compaction) -> list[Key]:
+    """Return the target, and the Stores and queues to archive."""
+    namespace, target = compaction.metadata.namespace, compaction.spec.target_ref
+    keys = [Key(target.kind.value, namespace, target.name)]
+    for store, queues in compaction.spec.archived_queues.items():
+        keys += [Key(STORE.kind, namespace, store), *(Key(STORE_QUEUE.kind, namespace, name) for name in queues)]
+    return keys
 
 
 def schedule_in(
@@ -265,11 +308,22 @@ async def find_target(kube: KubeClient, compaction: Compaction) -> CompactionTar
     if kind is OUTFEED:
         return CompactionTarget(parse_resource(body, Outfeed))
     if kind is STORE:
-        return CompactionTarget(parse_resource(body, Store))
+        others = list(compaction.spec.archived_queues)[1:]
+        stores = await find_stores(kube, namespace, others)
+        if absent := set(others) - {store.metadata.name for store in stores}:
+            remedy = "create it, or correct spec.archive.additionalStores"
+            raise MissingError("TargetMissing", f"Store {min(absent)} does not exist; {remedy}")
+        return CompactionTarget(parse_resource(body, Store), additional_stores=stores)
     services = [each for each in body.get("status", {}).get("services", []) if DETACHED_AT not in each]
     if not services:
         raise ReconcileError("TargetUnused", f"no service uses the Spill {wanted.name} yet; runs start when one does")
     return CompactionTarget(parse_resource(body, Spill), services)
+
+
+async def find_stores(kube: KubeClient, namespace: str, names: Iterable[str]) -> list[Store]:
+    """Return those of the named Stores that exist."""
+    bodies = [await kube.find(STORE, namespace, name) for name in names]
+    return [parse_resource(body, Store) for body in bodies if body]
 
 
 def check_engine(compaction: Compaction, settings: Settings, *, has_spark_operator: bool) -> None:

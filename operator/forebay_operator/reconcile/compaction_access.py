@@ -1,5 +1,7 @@
 """Checks that a Compaction's job can use its storage and call its target, and issues its client certificate."""
 
+from collections.abc import Sequence
+
 from forebay.api.v1alpha1 import Compaction, Outfeed, Store
 from forebay_operator.body import name_of, referenced_name
 from forebay_operator.compactions.needs import called_methods, location_problem, uses_s3
@@ -23,7 +25,7 @@ async def check_storage(context: ReconcileContext, compaction: Compaction) -> No
     needs_keys = uses_s3(spec) and not any(key.endswith(".aws.credentials.provider") for key in spec.spark_conf)
     if spec.object_storage is None:
         if needs_keys:
-            raise ReconcileError("Invalid", "an s3a:// URI needs credentials: name a Secret in spec.objectStorage")
+            raise ReconcileError("Invalid", "an S3 URI needs credentials: name a Secret in spec.objectStorage")
         return
     where = f"Secret {spec.object_storage.secret_ref.name} (spec.objectStorage.secretRef)"
     found = await context.secrets.find(compaction.metadata.namespace, spec.object_storage.secret_ref.name)
@@ -37,23 +39,33 @@ async def check_queues(context: ReconcileContext, compaction: Compaction) -> Non
     """Raise `MissingError` if a queue to archive does not exist, which a threshold would never reveal."""
     if compaction.spec.archive is None:
         return
-    store = compaction.spec.target_ref.name
     queues = await context.kube.list_all(STORE_QUEUE, compaction.metadata.namespace)
-    names = {name_of(queue) for queue in queues if referenced_name(queue, "storeRef") == store}
-    if absent := [queue for queue in compaction.spec.archive.queues if queue not in names]:
-        raise MissingError(
-            "TargetMissing", f"Store {store} has no StoreQueue {absent[0]}; create it, or correct spec.archive.queues"
-        )
+    existing = {(referenced_name(queue, "storeRef"), name_of(queue)) for queue in queues}
+    for store, names in compaction.spec.archived_queues.items():
+        field = "queues" if store == compaction.spec.target_ref.name else "additionalStores"
+        if absent := [name for name in names if (store, name) not in existing]:
+            remedy = f"create it, or correct spec.archive.{field}"
+            raise MissingError("TargetMissing", f"Store {store} has no StoreQueue {absent[0]}; {remedy}")
 
 
-async def ensure_access(context: ReconcileContext, compaction: Compaction, target: Outfeed | Store) -> None:
-    """Issue or renew the client certificate of a job that calls its target.
+async def ensure_access(context: ReconcileContext, compaction: Compaction, targets: Sequence[Outfeed | Store]) -> None:
+    """Issue or renew the client certificate of a job that calls its targets. A running job picks up the new one.
 
-    Raises `ReconcileError` if the target's `spec.access` denies the calls. The operator never adds a rule itself.
+    Raises `ReconcileError` if a target's `spec.access` denies the calls. The operator never adds a rule itself.
     """
     if not (methods := called_methods(compaction.spec)):
         return
     names = CompactionNames.of(compaction)
     principals = compaction_names(names.name, names.namespace)
-    check_granted(target, principals, methods, "the job")
-    await ensure_client_certificate(context, compaction, ROLE, names.tls, principals, [target])
+    for target in targets:
+        check_granted(target, principals, methods, "the job")
+    await ensure_certificate(context, compaction, targets)
+
+
+async def ensure_certificate(
+    context: ReconcileContext, compaction: Compaction, targets: Sequence[Outfeed | Store]
+) -> None:
+    """Issue or renew the client certificate of a job."""
+    names = CompactionNames.of(compaction)
+    principals = compaction_names(names.name, names.namespace)
+    await ensure_client_certificate(context, compaction, ROLE, names.tls, principals, targets)

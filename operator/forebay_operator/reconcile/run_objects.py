@@ -10,6 +10,7 @@ from forebay_operator.conditions import ResourceIssue, diagnose_pod
 from forebay_operator.errors import NotFoundError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import JOB, POD, SPARK_APPLICATION
+from forebay_operator.reconcile.archive_monitor import Driver
 from forebay_operator.resources.labels import UID
 from forebay_operator.resources.sparkpods import COMPONENT, DRIVER
 from forebay_operator.resources.sparkrun import RUN
@@ -50,6 +51,15 @@ class RunObjects:
         active = {run.name for run in runs if not run.state.is_final}
         waiting = (pod for pod in self.pods if pod_phase(pod) == "Pending" and run_name(pod) in active)
         return next(filter(None, map(diagnose_pod, waiting)), None)
+
+    def running_driver(self, runs: Sequence[Run]) -> Driver | None:
+        """Return the newest running driver of an active run, if any."""
+        active = {run.name for run in runs if not run.state.is_final}
+        for pod in reversed(self.pods):
+            is_running = is_driver(pod) and run_name(pod) in active and pod_phase(pod) == "Running"
+            if is_running and (ip := pod["status"].get("podIP")):
+                return Driver(run_name(pod), ip)
+        return None
 
     def to_delete(self, known: Sequence[Run], prunable: Sequence[Run]) -> list[Body]:
         """Return the objects of prunable runs and of runs that the operator ended."""

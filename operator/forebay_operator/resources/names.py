@@ -114,3 +114,7 @@ class CompactionNames(Names):
     def run(self, generation: int, due: datetime) -> str:
         """Return a run's name: an RFC 1035 label, as the Spark operator requires, made unique by the UTC minute."""
         return f"{self.name}-{generation}-{due.astimezone(UTC):%Y%m%d%H%M}"
+
+    def continuous_run(self, generation: int, due: datetime) -> str:
+        """Return a name of the same length that is unique by the second, since a restart can follow within a minute."""
+        return f"{self.name}-{generation}-{due.astimezone(UTC):%y%m%d%H%M%S}"

@@ -1,6 +1,6 @@
 """Builds a Compaction run as a SparkApplication for the Kubeflow Spark operator."""
 
-from forebay.api.v1alpha1 import SparkDriver, SparkExecutor
+from forebay.api.v1alpha1 import CompactionSpec, SparkDriver, SparkExecutor
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import min_overhead
 from forebay_operator.resources.body import non_empty
@@ -45,13 +45,7 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "mainApplicationFile": MAIN_FILE,
         "arguments": run.arguments,
         "sparkConf": run.configuration(CONFIGURATION | memory),
-        "restartPolicy": {
-            "type": "OnFailure",
-            "onFailureRetries": spec.retries,
-            "onFailureRetryInterval": RETRY_SECONDS,
-            "onSubmissionFailureRetries": SUBMISSION_RETRIES,
-            "onSubmissionFailureRetryInterval": SUBMISSION_RETRY_SECONDS,
-        },
+        "restartPolicy": _restart_policy(spec),
         "timeToLiveSeconds": int(spec.history.keep.total_seconds()),
         "driver": {
             **_size(spec.driver),
@@ -66,6 +60,19 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         },
     }
     return run_object(run, API_VERSION, KIND, body)
+
+
+def _restart_policy(spec: CompactionSpec) -> Body:
+    if spec.is_continuous:
+        # Forebay's operator restarts it. With `Always`, the Spark operator's delays would grow without limit.
+        return {"type": "Never"}
+    return {
+        "type": "OnFailure",
+        "onFailureRetries": spec.retries,
+        "onFailureRetryInterval": RETRY_SECONDS,
+        "onSubmissionFailureRetries": SUBMISSION_RETRIES,
+        "onSubmissionFailureRetryInterval": SUBMISSION_RETRY_SECONDS,
+    }
 
 
 def _size(part: SparkDriver | SparkExecutor) -> Body:

@@ -28,9 +28,10 @@ def spark_job(run: SparkRun, settings: Settings) -> Body:
         "automountServiceAccountToken": False,
         **non_empty(imagePullSecrets=[{"name": name} for name in pull.pull_secrets] if pull else []),
     }
+    limits = {"backoffLimit": spec.retries, "activeDeadlineSeconds": int(spec.deadline.total_seconds())}
     body = {
-        "backoffLimit": spec.retries,
-        "activeDeadlineSeconds": int(spec.deadline.total_seconds()),
+        # The operator restarts a continuous run, because a Job counts its failures over its whole lifetime.
+        **({"backoffLimit": 0} if spec.is_continuous else limits),
         "ttlSecondsAfterFinished": int(spec.history.keep.total_seconds()),
         "podFailurePolicy": {"rules": [ignore_disruptions()]},
         "template": pod_template(run, DRIVER, settings, container, **more),

@@ -7,11 +7,12 @@ from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
+from forebay_operator.compactions.continuous import STATUS_PORT
 from forebay_operator.compactions.needs import SCRATCH, called_methods, mounts_outfeed
 from forebay_operator.resources.body import non_empty
 from forebay_operator.resources.labels import labels, selector
 from forebay_operator.resources.names import CompactionNames, ServiceNames
-from forebay_operator.resources.network import network_policy
+from forebay_operator.resources.network import ANY_POD, ingress_rule, network_policy
 from forebay_operator.resources.podspec import (
     CONTAINER_SECURITY,
     USER,
@@ -84,7 +85,11 @@ def spark_policy(compaction: Compaction) -> Body | None:
     if not (called_methods(compaction.spec) or compaction.spec.object_storage):
         return None
     own_pods = {"podSelector": {"matchLabels": selector(compaction, ROLE)}}
-    return network_policy(compaction, ROLE, CompactionNames.of(compaction).policy, [{"from": [own_pods]}])
+    ingress: list[Body] = [{"from": [own_pods]}]
+    if compaction.spec.is_continuous:
+        # For the operator, in whichever namespace it runs. The port is read-only, like the health port of a service.
+        ingress.append(ingress_rule(STATUS_PORT, ANY_POD))
+    return network_policy(compaction, ROLE, CompactionNames.of(compaction).policy, ingress)
 
 
 def run_secrets(run: SparkRun) -> Sequence[Volume]:

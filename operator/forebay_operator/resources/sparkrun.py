@@ -4,11 +4,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
+from forebay.api.archive_job import archive_arguments, store_arguments
 from forebay.api.quantities import format_duration, format_size
 from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill, Store
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay_operator.body import Body
 from forebay_operator.compactions import Trigger
+from forebay_operator.compactions.continuous import STATUS_PORT
 from forebay_operator.compactions.needs import mounts_outfeed
 from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, format_time
 from forebay_operator.principals import server_name
@@ -39,11 +41,14 @@ class SparkRun:
     trigger: Trigger
     due: datetime
     """The scheduled time, or the current time for an unscheduled run."""
+    additional_stores: Sequence[Store] = ()
 
     @property
     def name(self) -> str:
-        """The object's name. Two runs of one generation in the same minute have the same name."""
-        return CompactionNames.of(self.compaction).run(self.compaction.metadata.generation, self.due)
+        """The object's name. Two finite runs of one generation in the same minute have the same name."""
+        names, generation = CompactionNames.of(self.compaction), self.compaction.metadata.generation
+        name = names.continuous_run if self.compaction.spec.is_continuous else names.run
+        return name(generation, self.due)
 
     @property
     def arguments(self) -> list[str]:
@@ -106,14 +111,17 @@ def _verify_arguments(run: SparkRun) -> Iterator[str]:
 
 
 def _archive_arguments(run: SparkRun) -> Iterator[str]:
-    archive = run.compaction.spec.archive
-    assert archive is not None  # noqa: S101 guaranteed by validation
-    yield from (*_connection(run, "--store"), "--output", run.compaction.spec.output)
-    yield from (f"--queue={queue}" for queue in archive.queues)
-    file_size = format_size(archive.file_size) if archive.file_size else None
-    yield from _optional({"--max-rows-per-batch": archive.max_rows_per_batch, "--file-size": file_size})
-    if archive.allow_data_loss:
-        yield "--allow-data-loss"
+    spec = run.compaction.spec
+    assert isinstance(run.target, Store)  # noqa: S101 guaranteed by validation
+    addresses = {store.metadata.name: _address(store) for store in (run.target, *run.additional_stores)}
+    yield from (*store_arguments(spec, addresses), "--tls", TLS, "--output", spec.output)
+    yield from map(_escaped, archive_arguments(spec))
+    if spec.is_continuous:
+        yield f"--status=:{STATUS_PORT}"
+
+
+def _convert_arguments(run: SparkRun) -> Iterator[str]:
+    yield from ("--output", run.compaction.spec.output)
 
 
 def _replay_arguments(run: SparkRun) -> Iterator[str]:
@@ -126,18 +134,28 @@ def _replay_arguments(run: SparkRun) -> Iterator[str]:
     yield from _optional(
         {"--from": replay.from_time, "--until": replay.until_time, "--where": replay.where, "--address": replay.address}
     )
+    yield from _optional({"--rate": replay.rate})
 
 
 def _optional(options: Mapping[str, object]) -> Iterator[str]:
-    """Yield the options that have a value. Kubernetes would expand `$(NAME)` in them, so `$` is escaped."""
-    return (f"{option}={value}".replace("$", "$$") for option, value in options.items() if value is not None)
+    """Yield the options that have a value."""
+    return (_escaped(f"{option}={value}") for option, value in options.items() if value is not None)
+
+
+def _escaped(argument: str) -> str:
+    """Keep Kubernetes from expanding `$(NAME)` in an argument."""
+    return argument.replace("$", "$$")
 
 
 def _connection(run: SparkRun, option: str) -> tuple[str, ...]:
     """Return the arguments for calling the target through its Service."""
     assert not isinstance(run.target, Spill)  # noqa: S101 guaranteed by validation
-    names = ServiceNames.of(run.target)
-    return option, f"{server_name(names.main, names.namespace)}:{run.target.spec.listeners.grpc.port}", "--tls", TLS
+    return option, _address(run.target), "--tls", TLS
+
+
+def _address(service: Outfeed | Store) -> str:
+    names = ServiceNames.of(service)
+    return f"{server_name(names.main, names.namespace)}:{service.spec.listeners.grpc.port}"
 
 
 def _data(run: SparkRun) -> str:
@@ -153,4 +171,5 @@ _ARGUMENTS = {
     Job.VERIFY_MESSAGES: _verify_arguments,
     Job.ARCHIVE: _archive_arguments,
     Job.REPLAY: _replay_arguments,
+    Job.CONVERT_ARCHIVE: _convert_arguments,
 }

@@ -17,6 +17,7 @@ from forebay.announcer.servicemetrics import service_metrics as announcer_metric
 from forebay.announcer.tracker import Tracker
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import AnnouncerSpec
+from forebay.api.v1alpha1.status import ArchiveProgress, ArchiveQueueProgress
 from forebay.conduit.clients.attachments import Attachments
 from forebay.conduit.clients.sample_counters import SampleCounters as ConduitTally
 from forebay.conduit.core.authenticator import Authentication
@@ -48,7 +49,7 @@ from forebay.shovel.reporting import metrics as shovel_metrics
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.servicemetrics import service_metrics as store_metrics
 from forebay_operator.compactions import RunCounts
-from forebay_operator.metrics import Metrics, QueueCollector, RunCollector
+from forebay_operator.metrics import ArchiveCollector, Metrics, QueueCollector, RunCollector
 from forebay_operator.queue import Key, WorkQueue
 from support.common import manifests
 from support.common.fakeclock import FakeClock
@@ -150,6 +151,10 @@ def of_the_operator() -> Labels:
     registry.register(QueueCollector(queue, SimpleNamespace(requests={("get", "pods"): 1})))
     counts = RunCounts(last_success=datetime.now(UTC))
     registry.register(RunCollector({Key("Compaction", "news", "nightly"): counts}))
+    queue_progress = ArchiveQueueProgress(store="shop", queue="orders", lag=1, last_commit="2026-11-28T00:00:00Z")
+    registry.register(
+        ArchiveCollector(lambda: {Key("Compaction", "news", "lake"): ArchiveProgress.of([queue_progress])})
+    )
     return shown_by(registry)
 
 
