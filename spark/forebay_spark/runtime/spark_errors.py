@@ -1,11 +1,13 @@
 """Extract a one-line cause from Spark's exceptions."""
 
 import re
+from pathlib import Path
+from urllib.parse import unquote, urlsplit
 
 from py4j.protocol import Py4JJavaError  # type: ignore[import-untyped]
 from pyspark.errors import PySparkException
 
-from forebay_spark.errors import SHARING_REMEDY
+from forebay_spark.runtime.locations import missing_file_problem
 
 SPARK_FAILURES = (PySparkException, Py4JJavaError)
 """Exceptions raised on the driver when a task or Spark itself fails."""
@@ -14,14 +16,15 @@ _PYTHON_ERROR = re.compile(r"^(?:\w+\.)*(\w+Error: .*)$", re.MULTILINE)
 _JAVA_ERROR = re.compile(r"\AAn error occurred while calling .*\n: (.*)")
 """Matches the exception behind Py4J's first line, which names only the method."""
 _JAVA_CAUSE = re.compile(r"^Caused by: (.*)$", re.MULTILINE)
-_MISSING_FILE = re.compile(r"\[FAILED_READ_FILE\.FILE_NOT_EXIST\].*? (file:\S+)\.\s")
+_MISSING_FILE = re.compile(r"\[FAILED_READ_FILE\.FILE_NOT_EXIST\].*? ([a-z][a-z0-9]*:/\S+)\.\s")
 
 
 def root_cause(error: Exception) -> str:
     """Return the cause of a Spark exception without its stack traces."""
     text = str(error)
     if missing := _MISSING_FILE.search(text):
-        return f"an executor cannot find {missing[1]}: {SHARING_REMEDY}"
+        uri = urlsplit(missing[1])
+        return missing_file_problem(missing[1], on_driver=uri.scheme == "file" and Path(unquote(uri.path)).exists())
     if found := _PYTHON_ERROR.findall(text):
         return str(found[-1])
     java, causes = _JAVA_ERROR.search(text), _JAVA_CAUSE.findall(text)

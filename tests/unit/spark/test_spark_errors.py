@@ -29,3 +29,11 @@ MASTER = "org.apache.spark.SparkException: Could not parse Master URL: 'local[tw
 )
 def test_of_a_long_text_the_cause_is_told(text: str, problem: str) -> None:
     assert root_cause(PySparkException(text)) == problem
+
+
+def test_a_missing_file_means_a_missing_volume_only_if_the_driver_has_it(tmp_path) -> None:
+    file = tmp_path / "a part.parquet"
+    text = f"[FAILED_READ_FILE.FILE_NOT_EXIST] Encountered error while reading file {file.as_uri()}. File does not"
+    assert "was removed after it was listed" in root_cause(PySparkException(text))
+    file.touch()
+    assert "mount the same volume" in root_cause(PySparkException(text))
