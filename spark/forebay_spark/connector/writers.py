@@ -1,12 +1,10 @@
 """The batch writer and the streaming writer, which publish rows as messages."""
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
 from uuid import uuid4
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark import TaskContext
-from pyspark.sql import datasource
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 from pyspark.sql.types import StructType
 
@@ -14,12 +12,8 @@ from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.options import SourceOptions
 from forebay_spark.connector.publishing import BatchPublisher
 from forebay_spark.connector.rows import check_columns, encode_rows
+from forebay_spark.connector.versions import DataSourceStreamArrowWriter
 from forebay_spark.errors import OptionError
-
-if TYPE_CHECKING or hasattr(datasource, "DataSourceStreamArrowWriter"):
-    from pyspark.sql.datasource import DataSourceStreamArrowWriter
-else:  # Spark 4.0
-    DataSourceStreamArrowWriter = object
 
 
 class _Publisher:
@@ -64,8 +58,6 @@ class StreamWriter(_Publisher, DataSourceStreamArrowWriter):
     """Publishes the micro-batches of a streaming query."""
 
     def __init__(self, options: Mapping[str, str], schema: StructType) -> None:
-        if not hasattr(datasource, "DataSourceStreamArrowWriter"):
-            raise OptionError("writeStream needs Spark 4.1 or later: upgrade Spark, or write in foreachBatch")
         super().__init__(SourceOptions(options, "writeStream", ("address",)), schema)
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> WriterCommitMessage:

@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO
 
 from forebay_spark.errors import BusyError
 from forebay_spark.runtime.locations import Location
@@ -81,8 +81,10 @@ class LocalStorage(Storage):
         if version is None:
             self._move_if_absent(source, target)
             return
+        # NFS locks only a file that is open for writing, but the file may belong to an executor's user.
+        mode = "r+b" if os.access(target.path, os.W_OK) else "rb"
         try:
-            current = Path(target.path).open("r+b")  # noqa: SIM115 - closed below
+            current = open(target.path, mode)  # noqa: SIM115 - closed below
         except FileNotFoundError:
             raise ConflictError.at(target) from None
         with current:
@@ -150,11 +152,11 @@ def _hidden_file(beside: Location, data: bytes) -> Iterator[Location]:
         Path(fresh.path).unlink(missing_ok=True)
 
 
-def _version_of(file: BinaryIO) -> str:
+def _version_of(file: IO[bytes]) -> str:
     return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
 
 
-def _lock_briefly(file: BinaryIO, location: Location) -> None:
+def _lock_briefly(file: IO[bytes], location: Location) -> None:
     deadline = time.monotonic() + REPLACE_TIMEOUT
     while time.monotonic() < deadline:
         with suppress(BlockingIOError):

@@ -13,8 +13,11 @@ from forebay.runtime.certificates import CertificateDirectory
 from forebay.runtime.tls import server_credentials
 from forebay_spark.errors import JobError, StorageError
 from forebay_spark.outcomes.logs import ServedLog
+from forebay_spark.outcomes.parquet_store import OutcomeStore, StagedMerge
 from forebay_spark.runtime.endpoint import ServiceEndpoint
-from forebay_spark.storage.s3_client import S3Client
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import open_storage
+from forebay_spark.storage.s3_client import Response, S3Client
 from support.common.authority import Authority
 from support.common.ports import free_port
 from support.outfeed.server import OutfeedServer
@@ -93,6 +96,22 @@ def test_a_delayed_write_of_a_killed_run_cannot_undo_a_later_run(spark, s3_serve
     assert send(*delayed).status == 412
     [key] = s3_server.keys(bucket)
     assert len(read_table(f"{bucket.removeprefix('s3a://')}/{key}", filesystem=s3_server.files, partitioning=None)) == 2
+
+
+def test_a_server_without_conditional_writes_gets_a_warning_and_plain_writes(bucket, monkeypatch, capsys):
+    root, send = Location.parse(f"{bucket}/lake"), S3Client.send
+    storage, store = open_storage(None, root), OutcomeStore(None, root)
+
+    def refuse_conditions(client, request, action):
+        conditional = any(name.startswith("if-") for name in request.headers)
+        return Response(501, {}, b"") if conditional else send(client, request, action)
+
+    monkeypatch.setattr(S3Client, "send", refuse_conditions)
+    with store.locked() as check_lock:
+        storage.write(root / "staged", b"rows")
+        store.put(StagedMerge({root / "final": root / "staged"}, {root / "final": None}, 0, 0, 0), check_lock)
+    assert storage.read(root / "final") == b"rows"
+    assert "has no conditional writes" in capsys.readouterr().err
 
 
 async def test_only_closed_files_are_served_and_deleted_ones_are_skipped(outfeed, log):
