@@ -168,7 +168,7 @@ async def test_a_deep_queue_starts_an_archive_run_whose_certificate_the_store_ac
         assert set(await publish(channel.get(), "events", numbered(3))) == {OUTCOME_CONFIRMED}
     run = await run_of(site)
     options = build_parser(["archive"]).parse_args(run["spec"]["arguments"])
-    assert options.store == f"main-store.{site.namespace}.svc:7672"
+    assert options.store == [f"main-store.{site.namespace}.svc:7672"]
     assert (options.queue, str(options.output)) == (["events"], "/lake/events")
     assert (await last_run(site))["trigger"] == "Threshold"
     assert site.operator.faults() == []

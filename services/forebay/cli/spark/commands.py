@@ -1,5 +1,6 @@
 """`forebay spark`: run the Spark jobs locally or on a Spark cluster."""
 
+from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
 
@@ -34,6 +35,13 @@ StoreOption = Annotated[
 ]
 
 
+class ArchiveFormat(StrEnum):
+    """Format of an archive."""
+
+    DELTA = "delta"
+    PARQUET = "parquet"
+
+
 def _spark_options(cores: int | None, master: str, conf: list[str] | None) -> dict[str, object]:
     return {"--cores": cores, "--master": master, "--conf": conf}
 
@@ -51,16 +59,70 @@ def spark() -> None:
     Requires the spark extra and Java 17 or later. The extra bundles a Java runtime, which is used if none is installed.
     On Kubernetes, the same jobs run as Compaction resources.
 
-    A URI is a path, `file:///PATH` or `s3a://BUCKET/PATH`. For S3, run `install-s3` once, and set `AWS_ACCESS_KEY_ID`,
-    `AWS_SECRET_ACCESS_KEY`, and `AWS_ENDPOINT_URL` or `AWS_REGION`.
+    A URI is a path, `file:///PATH`, `s3://BUCKET/PATH` or `s3a://BUCKET/PATH`. For S3, run `install-s3` once, and set
+    `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, and `AWS_ENDPOINT_URL` or `AWS_REGION`.
     """
 
 
-@group.command(epilog="Example: `forebay spark archive --store 127.0.0.1:7672 --queue orders --output lake`")
+@group.command(
+    epilog="Example: `forebay spark archive --store 127.0.0.1:7672 --queue orders --output lake --format delta`"
+)
 def archive(
-    store: StoreOption,
-    queues: Annotated[list[str], typer.Option("--queue", metavar="NAME", help="A queue to archive. May be repeated.")],
+    stores: Annotated[
+        list[str],
+        typer.Option(
+            "--store",
+            metavar="ADDRESS",
+            help="The Store's host:port, as every machine reaches it. For several Stores, repeat it as NAME=host:port.",
+        ),
+    ],
+    queues: Annotated[
+        list[str],
+        typer.Option(
+            "--queue", metavar="NAME", help="A queue of every Store, or STORE/QUEUE for that of one. May be repeated."
+        ),
+    ],
     location: Annotated[str, typer.Option("--output", metavar="URI", help="The archive. It is created if missing.")],
+    archive_format: Annotated[
+        ArchiveFormat | None,
+        typer.Option("--format", help="Format of the archive. Default: that of the existing archive, or parquet."),
+    ] = None,
+    schema: Annotated[
+        str | None,
+        typer.Option(
+            "--schema",
+            metavar="COLUMNS",
+            help="Delta: typed columns to read from JSON bodies, e.g. 'order_id BIGINT, placed_at TIMESTAMP'.",
+        ),
+    ] = None,
+    event_time: Annotated[
+        str | None,
+        typer.Option(
+            "--event-time", metavar="COLUMN", help="Delta: the column to partition by. Default: the time of receipt."
+        ),
+    ] = None,
+    drop_bodies: Annotated[
+        bool,
+        typer.Option("--drop-bodies", help="Delta: omit the raw bodies that fit the schema. They cannot be replayed."),
+    ] = False,
+    retention: Annotated[
+        str | None,
+        typer.Option(
+            "--retention", metavar="DURATION", help="Delta: time to keep replaced files for readers. Default: 7d."
+        ),
+    ] = None,
+    interval: Annotated[
+        str | None,
+        typer.Option("--interval", metavar="DURATION", help="Keep running, and commit at this interval, e.g. 30s."),
+    ] = None,
+    status: Annotated[
+        str | None,
+        typer.Option(
+            "--status",
+            metavar="HOST:PORT",
+            help="Serve lag and last commit at /status and /metrics, without authentication.",
+        ),
+    ] = None,
     max_rows_per_batch: Annotated[
         int | None,
         typer.Option(
@@ -73,19 +135,44 @@ def archive(
     allow_data_loss: Annotated[
         bool, typer.Option("--allow-data-loss", help="Continue if messages were removed before they were archived.")
     ] = False,
-    tls: TlsOption = None,
+    tls: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--tls",
+            metavar="DIR",
+            help="Directory with tls.crt, tls.key and ca.crt, at the same path on every machine. NAME=DIR applies to "
+            "one Store. May be repeated.",
+        ),
+    ] = None,
     cores: CoresOption = None,
     master: MasterOption = "",
     conf: ConfOption = None,
     output: Annotated[Output, typer.Option("-o", help="Output format.")] = Output.TABLE,
 ) -> None:
-    """Move the messages of queues to date-partitioned Parquet exactly once, and merge small files.
+    """Move the messages of queues to a Delta Lake table or to Parquet exactly once, and merge small files.
 
     The queues stay reserved for the archive between runs, until `forebay store release`.
     """
-    options = {"--store": store, "--tls": tls, "--queue": queues, "--output": location, "--file-size": file_size}
+    table = {"--format": archive_format, "--schema": schema, "--event-time": event_time, "--retention": retention}
+    running = {"--drop-bodies": drop_bodies, "--interval": interval, "--status": status}
+    for option, value in {**table, **running, "--tls": "" if "" in (tls or ()) else None}.items():
+        if value == "":
+            raise InputError(f"{option} is empty", "Specify a value, or omit the option.")
+    options = {"--store": stores, "--tls": tls, "--queue": queues, "--output": location, "--file-size": file_size}
     batches = {"--max-rows-per-batch": max_rows_per_batch, "--allow-data-loss": allow_data_loss}
-    _run("archive", {**options, **batches, **_spark_options(cores, master, conf)}, output)
+    _run("archive", {**options, **table, **running, **batches, **_spark_options(cores, master, conf)}, output)
+
+
+@group.command("convert-archive", epilog="Example: `forebay spark convert-archive --output lake`")
+def convert_archive(
+    location: Annotated[str, typer.Option("--output", metavar="URI", help="The Parquet archive.")],
+    cores: CoresOption = None,
+    master: MasterOption = "",
+    conf: ConfOption = None,
+    output: Annotated[Output, typer.Option("-o", help="Output format.")] = Output.TABLE,
+) -> None:
+    """Convert a Parquet archive to a Delta Lake table in place. Later runs of `archive` continue that table."""
+    _run("convert-archive", {"--output": location, **_spark_options(cores, master, conf)}, output)
 
 
 @group.command(epilog="Example: `forebay spark replay --store 127.0.0.1:7672 --input lake --from 2026-03-01`")
@@ -112,6 +199,10 @@ def replay(
         str | None,
         typer.Option("--run-id", metavar="ID", help="Skip what an earlier run with this ID and selection published."),
     ] = None,
+    rate: Annotated[
+        float | None,
+        typer.Option("--rate", metavar="NUMBER", help="Maximum messages to publish per second. Default: no limit."),
+    ] = None,
     tls: TlsOption = None,
     cores: CoresOption = None,
     master: MasterOption = "",
@@ -123,7 +214,7 @@ def replay(
     selection = {"--queue": queues, "--from": since, "--until": until, "--where": where}
     if "" in (since, until, where, address, run_id, *(queues or ())):
         raise InputError("a filter, --address or --run-id is empty", "Specify a value, or omit the option.")
-    _run("replay", {**options, **selection, **_spark_options(cores, master, conf)}, output)
+    _run("replay", {**options, **selection, "--rate": rate, **_spark_options(cores, master, conf)}, output)
 
 
 @group.command(epilog="Example: `forebay spark compact -f demo --max-age 10d`")
@@ -238,7 +329,7 @@ def verify(
 
 @group.command("install-s3", epilog="Example: `forebay spark install-s3`")
 def install_s3() -> None:
-    """Download the Java libraries for s3a:// URIs from Maven Central into ~/.cache/forebay (690 MB)."""
+    """Download the Java libraries for S3 URIs from Maven Central into ~/.cache/forebay (690 MB)."""
     from forebay.cli.spark.launcher import install_s3_libraries
 
     raise typer.Exit(install_s3_libraries())

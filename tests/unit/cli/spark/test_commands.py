@@ -28,16 +28,37 @@ def test_archive(options_of):
         "archive --store s:1 --queue a --queue b --output s3a://lake/x --max-rows-per-batch 5 --file-size 1MB "
         "--allow-data-loss --tls /tls --master spark://m:7077 --conf spark.a=b=c -o json"
     )
-    assert (options.store, options.queue, str(options.output)) == ("s:1", ["a", "b"], "s3a://lake/x")
+    assert (options.store, options.queue, str(options.output)) == (["s:1"], ["a", "b"], "s3a://lake/x")
     assert (options.max_rows_per_batch, options.file_size, options.allow_data_loss) == (5, 10**6, True)
-    assert (str(options.tls), options.master, options.conf) == ("/tls", "spark://m:7077", [("spark.a", "b=c")])
+    assert (options.tls, options.master, options.conf) == (["/tls"], "spark://m:7077", [("spark.a", "b=c")])
+
+
+def test_archive_to_a_table_from_several_stores(options_of):
+    options = options_of(
+        "archive --store a=s:1 --store b=s:2 --tls b=/tls --queue a/x --queue y --output s3://lake/x --format delta "
+        "--schema 'id INT, at TIMESTAMP' --event-time at --drop-bodies --retention 2d --interval 30s --status :7690"
+    )
+    assert (options.store, options.tls, options.queue) == (["a=s:1", "b=s:2"], ["b=/tls"], ["a/x", "y"])
+    assert (options.format, len(options.schema), options.event_time, options.drop_bodies) == ("delta", 2, "at", True)
+    assert (options.retention.days, options.interval.seconds, options.status.port) == (2, 30, 7690)
+
+
+@pytest.mark.parametrize("option", ["--schema", "--event-time", "--interval", "--retention", "--tls"])
+def test_an_empty_archive_option_is_not_ignored(options_of, option):
+    with pytest.raises(InputError, match=f"{option} is empty"):
+        options_of(f"archive --store s:1 --queue a --output lake {option} ''")
+
+
+def test_convert_archive(options_of):
+    assert str(options_of("convert-archive --output /lake").output) == "/lake"
 
 
 def test_replay(options_of):
     options = options_of(
         "replay --store s:1 --input file:///lake --from 2026-03-01 --until 2026-03-02 --where=-priority<0 "
-        "--address again --run-id once"
+        "--address again --run-id once --rate 0.5"
     )
+    assert options.rate == 0.5
     assert (str(options.input), options.since.day, options.until.day) == ("/lake", 1, 2)
     assert (options.queue, options.where, options.address, options.run_id) == ([], "-priority<0", "again", "once")
 

@@ -66,7 +66,7 @@ async def test_archive_calls_the_store_with_a_certificate_of_its_own(world):
     archive = {"queues": ["orders"], "maxRowsPerBatch": 5, "fileSize": "64MiB", "allowDataLoss": True}
     run, options = await started(world, **{**ARCHIVE, "archive": archive})
     assert_runs_on_any_node_with_credentials(run)
-    assert (options.store, str(options.tls)) == (f"shop-store.{NAMESPACE}.svc:7672", "/etc/forebay/tls")
+    assert (options.store, options.tls) == ([f"shop-store.{NAMESPACE}.svc:7672"], ["/etc/forebay/tls"])
     assert (options.queue, str(options.output)) == (["orders"], "s3a://lake/shop")
     assert (options.max_rows_per_batch, options.file_size, options.allow_data_loss) == (5, 64 << 20, True)
     own, served = (world.kube.get(SECRET, name) for name in ("nightly-compaction-tls", "shop-store-tls"))
@@ -77,10 +77,31 @@ async def test_archive_calls_the_store_with_a_certificate_of_its_own(world):
     assert own["metadata"]["ownerReferences"][0]["kind"] == "Compaction"
 
 
+async def test_the_job_accepts_every_field_of_a_continuous_table(world):
+    archive = {
+        "queues": ["orders"],
+        "bodySchema": "id BIGINT,\n  at TIMESTAMP\n",
+        "eventTime": "at",
+        "dropBodies": True,
+    }
+    archive |= {"retention": "2d", "interval": "30s"}
+    run, options = await started(world, **{**ARCHIVE, "archive": archive, "output": "s3://lake/shop"})
+    assert_runs_on_any_node_with_credentials(run)
+    assert (options.format, len(options.schema), options.event_time, options.drop_bodies) == ("delta", 2, "at", True)
+    assert (options.retention.days, options.interval.seconds, options.status.port) == (2, 30, 7690)
+
+
+async def test_convert_archive_needs_only_the_output(world):
+    run, options = await started(world, job="convert-archive", output="/lake/a", volumes=LOCAL["volumes"], **ON_STORE)
+    assert str(options.output) == "/lake/a"
+    assert not any("secret" in volume for volume in run["driver"]["template"]["spec"]["volumes"])
+
+
 async def test_replay_passes_its_selection_as_text(world):
     replay = {"input": "s3a://lake/shop", "queues": ["orders"], "fromTime": "2026-11-28", "address": "again"}
     replay |= {"untilTime": "2026-11-29T01:00:00+01:00", "where": "-priority < 0 or address = '$(HOME)'"}
-    _, options = await started(world, job="replay", replay=replay, **ON_STORE, **S3)
+    _, options = await started(world, job="replay", replay={**replay, "rate": 500}, **ON_STORE, **S3)
+    assert options.rate == 500
     assert options.where == "-priority < 0 or address = '$$(HOME)'"
     assert (options.queue, options.address) == (["orders"], "again")
     assert (options.since.isoformat(), options.until.isoformat()) == (
