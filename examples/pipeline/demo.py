@@ -1,4 +1,4 @@
-"""Publish orders, archive them to Parquet, query the archive and reconcile the counts; then compact a backlog.
+"""Publish JSON orders, archive them to a typed table, query it and reconcile the counts; then compact a backlog.
 
 Usage: python demo.py. It runs the services of this directory in a temporary directory, and needs the spark extra.
 """
@@ -10,10 +10,13 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
 from email.utils import formatdate
 from pathlib import Path
 from typing import Any
 
+import pyarrow as pa
+from deltalake import DeltaTable, QueryBuilder
 from pyspark.sql import SparkSession
 from redis import Redis
 
@@ -27,10 +30,11 @@ STORE, OUTFEED = "127.0.0.1:7149", "127.0.0.1:7159"
 ORDERS, ARTICLES = 50_000, 20_000
 REGIONS = ("eu", "us", "asia")
 TIMEOUT = 120
+SCHEMA = "order_id BIGINT, region STRING, total DECIMAL(12,2), placed_at TIMESTAMP"
+MALFORMED = b'{"order_id": "not a number"}'
 QUERY = """
-    select address, count(*) as orders, count(distinct position) as `distinct`,
-           sum(get_json_object(cast(body as string), '$.cents')::long) as cents
-    from {archive} group by address order by address
+    select region, count(*) as orders, count(distinct order_id) as distinct_ids, sum(total) as revenue
+    from orders where body_error is null group by region order by region
 """
 
 
@@ -74,24 +78,31 @@ def reconcile(subject: str, counts: dict[str, int]) -> None:
 
 
 def archive_orders(spark: SparkSession, lake: Path) -> None:
-    print(f"\nPublishing {ORDERS:,} orders, and archiving them to Parquet", flush=True)
+    print(f"\nPublishing {ORDERS:,} JSON orders and a malformed one, and archiving them to a Delta table", flush=True)
     cents = [100 + number % 900 for number in range(ORDERS)]
     asyncio.run(publish(cents))
-    job = run_job(spark, "archive", "--store", STORE, "--queue", "orders", "--output", lake)
-    regions = spark.sql(QUERY, archive=spark.read.parquet(str(lake))).toPandas()
-    print(regions.to_string(index=False))
-    found = {"in the archive": regions["orders"].sum(), "distinct": regions["distinct"].sum()}
-    reconcile("Orders", {"published": ORDERS, **found, "removed from the queue": job["messagesFreed"]})
-    reconcile("Cents", {"published": sum(cents), "in the archive": regions["cents"].sum()})
+    table = ("--format", "delta", "--schema", SCHEMA, "--event-time", "placed_at")
+    job = run_job(spark, "archive", "--store", STORE, "--queue", "orders", "--output", lake, *table)
+    # Any reader of Delta Lake will do. This SQL engine comes with the package deltalake.
+    sql = QueryBuilder().register("orders", DeltaTable(lake))
+    regions = pa.table(sql.execute(QUERY).read_all()).to_pandas()
+    errors = pa.table(sql.execute("select body_error from orders where body_error is not null").read_all())
+    print(f"{QUERY}\n{regions.to_string(index=False)}\n")
+    found = {"in the table": regions["orders"].sum(), "distinct": regions["distinct_ids"].sum()}
+    reconcile("Orders", {"published": ORDERS, **found})
+    reconcile("Cents", {"published": sum(cents), "in the table": int(regions["revenue"].sum() * 100)})
+    reconcile("Malformed", {"published": 1, "kept with its error": len(errors), "counted": job["bodyErrors"]})
+    reconcile("Messages", {"published": ORDERS + 1, "archived": job["rows"], "removed": job["messagesFreed"]})
 
 
 async def publish(cents: list[int]) -> None:
-    messages = [
-        make_message(f"orders.{REGIONS[number % len(REGIONS)]}", json.dumps({"id": number, "cents": amount}).encode())
-        for number, amount in enumerate(cents)
-    ]
+    now, messages = datetime.now(UTC), []
+    for number, amount in enumerate(cents):
+        region, placed = REGIONS[number % len(REGIONS)], now - timedelta(seconds=ORDERS - number)
+        order = {"order_id": number, "region": region, "total": amount / 100, "placed_at": placed.isoformat()}
+        messages.append(make_message(f"orders.{region}", json.dumps(order).encode()))
     async with Store.connect(STORE) as store, store.publisher() as publisher:
-        await publisher.send(messages)
+        await publisher.send([*messages, make_message("orders.eu", MALFORMED)])
 
 
 def compact_backlog(spark: SparkSession, data: Path) -> None:
