@@ -1,4 +1,4 @@
-# Moves the queue `orders` of ../store to a bucket every hour, and whenever it has a million messages.
+# Moves the queue `orders` of ../store to a Delta Lake table in a bucket, with a commit every 30 seconds.
 # It needs a Spark image built with S3=true, and a Secret `lake` with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
 # and AWS_ENDPOINT_URL or AWS_REGION.
 apiVersion: forebay.dev/v1alpha1
@@ -12,10 +12,9 @@ spec:
     name: main
   archive:
     queues: [orders]
-  output: s3a://lake/main
+    format: delta
+    interval: 30s
+  output: s3://lake/orders
   objectStorage:
     secretRef:
       name: lake
-  schedule: "@hourly"
-  threshold:
-    messages: 1000000

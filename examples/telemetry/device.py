@@ -5,6 +5,7 @@ import asyncio
 import json
 import random
 import time
+from datetime import UTC, datetime
 
 from forebay.client.conduit import ConduitNodeSettings, Node, Publisher, SamplesLostError
 
@@ -28,8 +29,9 @@ async def main(name: str, gateway: str, count: int, rate: float) -> None:
         publisher = node.publisher(f"/plant/{name}/temperature")
         for first in range(0, count, BATCH):
             numbers, began, attempt = range(first, min(first + BATCH, count)), time.monotonic(), 1
+            now = datetime.now(UTC).isoformat()
             readings = [
-                {"device": name, "number": number, "time": time.time(), "celsius": round(random.gauss(180, 2), 1)}
+                {"device": name, "number": number, "time": now, "celsius": round(random.gauss(180, 2), 1)}
                 for number in numbers
             ]
             while not await send(node, publisher, [json.dumps(r | {"attempt": attempt}).encode() for r in readings]):

@@ -1,4 +1,4 @@
-# Devices -> ConduitNode -> Shovel -> Store -> Spark -> Parquet. This file works with `forebay up` and `kubectl apply`.
+# Devices -> ConduitNode -> Shovel -> Store -> Spark -> Delta Lake. It works with `forebay up` and `kubectl apply`.
 #
 # The node acknowledges a device's samples once Redis has synced them to disk.
 apiVersion: forebay.dev/v1alpha1
@@ -50,7 +50,7 @@ metadata:
 spec:
   storeRef: {name: plant}
 ---
-# Moves the queue to Parquet. Without a cluster, run `forebay spark archive` instead.
+# Keeps moving the queue to a typed table. With `forebay up`, the claim is the directory .forebay/volumes/lake.
 apiVersion: forebay.dev/v1alpha1
 kind: Compaction
 metadata:
@@ -60,7 +60,10 @@ spec:
   targetRef: {kind: Store, name: plant}
   archive:
     queues: [readings]
-  schedule: "*/10 * * * *"
+    format: delta
+    bodySchema: device STRING, number BIGINT, time TIMESTAMP, celsius DOUBLE, attempt INT
+    eventTime: time
+    interval: 5s
   engine: Job
   volumes: [{claim: lake, path: /lake}]
   output: /lake/plant

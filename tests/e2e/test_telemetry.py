@@ -10,10 +10,10 @@ import grpc
 import pytest
 import yaml
 
-from e2e.cluster import Cluster, until
+from e2e.cluster import Body, Cluster, until
 from e2e.conftest import SCRATCH
 from e2e.helperpod import helper_pod
-from e2e.news import KINDS, News
+from e2e.news import KINDS, News, condition
 from e2e.release import Release
 from e2e.severing import crash
 from forebay.pb.conduit.v1.conduit_pb2 import GetSubscriptionRequest
@@ -29,18 +29,24 @@ GATEWAY, READER = "gateway-conduitnode-0", "reader"
 RUN_SECONDS = 420
 WAIT_FOR_FILE = """
 import glob, time
-while not glob.glob("/lake/plant/queue=*/*/*.parquet"):
-    time.sleep(0.01)
+while not glob.glob("/lake/plant/**/*.parquet", recursive=True):
+    time.sleep(0.1)
 """
+# The directory also holds the files of the killed run and those that were merged, so ask the table which ones count.
 PRINT_BODIES = """
-import pyarrow.parquet
-print(b"\\n".join(pyarrow.parquet.read_table("/lake/plant", columns=["body"])["body"].to_pylist()).decode())
+import json, deltalake, pyarrow.parquet
+for file in deltalake.DeltaTable("/lake/plant").file_uris():
+    table = pyarrow.parquet.ParquetFile(file).read(["body", "device", "number", "body_error"], use_threads=False)
+    for row in table.to_pylist():
+        body = json.loads(row["body"])
+        assert (row["device"], row["number"], row["body_error"]) == (body["device"], body["number"], None), row
+        print(row["body"].decode())
 """
 
 
 @pytest.fixture(scope="module")
 def plant(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[News]:
-    """The example, Ready, with its schedule suspended, and a pod that can read the archive."""
+    """The example, Ready, with its archive suspended, and a pod that can read the archive."""
     plant = News(cluster, SCRATCH, tmp_path_factory.mktemp("telemetry"))
     bodies = {body["kind"]: body for body in yaml.safe_load_all(MANIFEST.read_text())}
     bodies["Compaction"]["spec"]["suspend"] = True
@@ -85,18 +91,29 @@ async def all_moved(plant: News) -> bool:
     return not response.subscription.samples
 
 
-def archive_with_a_crash(plant: News, rows: int) -> dict:
-    """Run the archive in three batches, kill it when its first file appears, and return the run after its retry."""
-    plant.edit("compaction", "archive", suspend=False, schedule=None, archive={"maxRowsPerBatch": rows // 3 + 1})
-    [pod] = until(lambda: plant.cluster.items("pods", SCRATCH, "-l", "app.kubernetes.io/name=compaction"))
+def archive_with_a_crash(plant: News, rows: int) -> Body:
+    """Start the archive with three batches, kill it when its first file appears, and wait for its restart.
+
+    Returns the Compaction once the second run is archiving.
+    """
+
+    def started() -> Body | None:
+        status = plant.get("compaction", "archive").get("status", {})
+        return status.get("lastRun") if status.get("archive", {}).get("lag") else None
+
+    def restarted() -> Body:
+        body = plant.get("compaction", "archive")
+        assert body["status"]["lastRun"]["name"] != first["name"], body["status"]
+        assert condition(body, "Progressing").get("reason") == "Archiving", body["status"]
+        assert "lastCommit" in body["status"]["archive"], body["status"]
+        return body
+
+    plant.edit("compaction", "archive", suspend=False, archive={"maxRowsPerBatch": rows // 3 + 1})
+    first = until(started)
+    [pod] = until(lambda: plant.cluster.items("pods", SCRATCH, "-l", f"forebay.dev/run={first['name']}"))
     in_reader(plant, WAIT_FOR_FILE)
     crash(pod["metadata"]["uid"], b"jobs.py")
-
-    def finished():
-        run = plant.get("compaction", "archive")["status"]["lastRun"]
-        return run["state"] in {"Succeeded", "Failed"} and run
-
-    return until(finished, RUN_SECONDS)
+    return until(restarted, RUN_SECONDS)
 
 
 async def test_every_confirmed_sample_is_archived_once_although_each_part_is_killed(plant: News, tmp_path: Path):
@@ -113,13 +130,17 @@ async def test_every_confirmed_sample_is_archived_once_although_each_part_is_kil
             await fleet.until_flowing(stored)
     await eventually(lambda: all_moved(plant), every=1)
     rows = await queued(plant)
-    run = archive_with_a_crash(plant, rows)
-    assert (run["state"], run["attempts"]) == ("Succeeded", 2), run
-    assert run["figures"]["rows"] > 0
+    status = archive_with_a_crash(plant, rows)["status"]
+    assert [run["state"] for run in status["earlierRuns"]] == ["Failed"], status
+    assert [(each["store"], each["queue"]) for each in status["archive"]["queues"]] == [("plant", "readings")]
+
+    async def is_archived():
+        return await queued(plant) == 0
+
+    await eventually(is_archived, within=RUN_SECONDS, every=2)
     bodies = in_reader(plant, PRINT_BODIES).splitlines()
     fleet.check(bodies)
     assert len(bodies) >= rows
-    assert await queued(plant) == 0
 
 
 async def test_the_console_shows_each_part(plant: News, tmp_path: Path):
@@ -132,6 +153,6 @@ async def test_the_console_shows_each_part(plant: News, tmp_path: Path):
             await visitor.sees(f"/r/ConduitNode/{SCRATCH}/gateway", "/plant/**")
             await visitor.sees(f"/r/Shovel/{SCRATCH}/ingest", "running", "subscription ingest")
             await visitor.sees(f"/r/Store/{SCRATCH}/plant", "Replicas", "readings")
-            await visitor.sees(f"/r/Compaction/{SCRATCH}/archive", "Succeeded")
+            await visitor.sees(f"/r/Compaction/{SCRATCH}/archive", "Archived queues", "Last commit")
     finally:
         console.stop()

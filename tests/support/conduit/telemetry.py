@@ -22,9 +22,14 @@ CONFIRMATION = re.compile(r"readings (\d+) to (\d+) confirmed in attempt (\d+)\n
 
 
 def write_with_free_ports(file):
-    """Write the example's manifest with other ports, and return them by service and listener."""
+    """Write the example's manifest with other ports, and return them by service and listener.
+
+    The archive is suspended, so that `forebay up` leaves the queue to the caller.
+    """
     bodies, ports = list(yaml.safe_load_all(MANIFEST.read_text())), {}
     for body in bodies:
+        if body["kind"] == "Compaction":
+            body["spec"]["suspend"] = True
         if body["kind"] in {"ConduitNode", "Shovel", "Store"}:
             names = ["grpc", "health", *(["udp"] if body["kind"] == "ConduitNode" else [])]
             own = ports[body["metadata"]["name"]] = {name: free_port() for name in names}

@@ -1,6 +1,7 @@
 """Computes the addresses at which services reach each other."""
 
 from collections.abc import Iterable
+from pathlib import Path
 
 from forebay.api.v1alpha1 import ConduitNode, Outfeed, Router
 from forebay.api.v1alpha1 import Service as ServiceResource
@@ -19,6 +20,25 @@ def grpc_address(resource: ServiceResource) -> str:
     """Return `host:port` of a local service's gRPC listener."""
     listener = resource.spec.listeners.grpc
     return join_host_port(connect_address(listener.address or ""), listener.port)
+
+
+def client_address(resource: ServiceResource, tls: Path | None) -> str:
+    """Return the address for calling a local service. With TLS, it includes a name from the certificate."""
+    name = certificate_name(tls) if tls else ""
+    return f"{name}@{grpc_address(resource)}" if name else grpc_address(resource)
+
+
+def certificate_name(directory: Path) -> str:
+    """Return a DNS name that a certificate is valid for. It is empty if there is none, or the file is unreadable."""
+    from cryptography import x509
+
+    from forebay.cli.kubectl.clients import principals
+
+    try:
+        names = principals(x509.load_pem_x509_certificate((directory / "tls.crt").read_bytes()))
+    except (OSError, ValueError):
+        return ""  # the client reports that when it loads the certificate
+    return next((name.replace("*", "console") for name in names if ":" not in name), "")
 
 
 def names_by_address(resources: Iterable[ServiceResource]) -> dict[str, str]:

@@ -86,6 +86,8 @@ def up(
 
     Prints the URL of the web console. Send SIGHUP or run `forebay apply` to apply changes to the files. SIGTERM or
     Ctrl-C shuts down gracefully.
+
+    A Compaction with `archive.interval` runs as a child process, which requires the spark extra.
     """
     from forebay.cli.hosting.host_options import HostOptions
     from forebay.cli.hosting.run import UpOptions, run_up

@@ -2,12 +2,12 @@
 
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
-from pathlib import Path
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from forebay.cli.hosting.addresses import grpc_address
+from forebay.cli.hosting.addresses import client_address
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.summary import listener_addresses
 from forebay.cli.kubectl import objects
@@ -17,6 +17,7 @@ from forebay.runtime.address import Address, parse_address
 from forebay.runtime.errors import AddressError
 
 if TYPE_CHECKING:
+    from forebay.cli.hosting.archives import LocalArchives
     from forebay.cli.hosting.service_group import ServiceGroup
 
 log = structlog.stdlib.get_logger(__name__)
@@ -27,10 +28,11 @@ class LocalSource:
 
     interval = 2.0
 
-    def __init__(self, group: "ServiceGroup", hosting: HostOptions) -> None:
+    def __init__(self, group: "ServiceGroup", hosting: HostOptions, archives: "LocalArchives | None" = None) -> None:
         self.title = f"forebay up · {hosting.data}"
         self._group = group
         self._tls = hosting.tls
+        self._jobs = archives.jobs if archives else {}
         self._revisions: list[int] = []
         self._resources: list[Resource] = []
 
@@ -42,16 +44,16 @@ class LocalSource:
             for service, document in documents.items():
                 found.update(_specs_of(service, document.manifests))
             self._revisions, self._resources = revisions, [Resource(ref, spec) for ref, spec in found.items()]
-        return self._resources
+        jobs = self._jobs
+        return [replace(each, status=jobs[each.ref].status) if each.ref in jobs else each for each in self._resources]
 
     @asynccontextmanager
     async def connect(self, service: Ref) -> AsyncIterator[Endpoint]:
         """Yield a service's address. With TLS, the console presents the certificate of the services themselves."""
         if not self._group.hosts[service].started.is_set():
             raise ConsoleError("the service has not started yet", "Wait for its --start-later delay.")
-        address = grpc_address(self._group.resources[service])
-        name = _certificate_name(self._tls) if self._tls else ""
-        yield Endpoint(f"{name}@{address}" if name else address, self._tls, name)
+        address = client_address(self._group.resources[service], self._tls)
+        yield Endpoint(address, self._tls, address.rpartition("@")[0])
 
     def diagnose(self, service: Ref) -> str:
         """Return the remedy for an unreachable service."""
@@ -73,27 +75,16 @@ def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tup
             continue  # the service has refused it, and reports that
 
 
-def _certificate_name(directory: Path) -> str:
-    """Return a DNS name that the certificate is valid for, or an empty string."""
-    from cryptography import x509
-
-    from forebay.cli.kubectl.clients import principals
-
-    try:
-        names = principals(x509.load_pem_x509_certificate((directory / "tls.crt").read_bytes()))
-    except (OSError, ValueError) as error:
-        raise ConsoleError(f"cannot read {directory}/tls.crt: {error}") from error
-    return next((name.replace("*", "console") for name in names if ":" not in name), "")
-
-
 @asynccontextmanager
-async def open_console(address: Address | None, group: "ServiceGroup", hosting: HostOptions) -> AsyncIterator[str]:
+async def open_console(
+    address: Address | None, group: "ServiceGroup", hosting: HostOptions, archives: "LocalArchives | None" = None
+) -> AsyncIterator[str]:
     """Serve the console for the block, and yield its URL: empty without an address, or if it cannot be bound."""
     if address is None:
         yield ""
         return
     listeners = (each for service in group.resources.values() for each in listener_addresses(service, hosting).values())
-    async with ConsoleServer(address, lambda: LocalSource(group, hosting)) as server:
+    async with ConsoleServer(address, lambda: LocalSource(group, hosting, archives)) as server:
         url = ""
         try:
             url = await server.start(reserved={parse_address(each).port for each in listeners})

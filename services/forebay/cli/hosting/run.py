@@ -13,6 +13,7 @@ from forebay.api.v1alpha1 import Outfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.hosting.addresses import grpc_address
+from forebay.cli.hosting.archives import run_archives
 from forebay.cli.hosting.compaction import BacklogCompaction
 from forebay.cli.hosting.console import open_console
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
@@ -82,7 +83,11 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
     files = article_files([options.offer] if options.offer else [])
     # The JSON output of an offer is only the delivery report, so nobody would learn the console's token.
     address = None if options.offer and options.output is Output.JSON else options.console
-    async with open_service_group(config, select) as group, open_console(address, group, config.hosting) as console:
+    async with (
+        open_service_group(config, select) as group,
+        run_archives(group, config) as archives,
+        open_console(address, group, config.hosting, archives) as console,
+    ):
         for warning in cluster_only(group.manifests):
             log.warning(warning)
         if options.offer is None:

@@ -23,12 +23,13 @@ def all_services(manifests: Manifests) -> Sequence[ServiceResource]:
 
 
 def cluster_only(manifests: Manifests) -> Iterator[str]:
-    """Yield a warning for each Store with mirrors and each Compaction, which need Kubernetes."""
+    """Yield a warning for each Store with mirrors and each Compaction that is not continuous: they need Kubernetes."""
     for store in manifests.of(Store):
         if store.spec.mirrors:
             yield f"Store {store.metadata.name} runs without its mirrors, which need Kubernetes"
     for compaction in manifests.of(Compaction):
-        yield f"Compaction {compaction.metadata.name} needs Kubernetes: run its job with `forebay spark`"
+        if not compaction.spec.is_continuous:
+            yield f"Compaction {compaction.metadata.name} needs Kubernetes: run its job with `forebay spark`"
 
 
 def select_service(manifests: Manifests, model: type[R], name: str) -> R:

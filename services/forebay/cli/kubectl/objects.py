@@ -177,6 +177,8 @@ class Resource(Object):
             found["services"] = len(status.get("services") or ())
         if run := status.get("lastRun"):
             found |= _run_summary(run)
+        if archive := status.get("archive"):
+            found |= {"lag": archive.get("lag"), "last commit": archive.get("lastCommit")}
         found["next run"] = status.get("nextRun")
         return {name: value for name, value in found.items() if value is not None}
 

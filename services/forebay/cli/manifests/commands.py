@@ -16,7 +16,7 @@ def init(
         typer.Argument(
             metavar="[SERVICE]... DIR",
             help="Any of outfeed, store, announcer, router, conduit and shovel (default: all), or telemetry for a "
-            "pipeline from devices to Parquet; then the directory to write to.",
+            "pipeline from devices to a table; then the directory to write to.",
         ),
     ],
 ) -> None:

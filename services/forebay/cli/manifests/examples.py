@@ -50,8 +50,7 @@ EXAMPLES = {
         {"telemetry": ""},
         (
             "{python} {dir}/device.py oven-1 udp/127.0.0.1:7448",
-            "forebay spark archive --store 127.0.0.1:7672 --queue readings --output lake",
-            "{python} {dir}/report.py lake",
+            "{python} {dir}/report.py .forebay/volumes/lake/plant 200",
         ),
         default=False,
     ),

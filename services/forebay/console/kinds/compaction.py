@@ -1,4 +1,4 @@
-"""The Compaction and its Spark runs, as the operator reports them."""
+"""The Compaction and its Spark runs, as the operator or `forebay up` reports them."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -6,7 +6,7 @@ from typing import Any
 from forebay.console.kind import Kind
 from forebay.console.model import Edge, Item, Snapshot
 from forebay.console.source import Ref, Resource
-from forebay.console.widgets import Badge, Cell, Table
+from forebay.console.widgets import Badge, Cell, Number, Table
 from forebay.runtime.statuspage import Health
 
 HEALTH = {
@@ -14,14 +14,21 @@ HEALTH = {
     **dict.fromkeys(("Failed", "DeadlineExceeded", "SubmissionFailed"), Health.FAILED),
     "Retrying": Health.WARNING,
 }
-NO_OPERATOR = "Only the operator runs a Compaction. Without a cluster, run its job with `forebay spark`."
+NO_OPERATOR = "Without a cluster, only a continuous archive runs. Run other jobs with `forebay spark`."
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
     """Return a Compaction's item, which has the state of its last run."""
     run = resource.status.get("lastRun")
     state, health = run_state(run) if run else Badge("no runs", Health.IDLE)
-    return Item(resource.ref, health, state, data=resource.status)
+    item = Item(resource.ref, health, state, data=resource.status)
+    # The operator reports these in conditions.
+    if run and "conditions" not in resource.status:
+        archive = resource.status.get("archive", {})
+        errors = [run.get("message"), archive.get("error"), *(each.get("error") for each in archive.get("queues", ()))]
+        if error := next(filter(None, errors), None):
+            item.report(Health.WARNING, "ArchiveFailing", error, "See the log of `forebay up`.")
+    return item
 
 
 def run_state(run: Mapping[str, Any]) -> Badge:
@@ -30,13 +37,31 @@ def run_state(run: Mapping[str, Any]) -> Badge:
 
 
 def facts(item: Item) -> dict[str, Cell]:
-    """Return a Compaction's job and schedule."""
+    """Return a Compaction's job and schedule, and the progress of a continuous archive."""
+    archive = item.data.get("archive", {})
+    figures = archive.get("figures", {})
     return {
         "Job": item.spec("job"),
         "Target": f"{item.spec('targetRef', 'kind')} {item.spec('targetRef', 'name')}",
         "Schedule": item.data.get("schedule") or item.spec("schedule"),
         "Next run": item.data.get("nextRun", ""),
+        "Commit interval": item.spec("archive", "interval"),
+        "Lag": f"{archive['lag']:,} messages" if "lag" in archive else "",
+        "Last commit": archive.get("lastCommit", ""),
+        "Rows in this run": Number(figures["rows"]) if "rows" in figures else "",
+        "Bodies that do not fit the schema": figures.get("bodyErrors") or "",
     }
+
+
+def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
+    """Yield the queues of a continuous archive, and the runs."""
+    if queues := item.data.get("archive", {}).get("queues"):
+        rows: list[list[Cell]] = [
+            [each["store"], each["queue"], Number(each.get("lag")), each.get("lastCommit", ""), each.get("error", "")]
+            for each in queues
+        ]
+        yield Table("Archived queues", ["Store", "Queue", ">Lag", "Last commit", "Error"], rows)
+    yield from runs(item, snapshot)
 
 
 def runs(item: Item, snapshot: Snapshot) -> Iterator[Table]:
@@ -60,9 +85,11 @@ def _statistics(run: Mapping[str, Any]) -> str:
 
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
-    """Yield the edge between a Compaction and its target."""
+    """Yield the edges between a Compaction and its target, and any other Store that it archives."""
     target = item.ref.sibling(item.spec("targetRef", "kind"), item.spec("targetRef", "name"))
     yield Edge(target, item.ref, directed=False)
+    for store in sorted({each["store"] for each in item.data.get("archive", {}).get("queues", ())} - {target.name}):
+        yield Edge(item.ref.sibling("Store", store), item.ref, directed=False)
 
 
-COMPACTION = Kind("Compaction", "Spark jobs", derive=derive, facts=facts, tables=runs, edges=edges)
+COMPACTION = Kind("Compaction", "Spark jobs", derive=derive, facts=facts, tables=tables, edges=edges)

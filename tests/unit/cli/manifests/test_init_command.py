@@ -45,9 +45,11 @@ def test_the_shovel_example_includes_its_stores(demo):
 def test_the_telemetry_example_names_what_only_a_cluster_runs(demo):
     init(["telemetry", "demo"])
     assert kinds(demo) == {"ConduitNode", "Shovel", "Store"}
-    mirrors, compaction = cluster_only(read_files([demo]))
+    [mirrors] = cluster_only(read_files([demo]))
     assert "Store plant runs without its mirrors" in mirrors
-    assert "Compaction archive needs Kubernetes" in compaction
+    manifest = demo / "telemetry.yaml"
+    manifest.write_text(manifest.read_text().replace("interval: 5s", ""))
+    assert "Compaction archive needs Kubernetes" in list(cluster_only(read_files([demo])))[1]
 
 
 def test_services_can_be_added_to_a_directory(demo):
