@@ -46,7 +46,7 @@ class QueueCursor:
 
         The caller must remove it from its own record before it calls `positions`.
         """
-        positions = connection.positions(queue)
+        positions = connection.call(lambda store: store.positions(queue, period=last.period if last else 0))
         self.claimed_by = positions.claimed_by
         """Owner of the claim when the cursor was created."""
         self.incarnation = positions.incarnation
@@ -62,7 +62,7 @@ class QueueCursor:
         if self.stale and self.incarnation and self.stale.incarnation == self.incarnation:
             # The Store cannot know that it runs on a snapshot. These positions prove it, and end the incarnation.
             with suppress(FailedPreconditionError):
-                self._reserve(self.stale.ends)
+                self._reserve(self.stale.ends, self.stale.period)
             self.incarnation = self._connection.positions(self.queue).incarnation
 
     def release(self) -> None:
@@ -144,11 +144,11 @@ class QueueCursor:
                 start = page.next
         return lost
 
-    def _reserve(self, reached: Sequence[int]) -> pb.GetPositionsResponse:
+    def _reserve(self, reached: Sequence[int], period: int = 0) -> pb.GetPositionsResponse:
         token = None if self._read_only else self._token or 0
         return self._connection.call(
             lambda store: store.positions(
-                self.queue, token, incarnation=self.incarnation, reached=reached, observe=self._read_only
+                self.queue, token, incarnation=self.incarnation, reached=reached, period=period, observe=self._read_only
             )
         )
 

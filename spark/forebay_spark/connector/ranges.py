@@ -1,7 +1,8 @@
 """Plans batches: the positions that each one reads from a queue, and their JSON form in checkpoints."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from operator import index
 from typing import Any, Self
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -21,13 +22,15 @@ class QueueRanges:
     """Positions, in this batch or a later one, that were already empty when reading began. They are not a loss."""
     incarnation: str = ""
     """Empty if the batch was planned by a release, or with a Store, that predates incarnations."""
+    period: int = field(default=0, compare=False)
+    """The Store's period in which the positions were reserved; 0 if it is not known."""
 
     @classmethod
     def at_head(cls, positions: pb.GetPositionsResponse) -> Self:
         """Return the empty batch that precedes the oldest messages."""
         levels = tuple(range(level.first, level.first) for level in positions.levels)
         gaps = tuple(range(gap.start, gap.end) for level in positions.levels for gap in level.gaps)
-        return cls(positions.queue_id, levels, gaps, positions.incarnation)
+        return cls(positions.queue_id, levels, gaps, positions.incarnation, positions.period)
 
     @property
     def ends(self) -> list[int]:
@@ -89,7 +92,9 @@ class QueueRanges:
             max_rows = None if max_rows is None else max_rows - count
         ahead = [range(batch.start, level.next) for batch, level in zip(levels, positions.levels, strict=True)]
         gaps = tuple(gap for gap in self.gaps if any(overlap(gap, each) for each in ahead))
-        return QueueRanges(self.queue_id, tuple(levels), gaps, self.incarnation or positions.incarnation)
+        return QueueRanges(
+            self.queue_id, tuple(levels), gaps, self.incarnation or positions.incarnation, positions.period
+        )
 
     def split(self, max_rows: int) -> Iterator[range]:
         """Divide each level into equal parts of at most `max_rows` positions. The result depends on nothing else."""
@@ -101,14 +106,17 @@ class QueueRanges:
     def to_json(self) -> dict[str, Any]:
         """Return the form that is stored in checkpoints and archives."""
         value = {"id": self.queue_id, "levels": _to_pairs(self.levels), "gaps": _to_pairs(self.gaps)}
-        return {**value, "incarnation": self.incarnation} if self.incarnation else value
+        identity = {"incarnation": self.incarnation, "period": self.period}
+        return value | {key: known for key, known in identity.items() if known}
 
     @classmethod
     def from_json(cls, value: Any) -> Self:
         """Parse the result of `to_json`. Raises `ValueError`."""
         try:
             levels, gaps = _from_pairs(value["levels"]), _from_pairs(value.get("gaps", ()))
-            return cls(str(value.get("id", "")), levels, gaps, str(value.get("incarnation", "")))
+            if not 0 <= (period := index(value.get("period", 0))) < 1 << 63:
+                raise ValueError
+            return cls(str(value.get("id", "")), levels, gaps, str(value.get("incarnation", "")), period)
         except (AttributeError, KeyError, TypeError, ValueError):
             raise ValueError('describe each queue as {"levels": [[START, END], ...]}') from None
 

@@ -75,22 +75,23 @@ def test_a_stream_between_queues_that_fails_and_restarts_moves_each_message_once
     store.publish(first, numbered(10))
     store.publish(first, numbered(20, 10), priority=1)
     store.publish(second, numbered(40, 20))
+    queries = []
 
     def run():
         source = spark.readStream.format(FORMAT).options(**store.options, queues=f"{first},{second}")
         writer = source.option("maxRowsPerTrigger", 20).load().writeStream.format(FORMAT)
         writer.options(**store.options, address=target, checkpointLocation=str(tmp_path))
-        query = writer.trigger(availableNow=True).start()
-        query.awaitTermination()
-        return json.loads(query.lastProgress.json)["sources"][0]["latestOffset"]
+        queries.append(writer.trigger(availableNow=True).start())
+        queries[-1].awaitTermination()
 
     with pytest.raises(PySparkException, match=f"queue {target} is full"):
         run()
     store.call(lambda client: client.positions(target))  # a refusal does not wait for the commit of other tasks' rows
     assert [len(store.bodies(queue)) for queue in (first, second, target)] == [10, 10, 25]
+    assert json.loads(queries[0].recentProgress[0].json)["sources"][0]["latestOffset"]["lag"] == 20
     store.server.queue(target)
     store.run(store.server.applied())
-    assert run()["queues"][first] == {"lag": 0, "expired": 0}
+    run()
 
     assert sorted(store.bodies(target)) == numbered(40)
     assert store.bodies(first) == store.bodies(second) == []

@@ -303,6 +303,7 @@ def test_a_query_that_dies_while_it_starts_over_removes_nothing_unread(store, st
     assert start(queues, resumed.offset).batch() == numbered(count)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("as_snapshot", [False, True])
 def test_a_restore_under_running_queries_is_reported_and_nothing_is_removed_unread(store, start, as_snapshot):
     options = {
@@ -310,7 +311,7 @@ def test_a_restore_under_running_queries_is_reported_and_nothing_is_removed_unre
         "idle": {},
         "read-only": {"readOnly": "true"},
         "tolerant": {"failOnDataLoss": "false"},
-        "stopped": {},
+        "stopped": {"claim": "totals"},
     }
     queues = {name: store.new_queue(maxPriority=1) for name in options}
     queries = {name: start(queues[name], **options[name]) for name in options}
@@ -334,12 +335,16 @@ def test_a_restore_under_running_queries_is_reported_and_nothing_is_removed_unre
     assert queries["tolerant"].batch() == store.bodies(queues["tolerant"]) == []
 
     queue, old = queues["stopped"], queries["stopped"].offset
+    start(queue, claim="totals").plan()  # a trial, which reserves the same positions again
+    with pytest.raises(DataLossError, match="was restored to an older state"):
+        start(queue, old).plan()
     start(queue, old, failOnDataLoss="false").plan()  # it dies before Spark has written the offset
     resumed = start(queue, old, failOnDataLoss="false")
     assert resumed.batch() + resumed.batch() == store.bodies(queue) == numbered(3)
     assert resumed.offset["queues"][queue]["incarnation"] != old["queues"][queue]["incarnation"]
 
 
+@pytest.mark.slow
 def test_a_restore_ends_the_incarnation_and_token_once_even_for_a_detached_queue(store):
     queue = store.new_queue()
     store.publish(queue, numbered(2))

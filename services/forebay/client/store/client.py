@@ -450,6 +450,7 @@ class Store(Closing):
         *,
         incarnation: str = "",
         reached: Sequence[int] = (),
+        period: int = 0,
         observe: bool = False,
     ) -> pb.GetPositionsResponse:
         """Return the positions that a queue holds.
@@ -459,6 +460,7 @@ class Store(Closing):
             token: Token from `claim`. Only positions that were returned for a token can be committed.
             incarnation: Incarnation from an earlier call, to detect a queue that was created again or restored.
             reached: The reader's position in each level, to detect a return to a volume snapshot as well.
+            period: The `period` of the response that `reached` came from, in case another reader has come between.
             observe: For a reader without a claim: never assign the returned positions to other messages.
 
         Returns:
@@ -469,7 +471,7 @@ class Store(Closing):
             FailedPreconditionError: The token is no longer valid, or the queue was created again or restored.
         """
         request = pb.GetPositionsRequest(
-            queue=queue, token=token, incarnation=incarnation, reached=reached, observe=observe
+            queue=queue, token=token, incarnation=incarnation, reached=reached, period=period, observe=observe
         )
         return await self._call(lambda stub: stub.GetPositions(request, timeout=TIMEOUT))
 

@@ -19,7 +19,7 @@ from forebay.store.backing.run import Span
 from forebay.store.mirroring.ranges import intersect, subtract
 from forebay.store.queueing.expired_positions import MAX_BLOCKS, ExpiredPositions
 from forebay.store.queueing.gaps import NOT_A_GAP
-from forebay.store.queueing.incarnation import OWNER_MARK, RESERVED_MARK, Incarnation
+from forebay.store.queueing.incarnation import OWNER_MARK, RESERVED_MARK, Incarnation, Periods
 from forebay.store.queueing.queuecore import QueueCore
 
 log = structlog.stdlib.get_logger(__name__)
@@ -39,6 +39,8 @@ class Offer(NamedTuple):
     incarnation: str
     ends: Sequence[int]
     """The next sequence number of each level, priority 0 first."""
+    reserved: Sequence[int]
+    period: int
 
 
 class QueueClaim:
@@ -50,6 +52,7 @@ class QueueClaim:
         self._reserved = [0] * len(self._levels)
         self._observed = [0] * len(self._levels)
         self._incarnation = Incarnation(core.backing.mark, {})
+        self._periods = Periods(core.backing.mark, {})
         self._expired = ExpiredPositions(core.backing.mark, self._occupied)
         self._token = 0
         self.owner = ""
@@ -66,6 +69,7 @@ class QueueClaim:
             self._observed[priority] = marks.get(OBSERVED_MARK + bytes([priority]), 0)
             level.skip_to(max(self._reserved[priority], self._observed[priority]))
         self._incarnation = Incarnation(self._core.backing.mark, marks)
+        self._periods = Periods(self._core.backing.mark, marks)
         if self._levels and (RECORDING_MARK in marks or self.owner or any(self._reserved)):
             self._core.on_expired = self._add_expired
             self._expired.restore(marks)
@@ -110,14 +114,16 @@ class QueueClaim:
         self._check_incarnation(request.incarnation)
         if has_token:
             self._check_token(request.token)
-        self._check_reached(request.reached, has_token=has_token)
+        reserved = self._periods.reserved_after(request.period, self._reserved)
+        self._check_reached(request.reached, reserved if has_token else self._observed, has_token=has_token)
+        period = self._periods.current(self._reserved, self._core.now_ms) if has_token else 0
         ends = [level.next_seq for level in self._levels]
         if has_token and (count := self._raise(self._reserved, RESERVED_MARK, ends)):
             self._incarnation.note_reserved(count, named=bool(request.incarnation))
         if request.observe:
             self._record_expiries()
             self._raise(self._observed, OBSERVED_MARK, ends)
-        return Offer(self._incarnation.get(), ends)
+        return Offer(self._incarnation.get(), ends, list(reserved), period)
 
     def _raise(self, limits: list[int], prefix: bytes, ends: Sequence[int]) -> int:
         """Raise each level's limit to its end, and return the total increase."""
@@ -130,16 +136,17 @@ class QueueClaim:
 
     def positions(self, offer: Offer) -> pb.GetPositionsResponse:
         """Describe the positions of an offer, once it has been committed."""
-        levels = [self._describe(priority, end) for priority, end in enumerate(offer.ends)]
+        levels = [self._describe(priority, end, offer.reserved[priority]) for priority, end in enumerate(offer.ends)]
         return pb.GetPositionsResponse(
             queue_id=self._core.spec.uid,
             claimed_by=self.owner,
             levels=reversed(levels),
             incarnation=offer.incarnation,
             reserved_without_incarnation=self._incarnation.has_unnamed,
+            period=offer.period,
         )
 
-    def _describe(self, priority: int, end: int) -> pb.LevelPositions:
+    def _describe(self, priority: int, end: int, reserved: int) -> pb.LevelPositions:
         base = self._base(priority)
         occupied = self._occupied(range(base, base + end))
         first = occupied[0].start if occupied else base + end
@@ -149,7 +156,7 @@ class QueueClaim:
             next=base + end,
             count=sum(map(len, occupied)),
             gaps=_to_proto(subtract([range(first, base + end)], occupied)[:MAX_LISTED_GAPS]),
-            reserved=base + self._reserved[priority],
+            reserved=base + reserved,
             observed=base + self._observed[priority],
             expired=_to_proto(self._expired.find(range(base, base + end))[: MAX_BLOCKS + MAX_LISTED_GAPS]),
         )
@@ -242,9 +249,8 @@ class QueueClaim:
         if incarnation and incarnation != self._incarnation.get():
             raise self._replaced("restored from a backup, or deleted and created again")
 
-    def _check_reached(self, positions: Sequence[int], *, has_token: bool) -> None:
+    def _check_reached(self, positions: Sequence[int], limits: Sequence[int], *, has_token: bool) -> None:
         """Detect a volume snapshot or lost writes, which look like a crash until a reader knows later positions."""
-        limits = self._reserved if has_token else self._observed
         if all(seq <= limits[priority] for priority, seq in [self._locate("reached", each) for each in positions]):
             return
         if has_token:  # only the claim's owner may end the incarnation for all readers

@@ -6,6 +6,7 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import FailedPreconditionError, InvalidArgumentError
+from forebay.store.queueing import incarnation
 from support.common.environment import DATA
 from support.store.hub import Source, Tap, message, queue
 
@@ -245,6 +246,17 @@ async def test_only_the_claims_owner_ends_the_incarnation_with_a_position_that_t
     after = await positions_of(await queues.reopen())
     assert after.incarnation != first
     assert (after.levels[0].reserved, after.levels[0].observed) == (0, 0)
+
+
+async def test_the_reservations_of_a_period_are_kept_for_a_limited_number_of_restarts(volatile, monkeypatch):
+    monkeypatch.setattr(incarnation, "MAX_PERIODS", 2)
+    hub = await volatile.open(queue("q"))
+    token, periods = await hub.claim("q", "reader"), []
+    for _ in range(4):
+        await volatile.publish("q", b"one")
+        periods.append((await positions_of(hub, token)).period)
+        hub = await volatile.restart(clean=False)
+    assert [(await positions_of(hub, period=period)).levels[0].reserved for period in periods] == [2, 2, 3, 4]
 
 
 async def test_a_reservation_without_the_incarnation_is_remembered(queues):

@@ -321,32 +321,36 @@ class ReleaseQueueResponse(_message.Message):
     def __init__(self, owner: _Optional[str] = ...) -> None: ...
 
 class GetPositionsRequest(_message.Message):
-    __slots__ = ("queue", "token", "incarnation", "reached", "observe")
+    __slots__ = ("queue", "token", "incarnation", "reached", "observe", "period")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     REACHED_FIELD_NUMBER: _ClassVar[int]
     OBSERVE_FIELD_NUMBER: _ClassVar[int]
+    PERIOD_FIELD_NUMBER: _ClassVar[int]
     queue: str
     token: int
     incarnation: str
     reached: _containers.RepeatedScalarFieldContainer[int]
     observe: bool
-    def __init__(self, queue: _Optional[str] = ..., token: _Optional[int] = ..., incarnation: _Optional[str] = ..., reached: _Optional[_Iterable[int]] = ..., observe: _Optional[bool] = ...) -> None: ...
+    period: int
+    def __init__(self, queue: _Optional[str] = ..., token: _Optional[int] = ..., incarnation: _Optional[str] = ..., reached: _Optional[_Iterable[int]] = ..., observe: _Optional[bool] = ..., period: _Optional[int] = ...) -> None: ...
 
 class GetPositionsResponse(_message.Message):
-    __slots__ = ("queue_id", "claimed_by", "levels", "incarnation", "reserved_without_incarnation")
+    __slots__ = ("queue_id", "claimed_by", "levels", "incarnation", "reserved_without_incarnation", "period")
     QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
     CLAIMED_BY_FIELD_NUMBER: _ClassVar[int]
     LEVELS_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     RESERVED_WITHOUT_INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    PERIOD_FIELD_NUMBER: _ClassVar[int]
     queue_id: str
     claimed_by: str
     levels: _containers.RepeatedCompositeFieldContainer[LevelPositions]
     incarnation: str
     reserved_without_incarnation: bool
-    def __init__(self, queue_id: _Optional[str] = ..., claimed_by: _Optional[str] = ..., levels: _Optional[_Iterable[_Union[LevelPositions, _Mapping]]] = ..., incarnation: _Optional[str] = ..., reserved_without_incarnation: _Optional[bool] = ...) -> None: ...
+    period: int
+    def __init__(self, queue_id: _Optional[str] = ..., claimed_by: _Optional[str] = ..., levels: _Optional[_Iterable[_Union[LevelPositions, _Mapping]]] = ..., incarnation: _Optional[str] = ..., reserved_without_incarnation: _Optional[bool] = ..., period: _Optional[int] = ...) -> None: ...
 
 class LevelPositions(_message.Message):
     __slots__ = ("priority", "first", "next", "count", "gaps", "reserved", "observed", "expired")
