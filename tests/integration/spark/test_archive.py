@@ -73,7 +73,7 @@ def test_a_queue_moves_into_one_sorted_file_per_date_and_is_left_empty(store, ar
     assert not any(archive(queue).values.values())
 
 
-@pytest.mark.parametrize("kind", ["parquet"])
+@both_formats
 def test_spark_runs_the_tasks_and_reads_large_messages_in_small_batches(spark, store, tmp_path, kind):
     queue, lossy = store.new_queue(), store.new_queue()
     job = "--store", store.server.address, "--output", tmp_path, "--format", kind, "--max-rows-per-batch", 8
