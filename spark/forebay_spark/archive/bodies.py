@@ -7,6 +7,7 @@ the same parser decides about a body whatever its neighbours are.
 import re
 from collections.abc import Sequence
 from datetime import date
+from itertools import pairwise
 from typing import NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -77,18 +78,19 @@ class _Parser:
         if len(lines):
             _, offsets, self._text = lines.buffers()
             self._offsets = memoryview(offsets).cast("i")
-            self._divide(0, len(lines))
+            self._divide(len(lines))
 
-    def _divide(self, start: int, stop: int) -> None:
-        try:
-            self.tables.append(self._parse(start, stop))
-        except ValueError as error:
-            if stop - start == 1:
-                self.errors[start] = _describe(error)
-                return
-            step = -(-(stop - start) // DIVISIONS)
-            for first in range(start, stop, step):
-                self._divide(first, min(first + step, stop))
+    def _divide(self, count: int) -> None:
+        waiting = [(0, count)]
+        while waiting:
+            start, stop = waiting.pop()
+            try:
+                self.tables.append(self._parse(start, stop))
+            except ValueError as error:
+                if stop - start == 1:
+                    self.errors[start] = _describe(error)
+                else:
+                    waiting += reversed(list(pairwise(_cuts(start, stop, error))))
 
     def _parse(self, start: int, stop: int) -> pa.Table:
         text = self._text[self._offsets[start] : self._offsets[stop]]
@@ -99,6 +101,13 @@ class _Parser:
         table.validate(full=True)  # the parser does not check UTF-8
         arrays = (column.combine_chunks() for column in table.columns)
         return pa.Table.from_arrays(list(map(_convert_times, arrays, self._schema.types)), schema=self._schema)
+
+
+def _cuts(start: int, stop: int, error: ValueError) -> list[int]:
+    """Return the bounds of the parts to try next: around the row that an error names, or else of equal parts."""
+    if (named := re.search(r" in row (\d{1,9})$", str(error))) and start < (row := start + int(named[1])) < stop:
+        return sorted({start, row, row + 1, stop})
+    return [*range(start, stop, -(-(stop - start) // DIVISIONS)), stop]
 
 
 def _convert_times(values: pa.Array, kind: pa.DataType) -> pa.Array:
