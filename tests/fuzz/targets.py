@@ -18,6 +18,7 @@ from forebay.api import ManifestError
 from forebay.api.document import parse_documents
 from forebay.api.manifests import read_object
 from forebay.api.quantities import parse_duration, parse_size
+from forebay.api.table_schema import format_schema, parse_schema
 from forebay.cli.channel.lines import read_line
 from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.articleformats import ArticleFormatError, split_articles
@@ -201,3 +202,12 @@ def console_input(data):
     for parse in (form.body, lambda: form.pairs(forms.BODY), lambda: form.integer(forms.BODY, 0, 0, 255)):
         with suppress(ConsoleError):
             parse()
+
+
+@target(b"id BIGINT, total DECIMAL(12,2) FROM `the total`, lines ARRAY<STRUCT<sku: STRING, due: DATE>>")
+def table_schemas(data):
+    try:
+        columns = parse_schema(text(data))
+    except ValueError:
+        return
+    assert parse_schema(format_schema(columns)) == columns
