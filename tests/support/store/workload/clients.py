@@ -31,6 +31,7 @@ STALL_SECONDS = 45.0
 """Time without any progress that counts as a failure. It allows for a failover on a busy machine."""
 BROKEN = (AioRpcError, asyncio.InvalidStateError)
 """What a call raises once its stream has ended."""
+STREAM_NUMBERS = count()
 
 
 class Clients:
@@ -121,7 +122,6 @@ class Publishing:
     def __init__(self, clients: Clients, publishers: Publishers, connection: str = "publisher") -> None:
         self._clients, self._publishers, self._connection = clients, publishers, connection
         self._left = publishers.count
-        self._streams = count()
         self._progress_at = time.monotonic()
         self._blocked: dict[object, str] = {}
         self.confirmed = 0
@@ -146,7 +146,7 @@ class Publishing:
             ids: list[int] = []
             writing = None
             try:
-                name = f"{id(self)}-{next(self._streams)}" if self._publishers.names == "stream" else ""
+                name = f"stream-{next(STREAM_NUMBERS)}" if self._publishers.names == "stream" else ""
                 await call.write(pb.PublishRequest(publisher=name))
                 while response := await call.read():
                     # Only a stream that the Store has answered takes messages, so an outage does not use them up.

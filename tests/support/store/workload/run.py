@@ -75,6 +75,11 @@ class Workload:
         """Return what helps to explain a failure."""
         lines = [f"while {self._phase}, after {self.audit.sent} messages and {self.audit.deliveries} deliveries"]
         lines += [f"{count} x {error}" for error, count in self._clients.errors.most_common(3)]
+        lines += [
+            f"queue {each.name}: {each.ready} ready, {each.unacked} unacknowledged, {each.delayed} delayed, "
+            f"{each.dead_letters_pending} pending dead letters, {each.consumers} consumers"
+            for each in self._queues[:5]
+        ]
         for number, replica in enumerate(self._site.replicas):
             lines.append(f"replica {number}: {replica.peak // MIB} MiB at most, {replica.used // MIB} MiB on disk")
             lines += [f"  {line:.400}" for line in replica.running.tail(4).splitlines()]
