@@ -90,6 +90,10 @@ class ProcessMemory:
             return self._measure()
         return self._level()
 
+    def can_receive(self, size: int) -> bool:
+        """Return False if the process is under pressure, and copies of so many bytes would exceed its limit."""
+        return not self.pressure() or self.resident + COPIES * size <= self.limit
+
     def _measure(self) -> Pressure:
         self.resident = resident_bytes()
         return self._level()

@@ -23,12 +23,16 @@ class Intake:
     others, and reserve the size of a large message.
     """
 
-    def __init__(self, limit: int, largest: int) -> None:
+    def __init__(self, limit: int, largest: int, fits: Callable[[int], bool] = lambda _: True) -> None:
+        """`fits` returns whether the process has memory for receiving that many more bytes."""
+        self._fits = fits
         self._budget = TransferBudget(limit)
         self._openings = TransferBudget(limit)
         self._largest = largest
         self._recent = 0.0
         self._reading: dict[Hashable, Callable[[], None]] = {}
+        self._large: set[Hashable] = set()
+        """The reading streams whose request may be large."""
         self._parked: dict[Hashable, Callable[[], None]] = {}
 
     def configure(self, limit: int, largest: int) -> None:
@@ -51,13 +55,21 @@ class Intake:
         elif previous >= SMALL_BYTES or budget.pinned >= budget.limit:
             await budget.acquire(stream, previous)
         self._reading[stream] = end
+        if not previous or previous >= SMALL_BYTES:
+            self._large.add(stream)
 
     def end_read(self, stream: Hashable, size: int) -> None:
         """Note that a stream has read a request of this size, or has stopped reading."""
         self._reading.pop(stream, None)
+        self._large.discard(stream)
         self._budget.release(stream)
         self._openings.release(stream)
         self._recent = max(self._recent * DECAY, size)
+        # Streams that seemed idle can all start to send at once, faster than the periodic check would notice.
+        if size >= SMALL_BYTES and self._large and not self._fits(size * len(self._large)):
+            while self._large:
+                if end := self._reading.pop(self._large.pop(), None):
+                    end()
 
     def park(self, stream: Hashable, size: int, end: Callable[[], None]) -> None:
         """Count a request that has to wait, as during an alarm."""

@@ -262,3 +262,12 @@ async def test_a_client_that_does_not_read_its_confirms_leaves_the_intake_to_oth
     assert (session.batches, other.batches) == ([(1, 1)], [(1, 1)])
     stuck.task.cancel()
     served.task.cancel()
+
+
+@pytest.mark.parametrize("fits", [True, False])
+async def test_a_large_request_ends_the_other_large_reads_if_they_cannot_fit(fits):
+    intake, ended = Intake(1 << 30, 1 << 20, lambda _: fits), set()
+    for stream, previous in {"arrived": None, "new": None, "large": 100_000, "small": 100}.items():
+        await intake.begin_read(stream, previous, lambda stream=stream: ended.add(stream))
+    intake.end_read("arrived", 100_000)
+    assert ended == (set() if fits else {"new", "large"})

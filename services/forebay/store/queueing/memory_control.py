@@ -27,7 +27,7 @@ class MemoryControl:
     ) -> None:
         self.check_due = check_due
         self.queues = MemoryMonitor()
-        self.intake = Intake(shares.intake, shares.largest_message)
+        self.intake = Intake(shares.intake, shares.largest_message, process.can_receive)
         self.deliveries = TransferBudget(shares.deliveries)
         self.shares = shares
         self.process = process
