@@ -115,7 +115,7 @@ WRONG = {
     ),
     "compaction-archive-without-queues": ("spec.archive", "is required when job is archive"),
     "compaction-depth-of-a-spill": ("spec.threshold.messages", "is only allowed when job is archive; remove it"),
-    "compaction-output-of-another-scheme": ("spec.output", "a file:// or s3a:// URI"),
+    "compaction-output-of-another-scheme": ("spec.output", "a file://, s3:// or s3a:// URI"),
     "compaction-key-of-the-operator": ("spec.sparkConf", "keys that start with spark. and are not reserved"),
     "compaction-driver-too-small": ("spec.driver.memory", "expected 512MiB to 1TiB"),
     "compaction-begins-with-a-digit": ("metadata.name", "starting with a letter"),
