@@ -4,6 +4,7 @@ import asyncio
 import re
 import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import grpc
@@ -23,6 +24,7 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import Running
 from support.conduit.telemetry import MANIFEST, run_fleet
+from support.kube.access import KubectlError
 from support.store.calls import queues
 
 GATEWAY, READER = "gateway-conduitnode-0", "reader"
@@ -91,15 +93,37 @@ async def all_moved(plant: News) -> bool:
     return not response.subscription.samples
 
 
+def describe_archive(plant: News) -> str:
+    """The status of the Compaction, its Jobs and their pods, and the end of each driver's log."""
+    own = ("-n", SCRATCH, "-l", "app.kubernetes.io/name=compaction")
+    commands = [
+        ("get", "compaction", "archive", "-n", SCRATCH, "-o", "jsonpath={.status}"),
+        ("get", "jobs,pods", *own, "-o", r'jsonpath={range .items[*]}{.metadata.name} {.status}{"\n"}{end}'),
+        ("logs", *own, "--tail=60", "--prefix", "--timestamps", "--ignore-errors"),
+    ]
+    texts = []
+    for command in commands:
+        try:
+            texts.append(f"== kubectl {' '.join(command[:2])}\n{plant.cluster(*command, within=60)}")
+        except KubectlError as error:
+            texts.append(str(error))
+    return "\n".join(texts)
+
+
+@contextmanager
+def explaining_failures(plant: News) -> Iterator[None]:
+    """Add the state of the archive to a failure. That includes the skip by `crash`, if the driver has ended already."""
+    try:
+        yield
+    except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
+        raise AssertionError(f"{type(error).__name__}: {error}\n{describe_archive(plant)}") from error
+
+
 def archive_with_a_crash(plant: News, rows: int) -> Body:
     """Start the archive with three batches, kill it when its first file appears, and wait for its restart.
 
     Returns the Compaction once the second run is archiving.
     """
-
-    def started() -> Body | None:
-        status = plant.get("compaction", "archive").get("status", {})
-        return status.get("lastRun") if status.get("archive", {}).get("lag") else None
 
     def restarted() -> Body:
         body = plant.get("compaction", "archive")
@@ -109,7 +133,7 @@ def archive_with_a_crash(plant: News, rows: int) -> Body:
         return body
 
     plant.edit("compaction", "archive", suspend=False, archive={"maxRowsPerBatch": rows // 3 + 1})
-    first = until(started)
+    first = until(lambda: plant.get("compaction", "archive").get("status", {}).get("lastRun"))
     [pod] = until(lambda: plant.cluster.items("pods", SCRATCH, "-l", f"forebay.dev/run={first['name']}"))
     in_reader(plant, WAIT_FOR_FILE)
     crash(pod["metadata"]["uid"], b"jobs.py")
@@ -129,18 +153,23 @@ async def test_every_confirmed_sample_is_archived_once_although_each_part_is_kil
             crash(pods[pod], *command)
             await fleet.until_flowing(stored)
     await eventually(lambda: all_moved(plant), every=1)
-    rows = await queued(plant)
-    status = archive_with_a_crash(plant, rows)["status"]
-    assert [run["state"] for run in status["earlierRuns"]] == ["Failed"], status
-    assert [(each["store"], each["queue"]) for each in status["archive"]["queues"]] == [("plant", "readings")]
+
+    async def depth():
+        return max(await queued(plant), 0)
 
     async def is_archived():
         return await queued(plant) == 0
 
-    await eventually(is_archived, within=RUN_SECONDS, every=2)
-    bodies = in_reader(plant, PRINT_BODIES).splitlines()
-    fleet.check(bodies)
-    assert len(bodies) >= rows
+    rows = await eventually(depth, every=1)
+    with explaining_failures(plant):
+        until(lambda: plant.get("compaction", "archive").get("status", {}).get("archive", {}).get("lag"))
+        status = archive_with_a_crash(plant, rows)["status"]
+        assert [run["state"] for run in status["earlierRuns"]] == ["Failed"]
+        assert [(each["store"], each["queue"]) for each in status["archive"]["queues"]] == [("plant", "readings")]
+        await eventually(is_archived, within=RUN_SECONDS, every=2)
+        bodies = in_reader(plant, PRINT_BODIES).splitlines()
+        fleet.check(bodies)
+        assert len(bodies) >= rows
 
 
 async def test_the_console_shows_each_part(plant: News, tmp_path: Path):
