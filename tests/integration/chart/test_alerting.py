@@ -81,7 +81,28 @@ ARCHIVE = (("peer", ""), ("subscription", "archive"))
 LAG, MAX_LAG = "forebay_shovel_lag_seconds", "forebay_shovel_max_lag_seconds"
 DEAD_LETTERS = {"forebay_shovel_dead_lettered_total": f"0x3 2x{2 * HOUR}"}
 
+READINGS = '{compaction="news/a",store="plant",queue="readings"}'
+ARCHIVE_LAG = {f"forebay_operator_archive_lag_messages{READINGS}": "5x60"}
+LAST_COMMIT = f"forebay_operator_archive_last_commit_timestamp_seconds{READINGS}"
+STALLED = (
+    "Compaction news/a commits nothing of plant/readings, where 5 messages wait.",
+    (("compaction", "news/a"), ("store", "plant"), ("queue", "readings")),
+)
+BODY_ERRORS = 'forebay_operator_archive_body_errors_total{compaction="news/a"}'
+
 CASES = {
+    "an archive has never committed": Case("ForebayArchiveStalled", ARCHIVE_LAG, 16, *STALLED),
+    "an archive has stopped committing": Case(
+        "ForebayArchiveStalled", ARCHIVE_LAG | {LAST_COMMIT: "0x60"}, 31, *STALLED
+    ),
+    "an archive lags, and commits": Case("ForebayArchiveStalled", ARCHIVE_LAG | {LAST_COMMIT: "0+60x60"}, 40),
+    "bodies do not fit the schema": Case(
+        "ForebayArchiveBodyErrors",
+        {BODY_ERRORS: "0x3 2x10"},
+        6,
+        "Compaction news/a archived bodies that do not fit its schema.",
+        (("compaction", "news/a"),),
+    ),
     "a shovel lags": Case(
         "ForebayShovelLags", {LAG: "600x10", MAX_LAG: "300x10"}, 6, "A message has waited 10m 0s for news/hub-0."
     ),
