@@ -16,6 +16,7 @@ import pyarrow.json as arrow_json  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column
 from forebay_spark.archive.columns import TIMESTAMP, arrow_type, typed_schema
+from forebay_spark.archive.decimals import unsafe_decimals
 
 NOT_AN_OBJECT = "the body is not a JSON object"
 MAX_ERROR_LENGTH = 200
@@ -47,13 +48,15 @@ class ParsedBodies(NamedTuple):
 
 def parse_bodies(bodies: pa.Array, columns: Sequence[Column]) -> ParsedBodies:
     """Parse binary bodies. A missing field is null, and other fields are ignored."""
-    is_object = pc.match_substring_regex(bodies, _OBJECT)
-    parser = _Parser(pc.binary_join_element_wise(bodies.filter(is_object), b"", b"\n"), columns)
+    accepted = pc.match_substring_regex(bodies, _OBJECT)
+    if unsafe := unsafe_decimals(bodies, columns):
+        accepted = pc.and_(accepted, pa.array([row not in unsafe for row in range(len(bodies))]))
+    parser = _Parser(pc.binary_join_element_wise(bodies.filter(accepted), b"", b"\n"), columns)
     table = pa.concat_tables(parser.tables)
     if len(table) == len(bodies):
         return ParsedBodies(table, pa.nulls(len(bodies), pa.string()))
-    errors: list[str | None] = [NOT_AN_OBJECT] * len(bodies)
-    for line, row in enumerate(pc.indices_nonzero(is_object).to_pylist()):
+    errors: list[str | None] = [unsafe.get(row, NOT_AN_OBJECT) for row in range(len(bodies))]
+    for line, row in enumerate(pc.indices_nonzero(accepted).to_pylist()):
         errors[row] = parser.errors.get(line)
     parsed_rows = iter(range(len(table)))
     rows = pa.array([next(parsed_rows) if error is None else None for error in errors], pa.int64())

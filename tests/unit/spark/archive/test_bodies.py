@@ -55,6 +55,12 @@ def test_a_value_is_converted_to_its_column_type(kind, value, expected):
         ("TINYINT", b'{"a": 300}', "300"),
         ("DECIMAL(5,2)", b'{"a": 1.234}', "1.234"),
         ("DECIMAL(5,2)", b'{"a": 12345}', "precision"),
+        ("DECIMAL(5,2)", b'{"a": "1e-99999999"}', "decimal places"),
+        ("DECIMAL(5,2)", b'{"a": "1\\u0065-99999999"}', "decimal places"),
+        ("DECIMAL(5,2)", b'{"a": "1e0xF0000000"}', "decimal places"),
+        ("DECIMAL(5,2)", b'{"a": 0.' + b"0" * 100 + b"1}", "decimal places"),
+        ("DECIMAL(5,2)", b'{"a": "1e-99999999"} {}', "not valid JSON"),
+        ("ARRAY<STRUCT<b: DECIMAL(5,2)>>", b'{"a": [null, {"b": 1e-99999999}]}', "decimal places"),
         ("STRING", b'{"a": "\xff"}', "UTF8"),
         ("TIMESTAMP", b'{"a": "\xff"}', "UTF8"),
         ("TIMESTAMP", b'{"a": "yesterday"}', "(?i)yesterday"),
@@ -68,6 +74,11 @@ def test_a_body_that_does_not_fit_gets_an_error_and_affects_no_other(kind, body,
     before, (row, error), after = parse(f"a {kind}, n INT", [b'{"n": 1}', body, b'{"n": 2}'])
     assert (before, row, after) == (({"a": None, "n": 1}, None), {"a": None, "n": None}, ({"a": None, "n": 2}, None))
     assert pytest.RaisesExc(ValueError, match=problem).matches(ValueError(error))
+
+
+def test_a_tiny_number_outside_the_decimal_columns_is_accepted():
+    body = b'{"a": 150e-2, "b": 1e-300, "other": "1e-99999999"}'
+    assert parse("a DECIMAL(5,2), b DOUBLE", [body]) == [({"a": Decimal("1.50"), "b": 1e-300}, None)]
 
 
 PIECES = [b"{", b"}", b'"a":', b'"b":', b"1", b'"2026-03-01"', b",", b"[", b"]", b"\n", b'"', b'{"a":2}', b"\0", b"{}"]
