@@ -66,6 +66,11 @@ def typed_schema(columns: Sequence[Column]) -> pa.Schema:
     return pa.schema([(column.name, arrow_type(column.type)) for column in columns])
 
 
+def full_schema(columns: Sequence[Column]) -> pa.Schema:
+    """Return the schema of a new table with these typed columns."""
+    return pa.schema([*TABLE_SCHEMA, *typed_schema(columns)])
+
+
 def file_schema(table_schema: pa.Schema) -> pa.Schema:
     """Return the columns of a table that are stored in its files."""
     return pa.schema([field for field in table_schema if field.name not in PARTITION_COLUMNS])

@@ -37,9 +37,9 @@ class DeltaArchive:
             # In this order, because the table's directories appear as soon as another run has created it.
             if parquet_queues(storage, root) and not has_commits(destination):
                 raise OptionError(f"{root} is a Parquet archive: run convert-archive first, or use another location")
-            options.rows(None)
+            columns = options.rows(None).columns
             check_table_location(destination)
-            create_table(destination, [], [])
+            create_table(destination, [], [], columns)
         self._log = DeltaLog(destination)
         self.rows = self._log.update(lambda table: apply_options(table, options))
         self._maintenance = Maintenance(destination, self._log, {source.queue for source in sources})

@@ -12,7 +12,8 @@ from deltalake import CommitProperties, DeltaTable, PostCommitHookProperties, Sc
 from deltalake.exceptions import CommitFailedError, DeltaError
 from deltalake.transaction import AddAction, RemoveAction, create_table_with_add_actions
 
-from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA
+from forebay.api.table_schema import Column
+from forebay_spark.archive.columns import PARTITION_COLUMNS, full_schema
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import sync
 from forebay_spark.archive.table import LOG, check_table, delta_errors, open_table
@@ -34,14 +35,16 @@ class Change(NamedTuple):
     transactions: Sequence[Transaction] = ()
 
 
-def create_table(destination: Destination, files: list[AddAction], transactions: list[Transaction]) -> bool:
+def create_table(
+    destination: Destination, files: list[AddAction], transactions: list[Transaction], columns: Sequence[Column] = ()
+) -> bool:
     """Commit the first version of a table, and return False if it has one already. Raises `StorageError`."""
     uri, options = delta_location(destination.root, destination.spark)
     with delta_errors(f"create the table {destination.root}"):
         try:
             create_table_with_add_actions(
                 uri,
-                Schema.from_arrow(TABLE_SCHEMA),
+                Schema.from_arrow(full_schema(columns)),
                 files,
                 partition_by=list(PARTITION_COLUMNS),
                 storage_options=options,

@@ -5,6 +5,7 @@ Store, so the commit that adds a batch's files also replaces that record.
 """
 
 import json
+import secrets
 import time
 from collections.abc import Iterable, Mapping
 
@@ -38,7 +39,8 @@ def read_record(storage: Storage, layout: QueueLayout, number: int) -> dict[str,
 
 def write_record(storage: Storage, layout: QueueLayout, previous: int, record: Record) -> Transaction:
     """Store a record under a new number, and return the transaction that makes it count."""
-    number = max(previous + 1, time.time_ns() // 1000)
+    # While the clock is behind, the number after `previous` can belong to an attempt that was never committed.
+    number = max(previous, time.time_ns() // 1000) + 1 + secrets.randbelow(1_000_000)
     data = json.dumps({"stores": {store: progress.to_json() for store, progress in record.items()}})
     storage.replace(layout.positions / f"{number}.json", data.encode() + b"\n", None)
     return Transaction(_application_id(layout.queue), number)

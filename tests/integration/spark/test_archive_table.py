@@ -83,6 +83,53 @@ def test_typed_rows_are_partitioned_by_event_time_and_misfits_are_kept(store, qu
     )
 
 
+def test_a_new_table_has_its_typed_columns_from_its_first_version(archive, lake):
+    archive("--schema", SCHEMA)
+    table = delta_table(lake)
+    table.load_as_version(0)
+    assert [field.name for field in table.schema().fields][-3:] == ["id", "total", "placed_at"]
+
+
+def test_extreme_times_and_nested_columns_survive_a_merge_and_a_checkpoint(store, queue, archive, tmp_path):
+    output, times = tmp_path / "lake", ["0001-01-01T00:00:00Z", "9999-12-31T23:59:59.999999Z"] * 2
+    store.publish(queue, [order(n, at, lines=[{"due": at[:10], "n": 1}, None]) for n, at in enumerate(times)])
+    schema = f"{SCHEMA}, lines ARRAY<STRUCT<due: DATE, n: TINYINT>>"
+    result = archive("--schema", schema, "--event-time", "placed_at", "--max-rows-per-batch", 4, "--output", output)
+    assert (result.failures, result.values["filesCompacted"], result.values["bodyErrors"]) == ([], 4, 0)
+    delta_table(output).create_checkpoint()
+
+    assert not archive("--output", output).failures
+    assert table_rows(output, "id", "placed_at", "date", "lines") == [
+        (n, at, at.date(), [{"due": at.date(), "n": 1}, None])
+        for n, at in enumerate(map(datetime.fromisoformat, times))
+    ]
+    assert pl.read_delta(str(output))["id"].sort().to_list() == [0, 1, 2, 3]
+
+
+def test_a_failed_commit_does_not_block_the_next_while_the_clock_is_behind(store, queue, archive, lake):
+    archive()
+    store.publish(queue, numbered(1))
+    with patch("forebay_spark.archive.delta_records.time") as clock:
+        clock.time_ns.return_value = 0
+        with patch("deltalake.DeltaTable.create_write_transaction", side_effect=Killed), pytest.raises(Killed):
+            archive()
+        assert not archive().failures
+    assert committed_bodies(lake) == numbered(1)
+
+
+def test_an_old_file_stays_for_the_retention_after_it_is_replaced(store, queue, archive, lake):
+    store.publish(queue, numbered(1))
+    archive()
+    (old,) = committed_files(lake)
+    os.utime(old.path, (time.time() - 30 * DAY,) * 2)
+    snapshot = delta_table(lake).to_pyarrow_dataset()
+    delta_table(lake).delete("position = 0")
+    delta_table(lake).create_checkpoint()
+
+    assert archive().values["filesVacuumed"] == 0
+    assert snapshot.to_table()["body"].to_pylist() == numbered(1)
+
+
 def test_statistics_let_no_reader_skip_a_matching_row(store, queue, archive, tmp_path):
     output = tmp_path / "lake"
     store.publish(queue, [order(1), order(2, "2026-03-05T00:00:00Z"), b"text"])
