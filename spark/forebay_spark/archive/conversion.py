@@ -14,11 +14,11 @@ from forebay_spark.archive.delta_settings import TableOptions, apply_options
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import read_footer
 from forebay_spark.archive.parquet_archive import ParquetLedger, date_of
-from forebay_spark.archive.parts import Part
-from forebay_spark.archive.progress import WORK, QueueLayout, parquet_queues
+from forebay_spark.archive.parts import Part, find_parts
+from forebay_spark.archive.progress import WORK, ArchiveError, QueueLayout, parquet_queues
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import table_files
-from forebay_spark.errors import OptionError
+from forebay_spark.errors import BusyError, OptionError
 
 FOOTER_READERS = 8
 
@@ -44,13 +44,23 @@ def _convert(destination: Destination) -> None:
         ledgers = [ParquetLedger(destination, each, locks.enter_context(storage.lock(each.work))) for each in layouts]
         actions, transactions = [], []
         for layout, ledger in zip(layouts, ledgers, strict=True):
+            _check_own_files(destination, layout)
             actions += _add_actions(destination, layout.queue, ledger.parts())
         # Only now, so that an unreadable file leaves a working Parquet archive.
         for layout, ledger in zip(layouts, ledgers, strict=True):
             ledger.commit(replace(ledger.progress, converted=True))
             progress = replace(ledger.progress, converted=False, revision="")
             transactions.append(write_record(storage, layout, 0, {DEFAULT_STORE: progress}))
+        if parquet_queues(storage, root) != [layout.queue for layout in layouts]:
+            raise BusyError(f"an archive job has added a queue to {root}: stop it, and run convert-archive again")
         create_table(destination, actions, transactions)
+
+
+def _check_own_files(destination: Destination, layout: QueueLayout) -> None:
+    """Refuse the Parquet files of other programs. The table would omit their rows, and a vacuum could delete them."""
+    for file in destination.storage.files(layout.data):
+        if file.location.path.match("[!._]*.parquet") and not find_parts([file]):
+            raise ArchiveError(f"{file.location} was not written by the archive job: move it out of the archive")
 
 
 def _add_actions(destination: Destination, queue: str, parts: list[Part]) -> list[AddAction]:

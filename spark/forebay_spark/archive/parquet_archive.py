@@ -25,7 +25,7 @@ from forebay_spark.archive.progress import (
     read_versioned_progress,
 )
 from forebay_spark.archive.sources import Source
-from forebay_spark.archive.table import LOG
+from forebay_spark.archive.table import LOG, is_table
 from forebay_spark.archive.tasks import MergeTask, TableRows
 from forebay_spark.storage import ConflictError
 
@@ -45,6 +45,8 @@ class ParquetArchive:
         """Lock a queue's directory, and complete what an earlier run has begun."""
         layout = QueueLayout(self._destination.root, source.queue)
         with self._destination.storage.lock(layout.work) as check_lock:
+            if is_table(self._destination.storage, layout.root):  # it would never list this run's files
+                raise ArchiveError(f"{layout.root} has become a Delta table: restart this job without --format parquet")
             ledger = ParquetLedger(self._destination, layout, check_lock, fenced=self._fenced)
             if ledger.progress.converted:
                 raise ArchiveError(

@@ -13,7 +13,7 @@ from forebay.runtime import ForebayError
 from forebay_spark.archive.archiver import ArchiveRun, QueueArchiver
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.status import FIGURES, ArchiveStatus, QueueStatus, StatusCallback
-from forebay_spark.archive.tasks import SparkStoppedError
+from forebay_spark.archive.tasks import SparkStoppedError, has_stopped
 
 log = logging.getLogger(__name__)
 
@@ -118,7 +118,14 @@ class Rounds:
             self._wait([self._maintenance], deadline)
             if interval is None:
                 return
-            self._stop.wait(deadline - time.monotonic())
+            if not self._stop.wait(deadline - time.monotonic()):
+                self._check_spark()
+
+    def _check_spark(self) -> None:
+        """Raise `SparkStoppedError` if retries are futile. A dead JVM gives the errors of any unreachable server."""
+        spark = self._run.destination.spark
+        if spark and any(worker.error for worker in (*self._workers, self._maintenance)) and has_stopped(spark):
+            raise SparkStoppedError("Spark has ended: look for the cause in its log, and start the job again")
 
     def _archive(self, archiver: QueueArchiver, *, once: bool) -> None:
         if self._stop.is_set():

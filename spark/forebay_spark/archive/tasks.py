@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
+from py4j.protocol import Py4JError  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column
 from forebay_spark.archive.bodies import parse_bodies, utc_dates
@@ -58,8 +59,15 @@ class SparkRunner:
         try:
             return context.parallelize(tasks, len(tasks)).map(operator.call).collect()
         except SPARK_FAILURES as error:
-            stopped = context._jsc.sc().isStopped()
-            raise (SparkStoppedError if stopped else SparkFailedError)(root_cause(error)) from error
+            raise (SparkStoppedError if has_stopped(self.spark) else SparkFailedError)(root_cause(error)) from error
+
+
+def has_stopped(spark: "SparkSession") -> bool:
+    """Return whether a session was stopped, or its JVM has died."""
+    try:
+        return bool(spark.sparkContext._jsc.sc().isStopped())
+    except (OSError, Py4JError):
+        return True
 
 
 @dataclass(frozen=True)

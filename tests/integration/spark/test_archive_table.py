@@ -1,5 +1,6 @@
 """Delta tables of the job `archive`: typed columns, housekeeping, conversion and continuous runs, without Spark."""
 
+import itertools
 import json
 import os
 import shutil
@@ -9,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import duckdb
 import polars as pl
@@ -19,8 +20,8 @@ from deltalake import write_deltalake
 
 from forebay_spark.archive import conversion, rounds
 from forebay_spark.archive.progress import ArchiveError
-from forebay_spark.archive.tasks import run_here
-from forebay_spark.errors import OptionError
+from forebay_spark.archive.tasks import SparkRunner, SparkStoppedError, run_here
+from forebay_spark.errors import BusyError, OptionError
 from forebay_spark.jobs import archive as job
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
@@ -318,6 +319,55 @@ def test_a_converted_archive_continues_at_its_position_under_its_claim(store, qu
     assert not archive("--schema", SCHEMA, name="main").failures
     assert table_rows(lake, "body", "id") == [(b"000000", None), (b"000001", None), (order(1), 1)]
     assert (store.status(queue).claimed_by, store.bodies(queue)) == (claim, [])
+
+
+def test_a_conversion_refuses_parquet_files_that_the_table_would_omit_and_vacuum(store, queue, archive, lake):
+    store.publish(queue, numbered(1))
+    archive("--format", "parquet")
+    (file,) = lake.glob("queue=*/date=*/*.parquet")
+    file.rename(file.with_name("part-00000-5f0c-c000.snappy.parquet"))  # as if Spark had rewritten the partition
+    with pytest.raises(ArchiveError, match=r"snappy\.parquet was not written by the archive job"):
+        run_job(None, "convert-archive", "--output", lake)
+    assert not archive("--format", "parquet").failures
+
+
+def test_a_parquet_run_adds_no_queue_to_an_archive_that_was_converted_after_its_start(store, queue, archive, lake):
+    def convert(status):
+        if not (lake / "_delta_log").exists():
+            run_job(None, "convert-archive", "--output", lake)
+
+    shutil.copytree(CHECKOUT / "tests" / "data" / "archive-v1", lake)
+    store.publish(queue, numbered(1))
+    (failure,) = archive("--format", "parquet", report=convert).failures
+    assert "has become a Delta table" in failure
+    assert store.bodies(queue) == numbered(1)
+    assert archive().values["rows"] == 1
+
+
+def test_a_conversion_fails_if_a_parquet_run_adds_a_queue_meanwhile(store, queue, archive, lake):
+    def add_queue(*arguments):
+        archive("--format", "parquet")
+        return describe(*arguments)
+
+    describe = conversion._add_actions
+    shutil.copytree(CHECKOUT / "tests" / "data" / "archive-v1", lake)
+    store.publish(queue, numbered(1))
+    with patch.object(conversion, "_add_actions", add_queue), pytest.raises(BusyError, match="stop it"):
+        run_job(None, "convert-archive", "--output", lake)
+    assert run_job(None, "convert-archive", "--output", lake).values["queues"] == 3
+
+
+def test_a_continuous_job_ends_once_the_jvm_has_died(store, queue, archive):
+    def stop_at_length(status):
+        if status.queues[0].error and next(reports) > 5:
+            stop.set()
+
+    reports, stop, fake = itertools.count(), threading.Event(), Mock()
+    fake.sparkContext.defaultParallelism = 1
+    fake.sparkContext.parallelize.side_effect = fake.sparkContext._jsc.sc.side_effect = ConnectionRefusedError
+    store.publish(queue, numbered(1))
+    with pytest.raises(SparkStoppedError):
+        archive("--interval", "1s", spark=fake, run_tasks=SparkRunner(fake), report=stop_at_length, stop=stop)
 
 
 @contextmanager
