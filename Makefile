@@ -58,7 +58,7 @@ test-explore: venv ## Run the property tests with new random examples, ten times
 		-o faulthandler_timeout=0
 
 .PHONY: test-package
-test-package: venv ## Install both distributions from wheels and git URLs outside the checkout, without the lock file, and run them
+test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
 	$(BIN)/pytest tests/package
 
 .PHONY: fuzz
@@ -163,7 +163,7 @@ bench-verify: venv ## Measure verify-messages against a plain read (SCALE=10 for
 	$(BENCH) bench.verify_bench $(ARGS)
 
 .PHONY: bench-pipeline
-bench-pipeline: venv ## Measure archive and replay against plain gRPC and pyarrow scripts (SCALE=10 for the full sizes)
+bench-pipeline: venv ## Measure archive and replay against commit f5426c90 (SCALE=10 for the full sizes)
 	$(BENCH) bench.pipeline_bench $(ARGS)
 
 .PHONY: bench-links

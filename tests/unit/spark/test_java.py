@@ -37,3 +37,9 @@ def test_without_any_the_error_names_the_remedy(monkeypatch) -> None:
     monkeypatch.setattr(java, "find_spec", lambda name: None)
     with pytest.raises(JavaMissingError, match=r"JAVA_HOME.*install"):
         java.java_home({"PATH": "/nowhere"})
+
+
+def test_the_bundled_java_is_refused_for_a_spark_that_cannot_run_on_it(monkeypatch) -> None:
+    monkeypatch.setattr("pyspark.__version__", "4.1.4")
+    with pytest.raises(JavaMissingError, match="install Java 17 or 21"):
+        java.java_home({"PATH": "/nowhere"})

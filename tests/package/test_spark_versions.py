@@ -1,0 +1,47 @@
+"""The oldest supported PySpark, with executors that have only the light packages. These tests need a package index.
+
+The other tests run on the newest version. PYSPARK_VERSION selects another one here.
+"""
+
+import json
+import os
+
+import pytest
+
+from support.common.environment import CHECKOUT
+from support.spark.queues import blocking_store
+from support.store.server import StoreServer
+
+from .test_installed import Shell
+from .test_light_client import project
+
+pytestmark = pytest.mark.timeout(1800)
+VERSION = os.environ.get("PYSPARK_VERSION", "4.0.0")
+PROGRAM = CHECKOUT / "tests" / "support" / "programs" / "applications" / "spark_versions.py"
+
+
+def test_the_executors_distribution_has_the_same_version_and_license():
+    assert project(CHECKOUT / "spark")["version"] == project(CHECKOUT)["version"]
+    assert (CHECKOUT / "spark" / "LICENSE").read_text() == (CHECKOUT / "LICENSE").read_text()
+
+
+def test_an_existing_pyspark_is_kept_and_works_with_light_executors(tmp_path):
+    shell = Shell(tmp_path)
+    shell(f'uv venv --python "$PYTHON" venv && uv pip install pyspark=={VERSION} && uv pip install "$CHECKOUT[spark]"')
+    shell('uv venv --python "$PYTHON" executor')
+    shell(f'uv pip install --python executor pyspark=={VERSION} "$CHECKOUT/services" "$CHECKOUT/spark"')
+    (tmp_path / "store").mkdir()
+    server = StoreServer(tmp_path / "store")
+    server.queue("orders")
+    with blocking_store(server):
+        shell(f"PYSPARK_PYTHON=$PWD/executor/bin/python python {PROGRAM} {server.address} $PWD 2>&1")
+    seen = json.loads((tmp_path / "seen.json").read_text())
+    streamed = seen.pop("streamed")
+    assert seen == {
+        "version": VERSION,
+        "full executors": False,
+        "archived": 3,
+        "replayed": 2,
+        "read": ['{"id":1}', '{"id":2}'],
+    }
+    assert "needs Spark 4.2 or later" in streamed if VERSION < "4.2" else streamed == 2
