@@ -2,6 +2,7 @@
 
 import atexit
 import os
+import shlex
 import shutil
 import sys
 import tempfile
@@ -40,6 +41,13 @@ JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 """Python does most of the work on the same cores, so the optimizing JIT and parallel GC would only slow it down."""
 SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
 """Set by spark-submit, which has already started the JVM with its own settings."""
+JAVA_WRAPPER = """#!/bin/sh
+for word do
+  shift
+  [ "$word" = --add-modules=jdk.incubator.vector ] || set -- "$@" "$word"
+done
+exec {java} "$@"
+"""
 
 
 @contextmanager
@@ -105,7 +113,7 @@ def _s3_class_path(master: str) -> Settings:
 def _prepare_environment(master: str) -> None:
     home = java_home(os.environ)
     if home:
-        os.environ["JAVA_HOME"] = home
+        os.environ["JAVA_HOME"] = str(_java_without_vector_module(Path(home)))
     if _is_local(master):
         # Otherwise workers use the first `python3` on the PATH.
         os.environ.setdefault("PYSPARK_PYTHON", sys.executable)
@@ -113,6 +121,23 @@ def _prepare_environment(master: str) -> None:
         os.environ.setdefault("SPARK_SCALA_VERSION", "2.13")
         if "SPARK_HOME" not in os.environ and spark_jars().is_dir():
             os.environ["SPARK_HOME"] = str(_home_without_archives(spark_jars().parent))
+
+
+def _java_without_vector_module(bundled: Path) -> Path:
+    """Return a temporary view of the bundled Java that ignores Spark's demand for a module that it lacks.
+
+    Only Spark's linear algebra would use that module.
+    """
+    home = Path(tempfile.mkdtemp(prefix="forebay-java-"))
+    atexit.register(shutil.rmtree, home, ignore_errors=True)
+    for entry in bundled.iterdir():
+        if entry.name != "bin":
+            (home / entry.name).symlink_to(entry)
+    java = home / "bin" / "java"
+    java.parent.mkdir()
+    java.write_text(JAVA_WRAPPER.format(java=shlex.quote(str(bundled / "bin" / "java"))))
+    java.chmod(0o700)
+    return home
 
 
 def _home_without_archives(package: Path) -> Path:

@@ -1,6 +1,7 @@
 """The environment in which Spark starts."""
 
 import os
+import subprocess
 from pathlib import Path
 from unittest.mock import patch
 
@@ -23,3 +24,13 @@ def test_a_local_session_does_not_see_the_zipped_copy_of_pyspark():
 def test_the_users_spark_and_a_remote_master_are_left_alone():
     assert spark_home("local[2]", SPARK_HOME="/opt/spark") == "/opt/spark"
     assert spark_home("spark://master:7077") is None
+
+
+def test_the_bundled_java_starts_with_the_module_that_spark_demands():
+    with patch.dict(os.environ, {"PATH": "/nowhere"}, clear=True):
+        _prepare_environment("local[2]")
+        java = Path(os.environ["JAVA_HOME"], "bin", "java")
+    command = [java, "--add-modules=jdk.incubator.vector", "-Dwords=a b", "-XshowSettings:properties", "-version"]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "words = a b" in result.stderr
