@@ -7,7 +7,7 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib.resources import as_file, files
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -74,7 +74,8 @@ def spark_session(
         try:
             yield session
         finally:
-            session.stop()
+            with suppress(ConnectionError):  # a dead JVM must not hide the error of the job
+                session.stop()
     except SPARK_FAILURES as error:
         raise SparkFailedError(root_cause(error)) from error
 
