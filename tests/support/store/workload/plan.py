@@ -5,7 +5,7 @@ from pprint import pformat
 from random import Random
 from typing import Any, Literal
 
-from forebay.runtime.memory import headroom
+from forebay.runtime.memory import CLIENTS_SHARE, headroom
 from forebay.store.queueing.memory_shares import MESSAGE_COPIES, STREAM_BYTES
 from forebay.store.standby import forwarding
 
@@ -87,7 +87,7 @@ class Plan:
         """Return whether idle consumers leave other clients no connections or streams."""
         stream_bytes = forwarding.STREAM_BYTES if self.via_mirror else STREAM_BYTES
         streams = sum(each.count for each in self.consumers) + OTHER_STREAMS
-        has_room = streams * stream_bytes < headroom(self.store["memory"]["limit"])
+        has_room = streams * stream_bytes < headroom(self.store["memory"]["limit"]) * CLIENTS_SHARE
         return consumers.behavior == "idle" and (consumers.connections > self.descriptors or not has_room)
 
     def targets(self, address: str) -> list[str]:
