@@ -73,6 +73,9 @@ class QueueClaim:
         if self._levels and (RECORDING_MARK in marks or self.owner or any(self._reserved)):
             self._core.on_expired = self._add_expired
             self._expired.restore(marks)
+            # A restart forgets the numbers of transient messages, and a new message must not pass for an expired one.
+            for priority, level in enumerate(self._levels):
+                level.skip_to(self._expired.end_of_level(base := self._base(priority)) - base)
 
     def check_unclaimed(self) -> None:
         """Raise `FailedPreconditionError` if the queue is claimed."""

@@ -94,6 +94,10 @@ class ExpiredPositions:
                 found += parts
         return intersect(found, [positions])
 
+    def end_of_level(self, base: int) -> int:
+        """Return the position after the last block of the level that begins at `base`, or `base` if it has none."""
+        return max(map(_STOP, self._blocks[self._overlapping(range(base, base + (1 << RANK)))]), default=base)
+
     def forget_before(self, position: int) -> None:
         """Forget the positions before this one in its level. Call it before their messages are removed."""
         rank = position >> RANK

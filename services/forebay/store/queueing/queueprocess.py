@@ -327,6 +327,8 @@ class QueueProcess:
         """Return the positions of the messages published so far, once they are durable."""
         with self._call() as live:
             offer = live.claim.offer(request)
+            if request.observe:
+                live.use()
             await live.committed()
             return live.claim.positions(offer)
 

@@ -6,6 +6,7 @@ import pytest
 
 from forebay.msgstore import reclaimer
 from forebay.msgstore.reserve import Reserve
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import group_committer
 from forebay.store.servicer import store_status
 from support.common.ballast import FakeBallast, fill
@@ -138,3 +139,21 @@ async def test_postponed_messages_do_not_cause_one_checkpoint_after_another(queu
     for _ in range(50):
         await queues.hub.get("other", 1)
     assert queues.disk.names("queues/uid-q") in (["0000000000.journal"], ["0000000001.journal"])
+
+
+@pytest.mark.parametrize("max_priority", [0, 3])
+@pytest.mark.parametrize("size", [EMBEDDED, STORED])
+async def test_a_claimed_queue_is_drained_by_position_after_a_restart_on_the_full_disk(queues, size, max_priority):
+    await queues.open(queue("q", max_priority=max_priority))
+    await queues.hub.claim("q", "reader")
+    await fill_after_publishing(queues, size)
+    await queues.close()
+    fill(queues.disk)
+    hub = await queues.open(*queues.specs)
+
+    async with asyncio.timeout(60):
+        token = await hub.claim("q", "reader")
+        positions = await hub.positions(pb.GetPositionsRequest(queue="q", token=token))
+        ends = [level.next for level in positions.levels]
+        assert await hub.commit_positions("q", token, ends, positions.incarnation) == COUNT
+    await queues.until(lambda: queues.disk.used() < 10 * size)

@@ -321,3 +321,28 @@ async def test_more_expired_ranges_than_the_store_lists_are_accounted_for(timed,
         page = await read(hub, start, 2201)
         expired, start = expired + pairs(page.expired), page.next
     assert expired == [(position, position + 1) for position in range(1, 2201, 2)]
+
+
+@pytest.mark.parametrize("max_priority", [0, 1])
+@pytest.mark.parametrize("clean", [True, False])
+async def test_the_positions_of_expired_transient_messages_are_not_assigned_again(volatile, clean, max_priority):
+    hub = await volatile.open(queue("q", max_priority=max_priority))
+    await hub.claim("q", "reader")
+    await volatile.publish("q", *bodies(3), transient=True, ttl_ms=1000, priority=max_priority)
+    await volatile.pass_time(2)
+    await volatile.until(lambda: not volatile.status("q").ready)
+    await positions_of(hub)
+    hub = await volatile.restart(clean=clean)
+    await volatile.publish("q", b"new", priority=max_priority)
+
+    level = (await positions_of(hub)).levels[0]
+    assert (pairs(level.expired), level.first) == ([(0, 3)], 3)
+
+
+async def test_a_reader_without_a_claim_keeps_a_queue_from_expiring(timed):
+    hub = await timed.open(queue("q", expires_ms=10_000))
+    await timed.publish("q", b"unread")
+    for _ in range(3):
+        await timed.pass_time(6)
+        await positions_of(hub, observe=True)
+    assert await timed.contents("q") == [b"unread"]
