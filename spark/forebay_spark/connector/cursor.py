@@ -53,7 +53,7 @@ class QueueCursor:
         """The last incarnation that the queue is known to have had; empty if the Store predates incarnations."""
         if last and self._is_stale(last, positions):
             self.stale = last
-        elif last:
+        elif last and (last.incarnation or not read_only):  # an older Store has not recorded an observation
             self.incarnation, self._reached = self.incarnation or last.incarnation, last.ends
 
     def claim(self, owner: str) -> None:

@@ -49,13 +49,15 @@ class QueueRanges:
 
     def continues_in(self, positions: pb.GetPositionsResponse, *, read_only: bool = False) -> bool:
         """Return whether the queue is the one that this batch was planned for, and has not returned to before that."""
+        # An older Store records no observations. Since nothing is removed, it is safe to trust its positions.
+        unrecorded = read_only and not (self.incarnation and positions.incarnation)
         if read_only:
-            limits = [level.observed if positions.incarnation else level.next for level in positions.levels]
+            limits = [level.next if unrecorded else level.observed for level in positions.levels]
         else:
             limits = [level.reserved for level in positions.levels]
         return (
             positions.queue_id == self.queue_id
-            and self._has_incarnation_of(positions)
+            and (unrecorded or self._has_incarnation_of(positions))
             and len(limits) == len(self.ends)
             and all(end <= limit for end, limit in zip(self.ends, limits, strict=True))
         )

@@ -223,6 +223,15 @@ def test_a_read_only_query_continues_from_its_checkpoint_and_neither_claims_nor_
         start(queue, resumed.offset).plan()
 
 
+def test_a_read_only_checkpoint_from_a_store_without_incarnations_continues_after_its_upgrade(store, start):
+    queue = store.new_queue()
+    store.publish(queue, numbered(3))
+    ranges = {"id": store.call(lambda client: client.positions(queue)).queue_id, "levels": [[0, 2]], "gaps": []}
+    query = start(queue, {"version": 1, "claim": "", "readOnly": True, "queues": {queue: ranges}}, readOnly="true")
+    assert query.batch() == numbered(3, 2)
+    assert query.offset["queues"][queue]["incarnation"]
+
+
 def test_a_read_only_query_reports_messages_that_were_purged(store, start):
     queue = store.new_queue()
     query = start(queue, readOnly="true")
