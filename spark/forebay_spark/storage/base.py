@@ -77,10 +77,9 @@ class Storage(ABC):
         Returns the new version. Raises `ConflictError`, also if the write is delayed on its way to the server.
         """
 
+    @abstractmethod
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
-        """Move a file, on the same condition for the target as in `replace`."""
-        self.replace(target, self.read(source), version)
-        self.delete(source)
+        """Move a file of any size, on the same condition for the target as in `replace`."""
 
     @abstractmethod
     def move(self, source: Location, target: Location) -> None:

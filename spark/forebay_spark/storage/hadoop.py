@@ -1,7 +1,7 @@
 """Hadoop's file systems: schemes without a client of ours, and S3 with settings that only S3A understands."""
 
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
@@ -113,6 +113,25 @@ class HadoopStorage(Storage):
 
     def replace(self, file: Location, data: bytes, version: str | None) -> str:
         """Upload the object with S3A's conditional overwrite."""
+        with self._created_if_unchanged(file, version) as stream:
+            stream.write(data)
+        # S3A does not return the new version, and the current one could be another run's.
+        written = self.version(file)
+        if written is None or self.read(file) != data:
+            raise ConflictError.at(file)
+        return written
+
+    def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
+        """Stream the object within the JVM, because passing it to Python takes several times its size in memory."""
+        with converted(f"read {source}"):
+            contents = self._files.open(self._path(source))
+        with closing(contents), self._created_if_unchanged(target, version) as stream:
+            self._hadoop.io.IOUtils.copyBytes(contents, stream, 1 << 20, False)
+        self.delete(source)
+
+    @contextmanager
+    def _created_if_unchanged(self, file: Location, version: str | None) -> Iterator[Any]:
+        """Provide a stream whose contents replace the object at the end of the block. Raises like `replace`."""
         self._require_s3(file)
         try:
             with converted(f"write {file}"):
@@ -124,7 +143,11 @@ class HadoopStorage(Storage):
                 builder = self._files.createFile(self._path(file)).overwrite(True)
                 condition = (_CONDITION, "true") if version is None else (f"{_CONDITION}.etag", version)
                 stream = builder.must(*condition).build()
-                stream.write(data)
+                try:
+                    yield stream
+                except BaseException:
+                    stream.abort()  # closing the stream would publish a truncated object
+                    raise
                 stream.close()
         except FileNotFoundError:
             raise ConflictError.at(file) from None
@@ -132,11 +155,6 @@ class HadoopStorage(Storage):
             if "RemoteFileChangedException" in str(error) or "FileAlreadyExistsException" in str(error):
                 raise ConflictError.at(file) from None
             raise
-        # S3A does not return the new version, and the current one could be another run's.
-        written = self.version(file)
-        if written is None or self.read(file) != data:
-            raise ConflictError.at(file)
-        return written
 
     def move(self, source: Location, target: Location) -> None:
         """Copy the object and delete the source."""

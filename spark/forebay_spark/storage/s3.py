@@ -65,9 +65,9 @@ class S3Storage(Storage):
         self._call(Request("PUT", _key(file), body=io.BytesIO(data)), f"write {file}")
 
     def version(self, file: Location) -> str | None:
-        """Return the object's ETag."""
+        """Return the object's ETag, which is empty if the server sends none."""
         try:
-            return self._call(Request("HEAD", _key(file)), f"access {file}").headers["etag"]
+            return self._call(Request("HEAD", _key(file)), f"access {file}").headers.get("etag", "")
         except FileNotFoundError:
             return None
 

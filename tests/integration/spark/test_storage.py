@@ -122,6 +122,19 @@ def test_a_server_that_ignores_conditions_is_detected(s3_root, monkeypatch):
     assert storage.files(s3_root) == []
 
 
+def test_an_object_without_an_etag_is_not_taken_for_a_missing_one(s3_root, monkeypatch):
+    storage, attempt = open_storage(None, s3_root), S3Client._attempt
+    storage.write(s3_root / "rows", b"1")
+
+    def without_etag(client, request):
+        response = attempt(client, request)
+        del response.headers["etag"]
+        return response
+
+    monkeypatch.setattr(S3Client, "_attempt", without_etag)
+    assert storage.version(s3_root / "rows") is not None
+
+
 def test_a_listing_continues_after_its_first_page(s3_root, monkeypatch):
     storage, attempt = open_storage(None, s3_root), S3Client._attempt
     for name in "abcde":
@@ -167,6 +180,15 @@ def test_a_setting_that_only_s3a_applies_selects_hadoop(spark, s3_root, bucket_s
     check_conditional_writes(storage, s3_root / "conditions")
     with pytest.raises(OptionError, match=r"fs\.s3a\.create\.storage\.class would have no effect"):
         delta_location(s3_root, spark)
+
+
+def test_hadoop_moves_a_file_without_loading_it(spark, s3_root, bucket_setting, monkeypatch):
+    bucket_setting("fs.s3a.create.storage.class", "standard")
+    storage = open_storage(spark, s3_root)
+    storage.write(s3_root / "staged", b"rows")
+    monkeypatch.setattr(storage, "read", lambda file: pytest.fail(f"{file} was loaded"))
+    storage.move_if_unchanged(s3_root / "staged", s3_root / "file", None)
+    assert open_storage(None, s3_root).read(s3_root / "file") == b"rows"
 
 
 def test_another_hadoop_file_system_is_readable_but_takes_no_commits(spark, tmp_path):
