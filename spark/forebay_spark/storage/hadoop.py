@@ -33,6 +33,8 @@ S3A_REMEDIES = {
     "AWSRedirectException": REMEDIES["PermanentRedirect"],
 }
 HADOOP_REMEDY = "check the URI, and that Spark has the libraries and the spark.hadoop settings of this file system"
+CHUNK_BYTES = 4 << 20
+"""Bytes passed to or from the JVM at once. It needs several times as much memory for them."""
 _CONDITION = "fs.option.create.conditional.overwrite"
 
 
@@ -84,16 +86,19 @@ class HadoopStorage(Storage):
         """Download the file."""
         with converted(f"read {file}"):
             stream = self._files.open(self._path(file))
-            try:
-                return bytes(stream.readAllBytes())
-            finally:
-                stream.close()
+            with closing(stream):
+                data = b"".join(iter(lambda: bytes(stream.readNBytes(CHUNK_BYTES)), b""))
+                # If the JVM has no memory for an answer, py4j repeats the call, which returns the following bytes.
+                if len(data) != stream.getPos():
+                    raise StorageError(f"cannot read {file}: the JVM is out of memory, so raise spark.driver.memory")
+                return data
 
     def write(self, file: Location, data: bytes) -> None:
         """Upload the file. Except on object storage, readers may see a part of it meanwhile."""
         with converted(f"write {file}"):
             stream = self._files.create(self._path(file), True)
-            stream.write(data)
+            for start in range(0, len(data), CHUNK_BYTES):
+                stream.write(data[start : start + CHUNK_BYTES])
             stream.close()
 
     def version(self, file: Location) -> str | None:

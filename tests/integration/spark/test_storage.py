@@ -3,6 +3,7 @@
 import pickle
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from types import SimpleNamespace
 
 import pyarrow as pa
 import pytest
@@ -189,6 +190,20 @@ def test_hadoop_moves_a_file_without_loading_it(spark, s3_root, bucket_setting, 
     monkeypatch.setattr(storage, "read", lambda file: pytest.fail(f"{file} was loaded"))
     storage.move_if_unchanged(s3_root / "staged", s3_root / "file", None)
     assert open_storage(None, s3_root).read(s3_root / "file") == b"rows"
+
+
+def test_hadoop_transfers_a_file_in_chunks_and_detects_a_lost_one(spark, s3_root, bucket_setting, monkeypatch):
+    monkeypatch.setattr("forebay_spark.storage.hadoop.CHUNK_BYTES", 2)
+    bucket_setting("fs.s3a.create.storage.class", "standard")
+    storage, file = open_storage(spark, s3_root), s3_root / "file"
+    storage.write(file, b"12345")
+    assert storage.read(file) == b"12345"
+
+    stream = storage._files.open(storage._path(file))
+    stream.readNBytes(2)  # stands in for a call whose answer was lost
+    monkeypatch.setattr(storage, "_files", SimpleNamespace(open=lambda path: stream))
+    with pytest.raises(StorageError, match="out of memory"):
+        storage.read(file)
 
 
 def test_another_hadoop_file_system_is_readable_but_takes_no_commits(spark, tmp_path):
