@@ -276,7 +276,8 @@ class Histories(RuleBasedStateMachine):
 
     @rule()
     def checkpoint(self):
-        self.queue.take()
+        if batch := self.queue.take():
+            self.queue.write(batch, sync=False)
         for level in self.queue._levels:
             level.checkpoint()
         self.model.written()

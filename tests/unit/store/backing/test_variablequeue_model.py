@@ -163,7 +163,8 @@ class Histories(RuleBasedStateMachine):
     # Disk
     @rule()
     def checkpoint(self):
-        self.queue.take()
+        if batch := self.queue.take():
+            self.queue.write(batch, sync=False)
         self.queue.checkpoint()
         self.model.written()
 
