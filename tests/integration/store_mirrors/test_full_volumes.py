@@ -81,13 +81,16 @@ async def test_a_full_mirror_frees_its_space_and_catches_up(pods):
         for _ in range(8):
             await publish(channel, "small", [bytes(3000)] * 500)
         await eventually(lambda: (mirror.data / reserve.NAME).stat().st_size == 16 * MEBIBYTE)
-        fill(mirror.data)
-        assert set(await publish(channel, "small", [b"x" * 3000] * 10)) == {pb.OUTCOME_CONFIRMED}
-        assert len(pods.members) == 1
+        missed = []
+        while len(pods.members) > 1:  # A checkpoint can free space after the volume was filled.
+            assert len(missed) < 200, "the full mirror stays in sync"
+            fill(mirror.data)
+            assert set(await publish(channel, "small", [b"x" * 3000] * 10)) == {pb.OUTCOME_CONFIRMED}
+            missed += [b"x" * 3000] * 10
         for _ in range(8):
             assert len(await take(channel, "small", 500)) == 500
     await pods.whole()
     old = pods.holder
     await pods.primary.kill()
     async with insecure_channel((await pods.led_by_another(old)).address) as channel:
-        assert await take(channel, "small") == [b"x" * 3000] * 10
+        assert await take(channel, "small", 200) == missed

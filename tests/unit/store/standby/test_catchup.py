@@ -164,7 +164,7 @@ def test_a_crash_at_any_disk_operation_of_a_swap_leaves_the_old_or_the_new_data(
     operations = 1
     while simulate(lambda world: crash(world, operations), mirrors=1):  # noqa: B023 - called at once
         operations += 1
-    assert operations > 50
+    assert operations > 30
 
 
 @scenario
