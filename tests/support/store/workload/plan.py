@@ -85,9 +85,9 @@ class Plan:
 
     def floods(self, consumers: Consumers) -> bool:
         """Return whether idle consumers leave other clients no connections or streams."""
-        stream_bytes = forwarding.STREAM_BYTES if self.via_mirror else STREAM_BYTES
+        stream_bytes = forwarding.STREAM_BYTES if self.via_mirror else STREAM_BYTES / CLIENTS_SHARE
         streams = sum(each.count for each in self.consumers) + OTHER_STREAMS
-        has_room = streams * stream_bytes < headroom(self.store["memory"]["limit"]) * CLIENTS_SHARE
+        has_room = streams * stream_bytes < headroom(self.store["memory"]["limit"])
         return consumers.behavior == "idle" and (consumers.connections > self.descriptors or not has_room)
 
     def targets(self, address: str) -> list[str]:
