@@ -70,7 +70,8 @@ class Clients:
 
     async def _consume(self, connection: str, queue: str, prefetch: int, behavior: str) -> None:
         start = pb.ConsumeStart(queue=queue, consumer=behavior, prefetch=prefetch, credit=(1 << 32) - 1)
-        while True:
+        # gRPC can replace a cancellation with the error of a call that ends at the same time.
+        while not asyncio.current_task().cancelling():
             call = self.stub(connection).Consume()
             try:
                 await call.write(pb.ConsumeRequest(start=start))
@@ -141,7 +142,7 @@ class Publishing:
             await cancel(streams)
 
     async def _publish(self, number: int) -> None:
-        while self._left:
+        while self._left and not asyncio.current_task().cancelling():
             call = self._clients.stub(f"{self._connection} {number % 8}").Publish()
             ids: list[int] = []
             writing = None
