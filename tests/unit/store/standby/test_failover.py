@@ -318,6 +318,10 @@ async def test_a_claim_that_changed_while_the_mirrors_were_away_survives_its_det
     async def call(name, *arguments):
         return await world.on(world.primary, getattr(world.primary.hub, name)("ranked", *arguments))
 
+    async def positions(token=None):
+        request = pb.GetPositionsRequest(queue="ranked", token=token)
+        return await world.on(world.primary, world.primary.hub.positions(request))
+
     async def configure(queues):
         world.queues = queues
         world.configure()
@@ -328,8 +332,8 @@ async def test_a_claim_that_changed_while_the_mirrors_were_away_survives_its_det
     await call("release")
     token = await call("claim", "second")
     await world.publish_transient(world.primary, "ranked")
-    assert await call("commit_positions", token, [level.next for level in (await call("positions", token)).levels]) == 6
-    before, queues = await call("positions"), world.queues
+    assert await call("commit_positions", token, [level.next for level in (await positions(token)).levels]) == 6
+    before, queues = await positions(), world.queues
     await configure({"plain": queues["plain"]})
     await world.start()
     await world.check_replicas()
@@ -337,7 +341,9 @@ async def test_a_claim_that_changed_while_the_mirrors_were_away_survives_its_det
     await asyncio.sleep(1)
     assert "ranked (0 messages, claimed)" in world.problems()[world.primary.name, "DetachedData"]
     await configure(queues)
-    assert await call("positions", token) == before
+    after = await positions(token)
+    after.ClearField("period")  # returned only for a token
+    assert after == before
 
     world.spec["storage"] = {"detachedRetention": "5s"}
     await configure({"plain": queues["plain"]})

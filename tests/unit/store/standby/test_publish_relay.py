@@ -35,6 +35,10 @@ async def requests(count):
         yield [REQUEST]
 
 
+def fake_process(pressure):
+    return SimpleNamespace(expect=int, pressure=lambda: pressure, can_receive=lambda _: True)
+
+
 def relay_streams(stack, process, reading, count):
     relay = PublishRelay(process)
     relay.shares = MemoryShares.of(StoreSpec.model_validate({"memory": {"limit": "128MiB"}}))
@@ -47,7 +51,7 @@ def relay_streams(stack, process, reading, count):
 async def test_requests_that_the_primary_does_not_read_stay_within_the_budget():
     reading = asyncio.Event()
     with ExitStack() as stack:
-        relay, calls = relay_streams(stack, SimpleNamespace(expect=int, pressure=lambda: Pressure.NORMAL), reading, 50)
+        relay, calls = relay_streams(stack, fake_process(Pressure.NORMAL), reading, 50)
         await asyncio.sleep(0.3)
         assert 0 < sum(call.taken for call in calls) <= 2 * relay.shares.intake
         reading.set()
@@ -56,7 +60,7 @@ async def test_requests_that_the_primary_does_not_read_stay_within_the_budget():
 
 
 async def test_clients_that_do_not_read_their_confirms_do_not_stop_other_publishers():
-    process, reading = SimpleNamespace(expect=int, pressure=lambda: Pressure.NORMAL), asyncio.Event()
+    process, reading = fake_process(Pressure.NORMAL), asyncio.Event()
     reading.set()
     with ExitStack() as stack:
         relay, stuck = relay_streams(stack, process, asyncio.Event(), 6)
@@ -74,13 +78,13 @@ async def test_streams_continue_under_high_pressure():
     reading = asyncio.Event()
     reading.set()
     with ExitStack() as stack:
-        _, calls = relay_streams(stack, SimpleNamespace(expect=int, pressure=lambda: Pressure.HIGH), reading, 5)
+        _, calls = relay_streams(stack, fake_process(Pressure.HIGH), reading, 5)
         await eventually(lambda: all(call.done for call in calls))
     assert not any(call.shed for call in calls)
 
 
 async def test_streams_that_hold_a_request_are_ended_under_critical_pressure():
-    process = SimpleNamespace(expect=int, pressure=lambda: Pressure.NORMAL)
+    process = fake_process(Pressure.NORMAL)
     with ExitStack() as stack:
         _, (call,) = relay_streams(stack, process, asyncio.Event(), 1)
         await eventually(lambda: call.taken)
