@@ -10,6 +10,7 @@ from importlib.metadata import entry_points
 from pathlib import Path
 from queue import Empty
 from types import SimpleNamespace
+from typing import NamedTuple
 from unittest.mock import patch
 
 from forebay.msgstore import collector, committer, disk
@@ -18,6 +19,7 @@ from forebay.runtime.tasks import Supervisor
 from forebay.store import configuration, service
 from forebay.store.backing import registry
 from forebay.store.mirroring import disk_monitor
+from forebay.store.mirroring.catchup import find_index, message_id
 from forebay.store.mirroring.lease import StoreLease
 from forebay.store.queueing import storage
 from forebay.store.queueing.hub import open_hub
@@ -138,6 +140,8 @@ class Node:
         self.process = None
         self.interrupted = set()
         """Bodies that were unconfirmed when one of its processes ended."""
+        self.storing = []
+        """The messages of the last step, unless it was applied completely."""
         self.boot = 0
         self.stalled = False
         """While it is set, no disk operation in a thread completes."""
@@ -273,12 +277,48 @@ class _Probe:
         return loop.run_in_executor(None, lambda: loop.now - began)
 
 
+class _Copy(NamedTuple):
+    """A message that was sent to a mirror for one queue."""
+
+    uid: str
+    level: int
+    seq: int
+    id: bytes
+    content: bytes
+
+
+def _copies_in(step):
+    for change in step.changes:
+        entries = change.published
+        for at, message in enumerate(replica._split(entries.ids)):
+            if content := entries.bodies[at] or b"".join(step.bodies.get(message, ())):
+                yield _Copy(change.uid, change.level, entries.first + at, message, content)
+
+
 def _tracked_apply(apply):
     async def tracked(self, step, *, sync):
+        process, copies = PROCESS.get(), list(_copies_in(step))
+        if process.alive:
+            process.node.storing = copies
         await apply(self, step, sync=sync)
-        if (process := PROCESS.get()).alive:
-            embedded = (body for change in step.changes for body in change.published.bodies)
-            process.world.stored(process, [*embedded, *map(b"".join, step.bodies.values())])
+        if process.alive:
+            process.node.storing = []
+            process.world.stored(process, copies)
+
+    return tracked
+
+
+def _tracked_open(open_volume):
+    """Count what recovery finds of an interrupted step. Recovery syncs it, and the primary does not send it again."""
+
+    async def tracked(self):
+        await open_volume(self)
+        if (process := PROCESS.get()).alive and not self.state.damaged:
+            queues, copies = self.replica.queues, process.node.storing
+            found = [
+                each for each in copies if message_id(find_index(queues, each.uid, each.level), each.seq) == each.id
+            ]
+            process.world.stored(process, found)
 
     return tracked
 
@@ -303,6 +343,7 @@ def simulated():
             (statefile, "sync_data", id),
             (disk_monitor, "Probe", _Probe),
             (replica.Replica, "apply", _tracked_apply(replica.Replica.apply)),
+            (volume.Volume, "open", _tracked_open(volume.Volume.open)),
             (storage, "reuse_large_buffers", int),
             (service, "exit_immediately", _deposed),
             (volume, "BOOT_ID", SimpleNamespace(read_text=lambda: str(PROCESS.get().node.boot))),

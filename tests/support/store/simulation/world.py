@@ -56,7 +56,7 @@ class World:
         self.repeatable = set()
         """Bodies that may be stored twice: a crash can keep a message without its number, with or without mirrors."""
         self.copies = defaultdict(set)
-        """The pods that have been given each body, or have stored it as a mirror."""
+        """For each pair of queue and body: the pods that have been given it, or have stored it as a mirror."""
         self._revision = self._made = 0
         self._unconfirmed, self._next_number = [], 1
 
@@ -88,9 +88,9 @@ class World:
     def note(self, text):
         self.log.append(f"{self.loop.now:8.3f} {text}")
 
-    def stored(self, process, contents):
-        for content in filter(None, contents):
-            self.copies[pb.Message.FromString(content).body].add(process.name)
+    def stored(self, process, copies):
+        for each in copies:
+            self.copies[each.uid.removeprefix("uid-"), pb.Message.FromString(each.content).body].add(process.name)
 
     def crashed(self, process):
         self.note(f"{process.name} is killed at a disk operation")
@@ -181,7 +181,8 @@ class World:
         try:
             source.send(messages)
             for each in messages:
-                self.copies[each.body].add(process.name)
+                for queue in _queues_of(each.address):
+                    self.copies[queue, each.body].add(process.name)
             while len(source.look()) < len(messages):
                 source.news.clear()
                 await source.news.wait()
@@ -199,7 +200,7 @@ class World:
     def _check_copies(self, process, confirmed):
         """Record an error if a message that is still needed was confirmed with too few copies."""
         minimum = process.service._applied.spec.min_in_sync_replicas
-        if few := [pair for pair in confirmed if len(self.copies[pair[1]]) < minimum and pair not in self.requested]:
+        if few := [pair for pair in confirmed if len(self.copies[pair]) < minimum and pair not in self.requested]:
             self.errors.append(AssertionError(f"confirmed with fewer than {minimum} copies: {_short(few)}"))
 
     async def consume(self, process, queue, count):
@@ -229,6 +230,7 @@ class World:
     async def contents(self, queue):
         found, position = [], 0
         while True:
+            assert self.primary, f"no primary: {self.problems()}"
             page = await self.on(self.primary, self.primary.hub.browse(queue, position, 1000))
             found += [delivery.message.body for delivery in page.deliveries]
             if not (position := page.next):

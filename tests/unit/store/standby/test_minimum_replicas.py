@@ -6,8 +6,9 @@ import re
 import pytest
 
 from forebay.runtime.errors import UnavailableError
+from forebay.store.mirroring.minimum_replicas import MinimumReplicas
 from support.store.hub import DUPLICATE, Source, message
-from support.store.simulation.world import scenario
+from support.store.simulation.world import scenario, simulate
 
 
 async def require(world, minimum):
@@ -97,6 +98,65 @@ async def test_losing_the_lone_primary_loses_no_confirmed_message(world):
     await world.until(lambda: world.primary)
     assert await world.publish("plain")
     await world.check_messages()
+
+
+async def interrupt_step(world, operation):
+    """Kill the only mirror at a disk operation of a publish to two queues, and return it with that publish."""
+    world.spec["minInSyncReplicas"] = 2
+    await world.start()
+    assert await world.publish("both")
+    await asyncio.sleep(3)
+    (mirror,) = world.mirrors()
+    mirror.process.crash_in = operation
+    for file in mirror.process.files:
+        file.datasync = int  # what it writes until then stays in the page cache
+    publishing = world.publish("both", 2)
+    await world.until(lambda: mirror.process is None, within=0.5, every=0.001)
+    return mirror, publishing
+
+
+OPERATIONS = [1, 2, 3, 4]
+"""The writes of that publish: its bodies, and the journals of three priority levels."""
+
+
+@pytest.mark.parametrize("operation", OPERATIONS)
+def test_what_a_mirror_recovers_of_an_interrupted_step_survives_a_power_loss_once_confirmed(operation):
+    async def run(world):
+        mirror, publishing = await interrupt_step(world, operation)
+        assert await publishing
+        primary = world.primary.node
+        primary.wipe()
+        mirror.kill(power_loss=True)
+        for node in (primary, mirror):
+            node.start()
+        await world.until(world.is_whole)
+        assert len(world.confirmed) == 6
+        await world.check_messages()
+
+    simulate(run, mirrors=1)
+
+
+@pytest.mark.parametrize("operation", OPERATIONS)
+def test_the_simulation_counts_exactly_the_copies_that_a_mirror_recovers(operation):
+    async def run(world):
+        mirror, _ = await interrupt_step(world, operation)
+        world.primary.node.kill()
+        await world.until(lambda: world.primary)
+        held = {(queue, body) for queue in world.queues for body in await world.contents(queue)}
+        assert len(held) < 6
+        assert {pair for pair, pods in world.copies.items() if mirror.name in pods} == held
+
+    simulate(run, mirrors=1)
+
+
+def test_the_simulation_reports_a_confirm_below_the_minimum(monkeypatch):
+    async def run(world):
+        _, publishing = await interrupt_step(world, 2)
+        await publishing
+
+    monkeypatch.setattr(MinimumReplicas, "require", lambda *_: None)
+    with pytest.raises(AssertionError, match="confirmed with fewer than 2 copies"):
+        simulate(run, mirrors=1)
 
 
 @scenario
