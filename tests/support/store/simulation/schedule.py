@@ -8,6 +8,7 @@ import traceback
 from collections import Counter
 from contextlib import suppress
 
+from forebay.store.mirroring.disk_monitor import SLOW_SECONDS
 from forebay.store.standby import statefile
 from support.store.simulation.network import API
 from support.store.simulation.world import simulate
@@ -227,7 +228,7 @@ class Schedule:
                 node.start()
                 node.process.crash_in = 0
                 world.loop.resume(node.process)
-            return world.is_whole() or (world.loop.now > began + 40 and not world.primary)
+            return _has_recovered(world) or (world.loop.now > began + 40 and not world.primary)
 
         await world.until(settled, every=0.25)
         if not world.primary:
@@ -256,6 +257,13 @@ class Schedule:
         await world.check_messages()
         self.counts["confirmed"] += len(world.confirmed)
         self.counts["elections"] += world.primary.pod.primary.in_sync.term.epoch
+
+
+def _has_recovered(world):
+    """Return whether all pods are in sync, and no handover can follow from syncs that began during a fault."""
+    if not world.is_whole() or world.primary.pod.primary.in_sync._handed_over:
+        return False
+    return all(node.process.pod.volume.disk.worst_seconds < SLOW_SECONDS for node in world.nodes.values())
 
 
 def _rank(node):

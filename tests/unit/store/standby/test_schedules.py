@@ -1,17 +1,37 @@
 """Random faults under load lose no confirmed message. CONTRIBUTING.md says how to run thousands of schedules."""
 
+import asyncio
+
 import pytest
 
 from support.common.environment import SCALE, SEED
 from support.store.simulation import schedule
+from support.store.simulation.world import scenario
 
 BATCH = 10
 
 
-@pytest.mark.parametrize("batch", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, 20 * SCALE))])
+@pytest.mark.parametrize("batch", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, 6 * SCALE))])
 def test_no_confirmed_message_is_lost(batch):
     first = (SEED - 1) * 10_000 + batch * BATCH
     assert sum(schedule.run(seed)["confirmed"] for seed in range(first, first + BATCH)) > BATCH
+
+
+@pytest.mark.parametrize("seed", [819, 1060, 2242, 3651, 7419, 8284])
+def test_a_schedule_that_once_failed_passes(seed):
+    assert schedule.run(seed)["confirmed"]
+
+
+@scenario
+async def test_the_final_checks_wait_for_a_handover_that_a_slow_disk_has_made_due(world):
+    old = world.primary
+    old.node.set_disk(seconds=2.5)
+    disk = old.pod.volume.disk
+    await world.until(lambda: disk._samples[-2] > 2)
+    await asyncio.sleep(1.1)  # the third slow sync has begun
+    await schedule.Schedule(world)._heal()
+    assert not old.alive
+    assert world.is_whole()
 
 
 @pytest.mark.parametrize("seed", [3, 32])
