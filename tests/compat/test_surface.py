@@ -3,16 +3,16 @@
 import subprocess
 
 import pytest
-import yaml
 
 from compat.site import RELEASES
 from compat.surface import breaks, cli_surface, crd_surface, python_surface
 from support.common.environment import CHECKOUT, FOREBAY
+from support.common.yaml_text import load_yaml
 
 
 def current_crds():
     paths = (CHECKOUT / "charts" / "forebay" / "files" / "crds").glob("*.yaml")
-    return crd_surface([yaml.safe_load(path.read_text()) for path in paths])
+    return crd_surface([load_yaml(path.read_text()) for path in paths])
 
 
 @pytest.mark.parametrize(("name", "current"), [("python", python_surface), ("cli", cli_surface), ("crd", current_crds)])

@@ -9,6 +9,7 @@ import yaml
 from e2e.cluster import Cluster, until
 from e2e.news import News
 from e2e.release import Release, chart_of, git
+from support.common.yaml_text import load_yaml
 from support.kube.helmchart import CHART, helm
 
 
@@ -23,7 +24,7 @@ def older_chart(tmp_path_factory: pytest.TempPathFactory) -> Path:
     else:
         shutil.copytree(CHART, chart)
     for path in (chart / "files" / "crds").glob("*.yaml"):
-        definition = yaml.safe_load(path.read_text())
+        definition = load_yaml(path.read_text())
         del definition["spec"]["names"]["shortNames"]
         path.write_text(yaml.safe_dump(definition))
     helm("package", chart, "--version", "0.0.1", "--destination", folder)

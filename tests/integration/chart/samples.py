@@ -63,7 +63,7 @@ SAMPLES = {
 @cache
 def rendered(sample, **options):
     """The objects of a sample, in a cluster that knows Prometheus. They are shared: leave them as they are."""
-    return render(SAMPLES[sample], apis=[MONITORING], **options)
+    return render(SAMPLES[sample], apis=[MONITORING], crds=sample == "everything", **options)
 
 
 each_sample = pytest.mark.parametrize("sample", SAMPLES)

@@ -12,6 +12,7 @@ from support.kube.helmchart import CHART, HelmError, helm, of_kind, only, render
 from .samples import each_sample, rendered
 
 NAMES = ["spills.forebay.dev", "outfeeds.forebay.dev", "peerfeeds.forebay.dev", "compactions.forebay.dev"]
+WITHOUT_CRDS = "--set=crds.enabled=false"
 SPILL = {
     "apiVersion": "forebay.dev/v1alpha1",
     "kind": "Spill",
@@ -59,26 +60,26 @@ def test_the_operators_pod_is_admitted_where_pods_are_restricted(apiserver, name
 
 
 def test_the_notes_tell_the_next_steps(release):
-    notes = release("install", CHART, "--take-ownership", "--dry-run=server").split("NOTES:")[1]
+    notes = release("install", CHART, WITHOUT_CRDS, "--dry-run=server").split("NOTES:")[1]
     for step in ("kubectl apply", "kubectl get forebay", "kubectl forebay status", "helm test it"):
         assert step in notes
 
 
 def test_the_manifests_of_the_notes_are_valid(apiserver, namespace, release):
-    notes = release("install", CHART, "--take-ownership", "--dry-run=server").split("<<'END'\n")[1].split("\nEND")[0]
+    notes = release("install", CHART, WITHOUT_CRDS, "--dry-run=server").split("<<'END'\n")[1].split("\nEND")[0]
     apiserver.admin.kubectl("apply", "--dry-run=server", "--validate=strict", "-n", namespace, "-f", "-", stdin=notes)
 
 
 def test_leader_election_can_be_turned_on_and_off(apiserver, namespace, release):
-    release("install", CHART, "--take-ownership")
+    release("install", CHART, WITHOUT_CRDS)
 
     def strategy():
         spec = apiserver.admin.get("deployment", "it-forebay", "-n", namespace)["spec"]
         return spec["replicas"], spec["strategy"]["type"]
 
-    release("upgrade", CHART, "--set", "leaderElection.enabled=true")
+    release("upgrade", CHART, WITHOUT_CRDS, "--set", "leaderElection.enabled=true")
     assert strategy() == (2, "RollingUpdate")
-    release("upgrade", CHART, "--reset-values")
+    release("upgrade", CHART, WITHOUT_CRDS, "--reset-values")
     assert strategy() == (1, "Recreate")
     assert not apiserver.admin.get("poddisruptionbudgets", "-n", namespace)["items"]
 
@@ -154,7 +155,7 @@ def test_nothing_but_the_definitions_stays(apiserver, namespace, release):
 
 def test_the_operators_account_reaches_secrets_of_its_namespaces_alone(apiserver, namespace, release):
     values = ["--set", "clusterWide=true", "--set", "namespaces={news}"]
-    release("install", CHART, "--take-ownership", *values)
+    release("install", CHART, WITHOUT_CRDS, *values)
     account = apiserver.account(namespace, "it-forebay")
     assert account.can("get", "secrets", "news")
     assert account.can("get", "secrets/forebay-ca-news", namespace)

@@ -1,16 +1,20 @@
 """The definitions of the resources come with the chart, and stay when it goes."""
 
-import pytest
-import yaml
+from functools import cache
 
+import pytest
+
+from support.common.yaml_text import load_yaml
 from support.kube.helmchart import CHART, of_kind, render
 
 FILES = sorted((CHART / "files" / "crds").glob("*.yaml"))
 KEEP = "helm.sh/resource-policy"
 
 
-def definitions(**values):
-    return {body["metadata"]["name"]: body for body in of_kind(render(values), "CustomResourceDefinition")}
+@cache
+def definitions(**settings):
+    bodies = render({"crds": settings}, crds=True)
+    return {body["metadata"]["name"]: body for body in of_kind(bodies, "CustomResourceDefinition")}
 
 
 def test_all_are_rendered():
@@ -20,7 +24,7 @@ def test_all_are_rendered():
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_they_are_as_in_their_files(path):
-    assert definitions()[path.stem]["spec"] == yaml.safe_load(path.read_text())["spec"]
+    assert definitions()[path.stem]["spec"] == load_yaml(path.read_text())["spec"]
 
 
 def test_they_are_kept():
@@ -28,8 +32,8 @@ def test_they_are_kept():
 
 
 def test_they_go_with_the_release_if_told():
-    assert all(KEEP not in body["metadata"]["annotations"] for body in definitions(crds={"keep": False}).values())
+    assert all(KEEP not in body["metadata"]["annotations"] for body in definitions(keep=False).values())
 
 
 def test_they_can_be_left_to_another_release():
-    assert not definitions(crds={"enabled": False})
+    assert not definitions(enabled=False)

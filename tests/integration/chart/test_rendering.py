@@ -53,7 +53,7 @@ def test_names_are_valid_and_fit(name):
 
 
 def test_releases_of_one_name_in_two_namespaces_share_no_cluster_wide_object():
-    values = {"clusterWide": True, "namespaces": ["news"], "crds": {"enabled": False}}
+    values = {"clusterWide": True, "namespaces": ["news"]}
 
     def names(namespace):
         bodies = render(values, namespace=namespace)
@@ -69,7 +69,7 @@ def test_releases_of_one_name_in_two_namespaces_share_no_cluster_wide_object():
 
 
 def test_common_labels_are_on_all_objects_and_pods():
-    bodies = render({"commonLabels": {"team": "news", "app.kubernetes.io/name": "mine"}})
+    bodies = render({"commonLabels": {"team": "news", "app.kubernetes.io/name": "mine"}}, crds=True)
     assert all(body["metadata"]["labels"]["team"] == "news" for body in bodies)
     assert pod_of(bodies)["metadata"]["labels"]["team"] == "news"
     assert pod_of(bodies)["metadata"]["labels"]["app.kubernetes.io/name"] == "forebay-operator"

@@ -6,9 +6,8 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-import yaml
-
 from support.common.environment import CHECKOUT
+from support.common.yaml_text import load_yaml_documents
 from support.kube.access import program
 
 CHART = CHECKOUT / "charts" / "forebay"
@@ -39,13 +38,20 @@ def helm(*arguments: object, stdin: str = "", environment: Mapping[str, str] | N
 
 
 def render(
-    values: Values | None = None, *, name: str = "it", namespace: str = "system", apis: Sequence[str] = ()
+    values: Values | None = None,
+    *,
+    name: str = "it",
+    namespace: str = "system",
+    apis: Sequence[str] = (),
+    crds: bool = False,
 ) -> list[Body]:
-    """All objects of a release, hooks too, in Helm's order."""
+    """Return the objects of a release, hooks too, in Helm's order. The CRDs take most of the time, so ask for them."""
     known = [f"--api-versions={api}" for api in apis]
     options = ["--kube-version", KUBERNETES, "--namespace", namespace, "--values", "-", *known]
+    if not crds:
+        options.append("--set=crds.enabled=false")
     text = helm("template", name, CHART, *options, stdin=json.dumps(values or {}))
-    return [body for body in yaml.safe_load_all(text) if body]
+    return load_yaml_documents(text)
 
 
 def of_kind(bodies: Sequence[Body], kind: str) -> list[Body]:

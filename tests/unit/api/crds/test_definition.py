@@ -5,10 +5,10 @@ import sys
 from pathlib import Path
 
 import pytest
-import yaml
 
 from forebay.api.crds import definition
 from forebay.api.v1alpha1 import KINDS
+from support.common.yaml_text import load_yaml
 
 CHART = Path(__file__).parents[4] / "charts" / "forebay"
 FILES = CHART / "files" / "crds"
@@ -47,7 +47,7 @@ def test_files_are_current():
 def test_file_is_small_and_what_was_made(made):
     file = FILES / f"{made['metadata']['name']}.yaml"
     assert file.stat().st_size < LARGEST
-    assert yaml.safe_load(file.read_text()) == made
+    assert load_yaml(file.read_text()) == made
 
 
 @pytest.mark.parametrize("made", DEFINITIONS)

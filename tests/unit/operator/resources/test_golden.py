@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
-import yaml
 
 from forebay_operator.resources import purge_job, spark_application, spark_job
+from support.common.yaml_text import load_yaml_documents
 from support.kube.compactionobjects import compaction, spark_run, spark_settings
 from support.kube.operatorobjects import (
     UID,
@@ -40,4 +40,4 @@ OBJECTS = {
 
 @pytest.mark.parametrize("name", OBJECTS)
 def test_objects_are_what_they_were(name):
-    assert OBJECTS[name] == list(yaml.safe_load_all((FOLDER / f"{name}.yaml").read_text()))
+    assert OBJECTS[name] == load_yaml_documents((FOLDER / f"{name}.yaml").read_text())
