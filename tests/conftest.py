@@ -13,7 +13,6 @@ import pytest
 from support.common.environment import SCALE
 from support.common.ports import free_port
 from support.common.prerequisites import missing
-from support.kube.apiserver import ApiServer, lacking
 from support.peers.fakepeer import FakePeer
 from support.peers.inn import NEWS_BIN, InnPeer
 from support.peers.innsend import InnSender
@@ -23,19 +22,6 @@ from support.peers.innsend import InnSender
 def scale() -> int:
     """How large tests are: 1 for every day, 10 for the full sizes."""
     return SCALE
-
-
-@pytest.fixture(scope="session")
-def apiserver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
-    """A real API server with the custom resources; one for all tests, each of which takes a namespace of its own."""
-    if reason := lacking():
-        missing(reason)
-    server = ApiServer(tmp_path_factory.mktemp("apiserver"))
-    try:
-        server.start()
-        yield server
-    finally:
-        server.stop()
 
 
 @pytest.fixture

@@ -3,7 +3,10 @@
 import pytest
 
 from support.common.prerequisites import missing
+from support.kube import fixtures
 from support.kube.access import binaries, program
+
+apiserver = fixtures.apiserver
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -3,10 +3,13 @@ import base64
 import pytest
 
 from support.common.authority import Authority
+from support.kube import fixtures
 from support.kube.access import in_thread
 from support.kube.client import KubeClient
 
 from .command import Plugin
+
+apiserver = fixtures.apiserver
 
 
 def condition(kind, status="True", reason="Because", message="so it is"):

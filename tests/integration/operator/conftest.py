@@ -9,16 +9,18 @@ import pytest_asyncio
 
 from support.common.prerequisites import missing
 from support.common.processes import Running
-from support.kube import podnetwork
+from support.kube import fixtures, podnetwork
 from support.kube.apiserver import ApiServer
 from support.kube.client import Body, KubeClient
 from support.kube.operatorsite import Site, start_node
 from support.peers.gatedpeer import GatedPeer
 
+apiserver = fixtures.apiserver
+
 MakeSite = Callable[..., Awaitable[Site]]
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def node(apiserver: ApiServer, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Running]:
     """What runs the pods."""
     if reason := podnetwork.lacking():

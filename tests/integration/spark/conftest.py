@@ -23,7 +23,7 @@ def has_s3_libraries() -> bool:
     return s3_libraries.is_installed(s3_libraries.cache_directory())
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def spark(request: pytest.FixtureRequest) -> Iterator[SparkSession]:
     """A local session on two cores, whose shuffles are small. It has the S3 libraries if a test needs them."""
     s3 = has_s3_libraries() and any("s3_server" in test.fixturenames for test in request.session.items)
@@ -39,7 +39,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingStore]:
         yield running
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def shared_valkey() -> Iterator[Valkey]:
     """A server for all tests."""
     with asyncio.Runner() as runner:
@@ -63,7 +63,7 @@ def client(valkey: Valkey) -> Iterator[Redis]:
         yield connection
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def s3_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[seaweedfs.S3Server]:
     """An S3 server for all tests. A test that kills it must start it again."""
     if reason := seaweedfs.lacking():

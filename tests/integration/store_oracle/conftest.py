@@ -11,7 +11,7 @@ from support.peers.rabbitmq import RabbitMq
 from .brokers import Broker, RabbitMqBroker, StoreBroker
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def rabbit() -> Iterator[RabbitMq]:
     """One RabbitMQ for all cases."""
     if reason := rabbitmq.DEBIAN.lacking():

@@ -1,0 +1,3 @@
+from support.kube import fixtures
+
+apiserver = fixtures.apiserver
