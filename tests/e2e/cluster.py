@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
+from e2e.api_reader import ApiReader
 from support.kube.access import KubectlError, program, run_kubectl
 
 T = TypeVar("T")
@@ -27,6 +28,7 @@ class Cluster:
 
     def __init__(self, kubeconfig: Path) -> None:
         self.kubeconfig = kubeconfig
+        self.api = ApiReader(kubeconfig)
 
     def __call__(self, *arguments: object, stdin: str = "", within: float = 180.0) -> str:
         """What kubectl prints. Raises `KubectlError`."""
@@ -36,8 +38,9 @@ class Cluster:
         """kubectl with JSON as its output."""
         return json.loads(self(*arguments, "-o", "json", stdin=stdin))
 
-    def items(self, kind: str, namespace: str, *options: object) -> list[Body]:
-        return list(self.json("get", kind, "-n", namespace, *options)["items"])
+    def items(self, kinds: str, namespace: str, labels: str = "") -> list[Body]:
+        """Return the objects of kinds that are separated by commas."""
+        return [item for kind in kinds.split(",") for item in self.api.items(kind, namespace, labels)]
 
     def apply(self, *bodies: Body, namespace: str) -> str:
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": bodies})
@@ -94,5 +97,5 @@ def until(check: Callable[[], T], within: float = 180.0, every: float = 0.5) -> 
         waited = time.monotonic() - began
         if waited > within:
             raise problem
-        # Each check starts kubectl, which takes CPU time from the pods that it waits for.
+        # Each check takes CPU time from the pods that it waits for.
         time.sleep(max(every, min(2.0, waited / 10)))

@@ -37,7 +37,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 @pytest.fixture(scope="session")
-def cluster(pytestconfig: pytest.Config) -> Cluster:
+def cluster(pytestconfig: pytest.Config) -> Iterator[Cluster]:
     """kubectl on the cluster, once it is sure that nobody needs it."""
     kubeconfig = os.environ.get("KUBECONFIG", "")
     if not kubeconfig:
@@ -48,10 +48,12 @@ def cluster(pytestconfig: pytest.Config) -> Cluster:
     cluster = Cluster(Path(kubeconfig))
     try:
         cluster.guard()
+        pytestconfig.stash[CLUSTER] = cluster
+        yield cluster
     except GuardError as error:
         pytest.exit(str(error), returncode=2)
-    pytestconfig.stash[CLUSTER] = cluster
-    return cluster
+    finally:
+        cluster.api.close()
 
 
 @pytest.fixture(scope="session")

@@ -45,7 +45,7 @@ class News:
         self.cluster("patch", kind, name, "-n", self.namespace, "--type", "merge", "-p", json.dumps({"spec": spec}))
 
     def get(self, kind: str, name: str) -> Body:
-        return dict(self.cluster.json("get", kind, name, "-n", self.namespace))
+        return self.cluster.api.get(kind, self.namespace, name)
 
     def until_ready(self, within: float = 240.0) -> None:
         """Wait until every resource is Ready, at its newest generation."""

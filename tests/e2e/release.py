@@ -78,7 +78,7 @@ class Release:
 
     def operators(self) -> list[Body]:
         """Pods of the operator."""
-        return self.cluster.items("pods", self.name, "-l", OPERATOR)
+        return self.cluster.items("pods", self.name, OPERATOR)
 
     def faults(self) -> list[str]:
         """What the operator logged and should not have."""

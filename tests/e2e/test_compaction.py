@@ -101,7 +101,7 @@ def until_state(news: News, name: str, state: str, within: float = RUN_SECONDS) 
 
 def pods(news: News, component: str = "") -> list[Body]:
     more = f",app.kubernetes.io/component={component}" if component else ""
-    return news.cluster.items("pods", news.namespace, "-l", PODS + more)
+    return news.cluster.items("pods", news.namespace, PODS + more)
 
 
 def is_degraded(news: News, name: str) -> tuple[str, str]:
@@ -197,7 +197,7 @@ async def test_deleted_in_the_middle_its_pods_go_and_the_data_stays(spilled: New
     until_state(spilled, "deleted", "Running")
     spilled.cluster("delete", "compaction", "deleted", "-n", SCRATCH, "--timeout=60s")
     until(lambda: not pods(spilled), 120)
-    assert not spilled.cluster.items("sparkapplications.sparkoperator.k8s.io", SCRATCH, "-l", PODS)
+    assert not spilled.cluster.items("sparkapplications.sparkoperator.k8s.io", SCRATCH, PODS)
     assert (await backlog(spilled))[0] == entries
 
 

@@ -134,7 +134,7 @@ def archive_with_a_crash(plant: News, rows: int) -> Body:
 
     plant.edit("compaction", "archive", suspend=False, archive={"maxRowsPerBatch": rows // 3 + 1})
     first = until(lambda: plant.get("compaction", "archive").get("status", {}).get("lastRun"))
-    [pod] = until(lambda: plant.cluster.items("pods", SCRATCH, "-l", f"forebay.dev/run={first['name']}"))
+    [pod] = until(lambda: plant.cluster.items("pods", SCRATCH, f"forebay.dev/run={first['name']}"))
     in_reader(plant, WAIT_FOR_FILE)
     crash(pod["metadata"]["uid"], b"jobs.py")
     return until(restarted, RUN_SECONDS)

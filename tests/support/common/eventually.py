@@ -15,7 +15,7 @@ async def eventually(check: Callable[[], T | Awaitable[T]], *, within: float = 1
     `within` (seconds) is a deadline for a busy machine, not an expected duration. A check that fails by assertion is
     repeated too; its last failure, or the last false value, is what the test reports.
     """
-    deadline = time.monotonic() + within
+    began = time.monotonic()
     while True:
         failure: AssertionError | None = None
         value: T | None = None
@@ -26,6 +26,8 @@ async def eventually(check: Callable[[], T | Awaitable[T]], *, within: float = 1
             failure = error
         if value:
             return value
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > within:
             raise failure or AssertionError(f"{check} was still {value!r} after {within:g} s")
-        await asyncio.sleep(every)
+        # Checks take CPU time from what they wait for, so they become rarer.
+        await asyncio.sleep(max(every, min(waited / 20, 10 * every, 1.0)))

@@ -23,7 +23,7 @@ LAUNCHED = "sparkoperator.k8s.io/launched-by-spark-operator"
 KIND = "sparkapplications.sparkoperator.k8s.io"
 SUBMIT = "/opt/spark/bin/spark-submit"
 TEMPLATES = "/templates"
-STEP_SECONDS = 2.0
+STEP_SECONDS = 1.0
 RIGHTS = [
     {
         "apiGroups": [""],
@@ -71,7 +71,7 @@ class SparkOperator:
 
     def step(self) -> None:
         """Look at all of them once."""
-        pods = {body["metadata"]["name"]: body for body in self.cluster.items("pods", self.namespace, "-l", APP)}
+        pods = {body["metadata"]["name"]: body for body in self.cluster.items("pods", self.namespace, APP)}
         for app in self.cluster.items(KIND, self.namespace):
             if change := next_status(app, pods, datetime.now(UTC)):
                 self._carry_out(app, change)
