@@ -35,11 +35,13 @@ if ! has "$spark_base"; then
   build_base spark "$spark_base" ,python3,python3-pip,tini,procps,openjdk-17-jre-headless
 fi
 
+released=84a5cdb
+# Otherwise each run would leave 2 GB of unnamed images behind.
+buildah rmi "$1-$released" "$1" "$2" >/dev/null 2>&1 || true
 make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" SPARK_IMAGE="$2" SPARK_BASE="$spark_base"
 "$HERE/load-image.sh" "$1"
 "$HERE/load-image.sh" "$2"
 
-released=84a5cdb
 mkdir "$context/released"
 git archive "$released" services/forebay operator/forebay_operator | tar -x -C "$context/released"
 buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" -t "$1-$released" "$context/released" >/dev/null
