@@ -58,8 +58,6 @@ COPY spark spark
 RUN /opt/uv/bin/uv sync --frozen --no-editable --extra spark ${WITHOUT} \
  && cp spark/forebay_spark/__main__.py /opt/forebay/jobs.py \
  && cp LICENSE /opt/forebay/
-
-FROM spark-build AS s3-libraries
 # S3=true adds hadoop-aws and the AWS SDK (690 MB) from Maven Central, which s3a:// URIs need.
 ARG S3=false
 RUN mkdir /opt/s3 && case "${S3}" in \
@@ -72,7 +70,7 @@ FROM ${SPARK_BASE} AS spark
 LABEL org.opencontainers.image.title="Forebay's Spark jobs" \
       org.opencontainers.image.description="Spark, and the jobs of Forebay at local:///opt/forebay/jobs.py" \
       org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=s3-libraries /opt/s3/ ${SPARK_HOME}/jars/
+COPY --from=spark-build /opt/s3/ ${SPARK_HOME}/jars/
 COPY --from=spark-build /opt/forebay /opt/forebay
 # Jobs run as the same user as the services, whose volumes they read and write. Java needs a name for that user;
 # for another `runAsUser`, the operator mounts an /etc/passwd.
