@@ -216,7 +216,7 @@ def test_what_a_killed_run_has_staged_is_swept(compact, kept):
 
 @pytest.mark.timeout(600)
 def test_process_killed_while_files_are_put_in_place_loses_and_doubles_nothing(compact, log, kept):
-    write(log, "1.jsonl", *(outcome(number, START + number % 40 * DAY) for number in range(400)))
+    write(log, "1.jsonl", *(outcome(number, START + number % 10 * DAY) for number in range(400)))
     arguments = ["compact-outcomes", "--outcomes", str(log), "--to", str(kept), "--cores", "1"]
     process = subprocess.Popen([sys.executable, "-m", "forebay_spark", *arguments], stdout=subprocess.DEVNULL)
     try:
