@@ -1,4 +1,4 @@
-"""Runs a command's asynchronous call to a service in an event loop."""
+"""Runs a command's coroutine in an event loop, and handles Ctrl-C."""
 
 import os
 import signal
@@ -10,6 +10,7 @@ from typing import Any
 import uvloop
 
 from forebay.cli.errors import INTERRUPTED
+from forebay.client.signals import between_callbacks
 from forebay.runtime import configure_logs
 
 CLEANUP_SECONDS = 2.0
@@ -17,26 +18,36 @@ CLEANUP_SECONDS = 2.0
 
 
 def run_call(command: Coroutine[Any, Any, None]) -> None:
-    """Run a client command to completion, logging only warnings and errors."""
+    """Run a client command to completion, logging only warnings and errors.
+
+    It exits soon after Ctrl-C, also if the service does not answer or nobody reads the output.
+    """
     configure_logs("warning")
-    uvloop.run(_interruptible(command))
+    run_loop(command, CLEANUP_SECONDS)
 
 
-async def _interruptible(command: Coroutine[Any, Any, None]) -> None:
-    """Exit soon after Ctrl-C, also if the service does not answer or nobody reads the output."""
-    cancel = signal.getsignal(signal.SIGINT)  # asyncio's handler
-    if not callable(cancel) or threading.current_thread() is not threading.main_thread():
+def run_loop(command: Coroutine[Any, Any, None], cleanup_seconds: float | None = None) -> None:
+    """Run a command in a new event loop. Ctrl-C cancels it, and ends the process after `cleanup_seconds` if given."""
+    uvloop.run(_interruptible(command, cleanup_seconds))
+
+
+async def _interruptible(command: Coroutine[Any, Any, None], cleanup_seconds: float | None) -> None:
+    original = signal.getsignal(signal.SIGINT)  # asyncio's handler
+    if not callable(original) or threading.current_thread() is not threading.main_thread():
         await command
         return
+    cancel = between_callbacks(original)
 
     def interrupt(number: int, frame: FrameType | None) -> None:
-        deadline = threading.Timer(CLEANUP_SECONDS, os._exit, [INTERRUPTED])
-        deadline.daemon = True
-        deadline.start()
+        if cleanup_seconds is not None:
+            deadline = threading.Timer(cleanup_seconds, os._exit, [INTERRUPTED])
+            deadline.daemon = True
+            deadline.start()
         cancel(number, frame)
 
     signal.signal(signal.SIGINT, interrupt)
     try:
         await command
     finally:
-        signal.signal(signal.SIGINT, cancel)
+        if signal.getsignal(signal.SIGINT) is interrupt:  # A service installs a handler of its own.
+            signal.signal(signal.SIGINT, original)

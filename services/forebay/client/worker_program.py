@@ -10,6 +10,7 @@ from contextlib import contextmanager
 
 from forebay.client.errors import ClientError
 from forebay.client.settings import ConsumeSettings
+from forebay.client.signals import between_callbacks
 from forebay.client.store.client import Store
 from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
 from forebay.client.sync.background import LOOP
@@ -102,6 +103,10 @@ def _run_in_background(store: Store, worker: Worker) -> SystemExit | KeyboardInt
 def _stopped_by_signals(worker: Worker) -> Iterator[None]:
     pid, stopping = os.getpid(), False
 
+    @between_callbacks
+    def force_exit(number: int, _frame: object) -> None:
+        raise ForcedExit(128 + number)
+
     def on_signal(number: int, _frame: object) -> None:
         nonlocal stopping
         if os.getpid() != pid:
@@ -110,7 +115,7 @@ def _stopped_by_signals(worker: Worker) -> Iterator[None]:
             deadline = threading.Timer(EXIT_SECONDS, os._exit, [128 + number])
             deadline.daemon = True
             deadline.start()
-            raise ForcedExit(128 + number)
+            force_exit(number, None)
         stopping = True
         worker.stop()
 

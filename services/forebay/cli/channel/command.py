@@ -61,9 +61,7 @@ def channel(
     (Tx) on `ctlinnd send`, flush, drop and begin. While the outfeed is unavailable, input is not read, so innd spools
     new articles.
     """
-    import uvloop
-
-    from forebay.cli.calling import run_call
+    from forebay.cli.calling import run_call, run_loop
     from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel
     from forebay.cli.channel.innfeedbacklog import take_over
     from forebay.cli.channel.newsspool import NewsSpool
@@ -80,4 +78,4 @@ def channel(
     elif backlog:
         run_call(take_over(target, spool, backlog))
     else:
-        uvloop.run(run_channel(target, spool, journal, follow_sites=follow_sites))
+        run_loop(run_channel(target, spool, journal, follow_sites=follow_sites))

@@ -146,8 +146,7 @@ def bridge(
     The URI /plant/oven maps to the key plant/oven. Requires the zenoh extra. While zenoh is unavailable, samples for it
     are dropped and counted, so conduit nodes are not blocked.
     """
-    import uvloop
-
+    from forebay.cli.calling import run_loop
     from forebay.cli.conduit.bridge import BridgeOptions, run_bridge
     from forebay.runtime import configure_logs
 
@@ -168,7 +167,7 @@ def bridge(
         zenoh_listen=zenoh_listen or [],
         keys=key or [],
     )
-    uvloop.run(run_bridge(options))
+    run_loop(run_bridge(options))
 
 
 @group.command(epilog="Example: `forebay conduit pub /plant/oven-1/temp 181.5 182.0`")

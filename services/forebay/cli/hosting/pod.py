@@ -10,11 +10,11 @@ from contextlib import suppress
 from pathlib import Path
 
 import structlog
-import uvloop
 
 from forebay.api import ParsedManifest, read_objects
 from forebay.api.v1alpha1 import ConduitNode, Router, Shovel, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.cli.calling import run_loop
 from forebay.cli.errors import ConfigurationError, InputError
 from forebay.cli.hosting.addresses import cluster_address
 from forebay.cli.hosting.data_directories import adopt_volume, warn_of_unused
@@ -87,7 +87,7 @@ def run_pod(hosting: HostOptions, kind: ServiceKind, directory: Path, name: str)
     configure_logs("info")
     document = read_document(directory)
     resource = find_resource(document, kind, name)
-    uvloop.run(exit_on_drain_timeout(run(hosting, resource, directory, document)))
+    run_loop(exit_on_drain_timeout(run(hosting, resource, directory, document)))
 
 
 async def run(hosting: HostOptions, resource: ServiceResource, directory: Path, document: ConfigDocument) -> None:

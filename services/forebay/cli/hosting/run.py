@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import structlog
-import uvloop
 
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Outfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.cli.calling import run_loop
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.archives import run_archives
@@ -66,7 +66,7 @@ def run_up(config: ServiceGroupConfig, options: UpOptions) -> None:
             "--compact requires --until-delivered", "To compact a running service, use `forebay spark compact`."
         )
     configure_logs("info" if options.offer is None else "warning")
-    uvloop.run(exit_on_drain_timeout(up(config, options)))
+    run_loop(exit_on_drain_timeout(up(config, options)))
 
 
 async def up(config: ServiceGroupConfig, options: UpOptions) -> None:

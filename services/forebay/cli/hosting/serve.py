@@ -2,10 +2,9 @@
 
 from collections.abc import Sequence
 
-import uvloop
-
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.cli.calling import run_loop
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
 from forebay.cli.hosting.selection import select_service
 from forebay.cli.hosting.service_group import ServiceGroupConfig, open_service_group
@@ -24,4 +23,4 @@ def run_serve(config: ServiceGroupConfig, kind: ServiceKind, name: str) -> None:
         async with open_service_group(config, select) as group:
             await group.run()
 
-    uvloop.run(exit_on_drain_timeout(serve_group()))
+    run_loop(exit_on_drain_timeout(serve_group()))

@@ -4,8 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
 
-import uvloop
-
+from forebay.cli.calling import run_loop
 from forebay.cli.errors import CliError
 from forebay.cli.kubectl.cluster import SERVICES, inventory
 from forebay.cli.kubectl.credentials import client_principal, private_directory
@@ -94,4 +93,4 @@ def run_console(kubectl: Kubectl, client: str, address: Address) -> None:
             echo("Press Ctrl-C to stop.")
             await asyncio.Event().wait()
 
-    uvloop.run(cancel_on_signal(serve()))
+    run_loop(cancel_on_signal(serve()))

@@ -7,9 +7,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import uvloop
-
 from forebay.api.v1alpha1 import Outfeed, Service, Store
+from forebay.cli.calling import run_loop
 from forebay.cli.errors import CliError, UnreachableError
 from forebay.cli.kubectl.cluster import PLURALS, get_service
 from forebay.cli.kubectl.credentials import certificate_files, private_directory
@@ -108,7 +107,7 @@ def call(connection: ServiceConnection, work: Work) -> None:
     Raises `CliError` or `ServiceError`.
     """
     configure_logs("warning")
-    uvloop.run(cancel_on_signal(_call(connection, work)))
+    run_loop(cancel_on_signal(_call(connection, work)))
 
 
 async def _call(connection: ServiceConnection, work: Work) -> None:

@@ -59,11 +59,10 @@ def apply(
     If the data directory exists, the UIDs of new resources are recorded there.
     The exit status is 1 if a resource was not applied.
     """
-    import uvloop
-
+    from forebay.cli.calling import run_loop
     from forebay.cli.manifests.apply import ApplyMode, apply_files
 
-    uvloop.run(apply_files(files, address or [], data, tls, output, ApplyMode(merge, dry_run)))
+    run_loop(apply_files(files, address or [], data, tls, output, ApplyMode(merge, dry_run)))
 
 
 def import_(

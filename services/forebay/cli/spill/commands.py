@@ -41,10 +41,9 @@ def purge(
     Nothing is deleted if the service is still running. The command is safe to repeat. The exit status is 1 if the
     service is running, and 3 if Redis is unavailable.
     """
-    import uvloop
-
+    from forebay.cli.calling import run_loop
     from forebay.cli.spill.purge import purge_service, read_url
     from forebay.runtime import configure_logs
 
     configure_logs("warning")
-    uvloop.run(purge_service(service, uid, read_url(url, url_file, url_options), wait, output))
+    run_loop(purge_service(service, uid, read_url(url, url_file, url_options), wait, output))
