@@ -8,6 +8,7 @@ from typing import Any
 
 from grpc.aio import AioRpcError, Channel
 
+from forebay.client.clean_exit import prevent_hang_at_exit
 from forebay.client.failures import explain
 from forebay.runtime import AddressError, CertificateDirectory, ChannelSettings, ClientChannel, parse_address
 from forebay.runtime.arguments import Directory, as_tls_directory
@@ -49,6 +50,7 @@ def open_channel(address: str, tls: Directory | None = None, limit: int = MESSAG
     `CertificateError`.
     """
     target, name = parse_target(address)
+    prevent_hang_at_exit()
     directory = as_tls_directory(tls)
     settings = FastReconnectSettings(server_name=name, receive_limit=limit, send_limit=limit)
     return ClientChannel(target, CertificateDirectory(directory) if directory else None, settings)
