@@ -1,26 +1,33 @@
 """The forebay-client distribution, installed without the rest of Forebay. These tests need a package index."""
 
+import asyncio
 import json
-import tomllib
 
 import pytest
 
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 
-from .test_installed import Shell
+from .shell import Shell, project
 
 pytestmark = pytest.mark.timeout(900)
 PROJECT = CHECKOUT / "services"
+PROGRAMS = CHECKOUT / "tests" / "support" / "programs" / "applications"
 PACKAGES = {"forebay-client", "googleapis-common-protos", "grpcio", "protobuf", "typing-extensions"}
 
 
 @pytest.fixture(scope="module")
-def wheel(tmp_path_factory):
-    shell = Shell(tmp_path_factory.mktemp("build"))
-    shell(f'uv build --quiet --python "$PYTHON" --out-dir dist {PROJECT}')
-    [path] = shell.folder.glob("dist/*.whl")
-    return path
+def articles(tmp_path_factory):
+    """Run the services of `forebay init demo`, and return the directory of its articles."""
+    shell = Shell(tmp_path_factory.mktemp("services"))
+    shell(f"{FOREBAY} init demo")
+    services = shell.start(f"{FOREBAY} up -f demo --no-console", "up.log")
+    try:
+        asyncio.run(eventually(lambda: "ConduitNode oven" in services.log.read_text() or not services.running))
+        assert services.running, services.tail()
+        yield shell.directory / "demo" / "articles"
+    finally:
+        services.stop()
 
 
 @pytest.fixture
@@ -34,10 +41,6 @@ def shell(tmp_path):
 
 def installed(shell):
     return {each["name"]: each["version"] for each in json.loads(shell("uv pip list --format json").stdout)}
-
-
-def project(directory):
-    return tomllib.loads((directory / "pyproject.toml").read_text())["project"]
 
 
 def test_both_distributions_have_one_version_and_license_and_neither_needs_the_other():
@@ -55,9 +58,8 @@ def test_the_dependencies_have_wheels_for_every_platform(shell, platform):
 
 def test_pip_installs_it_from_a_git_url(tmp_path):
     shell = Shell(tmp_path)
-    shell.environment["PIP_COMPILE"] = "no"
-    shell('"$PYTHON" -m venv venv && pip install --quiet "git+file://$CHECKOUT#subdirectory=services"')
-    assert {"forebay-client"} <= installed(shell).keys() <= PACKAGES | {"pip", "setuptools"}
+    shell('uv venv --seed --python "$PYTHON" venv && pip install --quiet "git+file://$CHECKOUT#subdirectory=services"')
+    assert {"forebay-client"} <= installed(shell).keys() <= PACKAGES | {"pip", "setuptools", "wheel", "packaging"}
     program = (
         "from forebay.testing import *\ntry: TemporaryStore([]).__enter__()\nexcept StoreStartError as e: print(e)"
     )
@@ -65,26 +67,21 @@ def test_pip_installs_it_from_a_git_url(tmp_path):
 
 
 @pytest.mark.parametrize("versions", ["minimum", "newest"])
-async def test_the_clients_work(shell, wheel, versions):
+def test_the_clients_work(shell, client_wheel, articles, versions):
     minimums = dict(each.split(">=") for each in project(PROJECT)["dependencies"]) if versions == "minimum" else {}
-    shell(f"uv pip install {wheel} {' '.join(map('=='.join, minimums.items()))}")
+    shell(f"uv pip install {client_wheel} {' '.join(map('=='.join, minimums.items()))}")
     assert minimums.items() <= installed(shell).items()
     assert installed(shell).keys() <= PACKAGES
-    shell("forebay init demo")
-    services = shell.start("forebay up -f demo --no-console", "up.log")
-    try:
-        await eventually(lambda: "ConduitNode oven" in services.log.read_text() or not services.running)
-        assert services.running, services.tail()
-        shell('python "$CHECKOUT/tests/support/programs/applications/all_clients.py"')
-    finally:
-        services.stop()
+    unoffered = "00[1-4]*" if versions == "minimum" else "00[5-9]*"
+    shell(f"python {PROGRAMS}/all_clients.py {articles}/{unoffered}.article")
+    assert shell(f"python {PROGRAMS}/unfinished_calls.py unix:$PWD/absent").stderr == ""
     shell("uv pip install pytest pytest-asyncio")
     options = "-q --noconftest -c /dev/null -p no:cacheprovider -o asyncio_mode=auto -p support.store.temporary"
     tests = "integration/client/test_worker.py unit/client/test_arguments.py unit/client/test_former_names.py"
     shell(f'cd "$CHECKOUT/tests" && python -m pytest {options} {tests}')
 
 
-def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, wheel):
-    shell(f'uv pip install --no-deps "$CHECKOUT" && uv pip install {wheel} && uv pip uninstall forebay')
-    shell(f"uv pip install --reinstall-package forebay-client {wheel}")
+def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, wheel, client_wheel):
+    shell(f"uv pip install --no-deps {wheel} && uv pip install {client_wheel} && uv pip uninstall forebay")
+    shell(f"uv pip install --reinstall-package forebay-client {client_wheel}")
     shell("python -c 'from forebay.client import Store, run_worker'")

@@ -12,8 +12,7 @@ from support.common.environment import CHECKOUT
 from support.spark.queues import blocking_store
 from support.store.server import StoreServer
 
-from .test_installed import Shell
-from .test_light_client import project
+from .shell import LONG_TIMEOUT, Shell, project
 
 pytestmark = pytest.mark.timeout(1800)
 VERSION = os.environ.get("PYSPARK_VERSION", "4.0.0")
@@ -25,16 +24,21 @@ def test_the_executors_distribution_has_the_same_version_and_license():
     assert (CHECKOUT / "spark" / "LICENSE").read_text() == (CHECKOUT / "LICENSE").read_text()
 
 
-def test_an_existing_pyspark_is_kept_and_works_with_light_executors(tmp_path):
+def test_an_existing_pyspark_is_kept_and_works_with_light_executors(tmp_path, wheel, client_wheel):
     shell = Shell(tmp_path)
-    shell(f'uv venv --python "$PYTHON" venv && uv pip install pyspark=={VERSION} && uv pip install "$CHECKOUT[spark]"')
-    shell('uv venv --python "$PYTHON" executor')
-    shell(f'uv pip install --python executor pyspark=={VERSION} "$CHECKOUT/services" "$CHECKOUT/spark"')
+    shell('uv venv --python "$PYTHON" venv && uv venv --python "$PYTHON" executor')
+    shell.install_pyspark(f"pyspark=={VERSION}")
+    shell(f'uv pip install "{wheel}[spark]"', timeout=LONG_TIMEOUT)
+    shell(f'uv pip install --python executor {client_wheel} "$CHECKOUT/spark"')
+    shell("ln -s $PWD/venv/lib/*/site-packages/pyspark $PWD/venv/lib/*/site-packages/py4j executor/lib/*/site-packages")
     (tmp_path / "store").mkdir()
     server = StoreServer(tmp_path / "store")
     server.queue("orders")
-    with blocking_store(server):
-        shell(f"PYSPARK_PYTHON=$PWD/executor/bin/python python {PROGRAM} {server.address} $PWD 2>&1")
+    server.queue("clicks")
+    with blocking_store(server) as store:
+        store.publish("clicks", [b"one", b"two"])
+        shell.environment["PYSPARK_PYTHON"] = f"{tmp_path}/executor/bin/python"
+        shell(f"python {PROGRAM} {server.address} $PWD 2>&1", timeout=LONG_TIMEOUT)
     seen = json.loads((tmp_path / "seen.json").read_text())
     streamed = seen.pop("streamed")
     assert seen == {
@@ -44,4 +48,7 @@ def test_an_existing_pyspark_is_kept_and_works_with_light_executors(tmp_path):
         "replayed": 2,
         "read": ['{"id":1}', '{"id":2}'],
     }
-    assert "needs Spark 4.2 or later" in streamed if VERSION < "4.2" else streamed == 2
+    if VERSION < "4.2":
+        assert "needs Spark 4.2 or later" in streamed
+    else:
+        assert streamed == 2

@@ -1,4 +1,4 @@
-"""Imports every module of forebay-client, and calls each service of `forebay init demo`. Run it beside `demo`."""
+"""Imports every module of forebay-client, and calls each service of `forebay init demo`. Arguments: new articles."""
 
 import asyncio
 import pkgutil
@@ -39,4 +39,4 @@ for module in pkgutil.walk_packages(forebay.__path__, "forebay."):
     if module.name != "forebay.testing.plugin":
         import_module(module.name)
 assert all(getattr(client, name) is not None for name in client.__all__)
-asyncio.run(main([path.read_bytes() for path in sorted(Path("demo/articles").glob("00*.article"))]))
+asyncio.run(main([Path(path).read_bytes() for path in sys.argv[1:]]))

@@ -1,0 +1,23 @@
+"""The wheels, each built once from its source distribution."""
+
+import pytest
+
+from support.common.environment import CHECKOUT
+
+from .shell import Shell
+
+
+def build(project, directory):
+    Shell(directory)(f'uv build --quiet --python "$PYTHON" --out-dir dist {project}')
+    [path] = directory.glob("dist/*.whl")
+    return path
+
+
+@pytest.fixture(scope="session")
+def wheel(tmp_path_factory):
+    return build(CHECKOUT, tmp_path_factory.mktemp("build"))
+
+
+@pytest.fixture(scope="session")
+def client_wheel(tmp_path_factory):
+    return build(CHECKOUT / "services", tmp_path_factory.mktemp("build"))

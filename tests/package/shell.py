@@ -1,0 +1,106 @@
+"""A shell outside the checkout, in which the tests install and run the distributions."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+import tomllib
+from contextlib import suppress
+from pathlib import Path
+from tempfile import TemporaryFile
+
+from forebay_spark.runtime.session import JVM_OPTIONS
+from support.common.environment import CHECKOUT, FOREBAY
+from support.common.processes import Running
+from support.spark.jobs import QUICK_START
+
+TIMEOUT = 240
+"""Seconds that a command may take."""
+LONG_TIMEOUT = 900
+"""The same for a Spark job, or for a download of hundreds of megabytes."""
+
+
+def project(directory: Path) -> dict:
+    return tomllib.loads((directory / "pyproject.toml").read_text())["project"]
+
+
+class Shell:
+    """A shell in an empty directory, with the virtual environment `venv` of that directory activated."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        (directory / "tools").mkdir()
+        (directory / "tools" / "uv").symlink_to(FOREBAY.with_name("uv"))
+        self.environment = {
+            name: value for name, value in os.environ.items() if not name.startswith(("GRPC_", "PYTHON"))
+        }
+        self.environment |= {
+            "PATH": f"{directory}/venv/bin:{directory}/tools:/usr/bin:/bin",
+            "VIRTUAL_ENV": f"{directory}/venv",
+            "CHECKOUT": str(CHECKOUT),
+            "PYTHON": sys.executable,
+            "PYTHONFAULTHANDLER": "1",
+            "PIP_COMPILE": "no",
+            "JAVA_TOOL_OPTIONS": f"{JVM_OPTIONS} {QUICK_START['spark.driver.defaultJavaOptions']}",
+        }
+
+    def __call__(self, line: str, status: int = 0, timeout: float = TIMEOUT) -> subprocess.CompletedProcess:
+        # Files and not pipes, which a process that the command has left behind would keep open.
+        with TemporaryFile("w+", errors="replace") as stdout, TemporaryFile("w+", errors="replace") as stderr:
+            process = subprocess.Popen(
+                ["sh", "-c", line],
+                cwd=self.directory,
+                env=self.environment,
+                stdin=subprocess.PIPE,
+                stdout=stdout,
+                stderr=stderr,
+                start_new_session=True,
+            )
+            finished = _finish(process, timeout)
+            stdout.seek(0)
+            stderr.seek(0)
+            result = subprocess.CompletedProcess(line, process.returncode, stdout.read(), stderr.read())
+        report = f"{line}\n{result.stdout}{result.stderr}"
+        assert finished, f"still running after {timeout} s: {report}"
+        assert result.returncode == status, report
+        assert "Traceback" not in result.stderr, report
+        return result
+
+    def start(self, line: str, log: str) -> Running:
+        command = ["sh", "-c", f'cd "$0" && exec {line}', self.directory]
+        return Running(command, self.directory / log, self.environment)
+
+    def remedy(self, line: str, status: int) -> str:
+        """Run a command that lacks an extra, and return the install command that it prints."""
+        _, found, command = self(line, status).stderr.strip().rpartition(" extra: ")
+        assert found, command
+        return command
+
+    def install_pyspark(self, requirement: str = "pyspark") -> None:
+        """Install PySpark alone. To learn its dependencies, uv may download and build it again."""
+        self(f"uv pip install --no-deps {requirement}", timeout=LONG_TIMEOUT)
+
+
+def _finish(process: subprocess.Popen, timeout: float) -> bool:
+    """Return whether a process ends in time. If not, end its group, and let Python programs print their stacks."""
+    try:
+        process.communicate(timeout=timeout)
+    except subprocess.TimeoutExpired:
+        return False
+    finally:
+        if process.poll() is None:
+            _abort_group(process)
+    return True
+
+
+def _abort_group(process: subprocess.Popen) -> None:
+    deadline = time.monotonic() + 10
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGABRT)
+        while time.monotonic() < deadline:
+            process.poll()
+            os.killpg(process.pid, 0)  # The shell ends before its children have printed.
+            time.sleep(0.05)
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
