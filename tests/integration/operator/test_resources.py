@@ -50,7 +50,7 @@ async def objects(apiserver, client):
     namespace = apiserver.namespace("resources", **RESTRICTED)
     spill, outfeed, store = [await create(client, namespace, kind) for kind in ("Spill", "Outfeed", "Store")]
     names = ServiceNames.of(outfeed)
-    return [
+    yield [
         config_secret(outfeed, 1, b"document"),
         tls_secret(outfeed, names.tls, b"chain", b"key", b"authorities"),
         valkey_secret(spill, "password"),
@@ -59,6 +59,8 @@ async def objects(apiserver, client):
         *valkey_objects(spill, "4567", SETTINGS),
         purge_job(spill, "Outfeed", outfeed.metadata.uid, SETTINGS),
     ]
+    # The pods have no valid configuration, so they would be restarted during all later tests.
+    await client.delete("Namespace", "", namespace)
 
 
 async def create(client: KubeClient, namespace: str, kind: str):

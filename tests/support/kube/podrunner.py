@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from support.kube.volumes import Volumes
 
 PROBE_SECONDS = 0.3
-RESTART_SECONDS = (0.2, 1.0, 2.0, 5.0)
+RESTART_SECONDS = (0.2, 1.0, 2.0, 5.0, 5.0, 5.0, 30.0)
 """Waits before a container that ended is started again."""
 
 
