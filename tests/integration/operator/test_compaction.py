@@ -120,20 +120,21 @@ async def end_driver(site: Site, run: Body, message: str, code: int = 0) -> None
     template = run["spec"]["driver"]["template"]
     name = f"{run['metadata']['name']}-driver"
     container = {**template["spec"]["containers"][0], "image": "spark:1", "command": ["true"]}
-    spec = {**template["spec"], "containers": [container], "restartPolicy": "Never"}
+    # A node would run the pod, and overwrite its status.
+    spec = {**template["spec"], "containers": [container], "restartPolicy": "Never", "schedulerName": "none"}
     metadata = {"name": name, "labels": template["metadata"]["labels"]}
     await site.client.create("Pod", site.namespace, {"metadata": metadata, "spec": spec})
     ended = {"terminated": {"exitCode": code, "message": message, "reason": "Error" if code else "Completed"}}
     container_status = {"name": container["name"], "image": "spark:1", "imageID": "", "ready": False}
     container_status |= {"restartCount": 0, "state": ended}
     phase = "Failed" if code else "Succeeded"
-    told = {"status": {"phase": phase, "containerStatuses": [container_status]}}
+    status = {"status": {"phase": phase, "containerStatuses": [container_status]}}
+    await site.client.patch("Pod", site.namespace, name, status, "status")
 
-    async def is_told() -> bool:
-        await site.client.patch("Pod", site.namespace, name, told, "status")
+    async def has_figures() -> bool:
         return bool((await last_run(site)).get("figures"))
 
-    await eventually(is_told, within=60, every=0.5)
+    await eventually(has_figures, every=0.1)
 
 
 @pytest.mark.usefixtures("spark")

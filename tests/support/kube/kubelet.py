@@ -75,7 +75,8 @@ class Kubelet:
         if change.kind == "DELETED":
             await self._gone(uid)
         elif not body["spec"].get("nodeName"):
-            await self._bind(body)
+            if body["spec"]["schedulerName"] == "default-scheduler":
+                await self._bind(body)
         else:
             self.bodies[uid] = body
             self._run_or_end(uid, body)
