@@ -14,9 +14,9 @@ import structlog
 from forebay.cli.blocking_input import STANDARD_INPUT, read_input
 from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.lines import ArticleRef, Instruction, is_instruction, read_line
-from forebay.cli.channel.newsspool import NewsSpool
+from forebay.cli.channel.newsspool import MAX_FILE_BYTES, NewsSpool
 from forebay.cli.channel.standardinput import StandardInput
-from forebay.cli.errors import IncompleteError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.outfeed.articleformats import normalize_article
 from forebay.client import AddressedArticle, Offering, OfferSettings, Outcome, OutfeedClient
 from forebay.outfeed.migration.sitenames import resource_name
@@ -265,8 +265,14 @@ async def _stop_upon(signals: Signals, lines: StandardInput) -> None:
 
 
 async def offer_article(target: ChannelTarget) -> None:
-    """Offer standard input as a single article. Raises `IncompleteError` if it is rejected."""
-    article = normalize_article(await read_input(STANDARD_INPUT))
+    """Offer standard input as a single article. Raises `InputError`, or `IncompleteError` if it is rejected."""
+    data = await read_input(STANDARD_INPUT, MAX_FILE_BYTES + 1)
+    if len(data) > MAX_FILE_BYTES:
+        raise InputError(
+            f"standard input is over the limit of {MAX_FILE_BYTES >> 20} MiB",
+            "--article reads one article. For a batch, use `forebay outfeed offer`.",
+        )
+    article = normalize_article(data)
     async with OutfeedClient.connect(target.address, target.tls) as client:
         async for verdict in client.offer([article], OfferSettings(retry_timeout=target.grace)):
             if verdict.outcome == Outcome.OUTCOME_REJECTED:

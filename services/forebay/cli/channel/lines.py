@@ -25,6 +25,12 @@ class ArticleRef:
         return words[last + 1 :]
 
     @property
+    def message_id(self) -> bytes:
+        """The message ID on the line (`Wm`), if any."""
+        found = next((word for word in self.line.split() if word.startswith("<")), "")
+        return found.encode("utf-8", "surrogateescape")
+
+    @property
     def is_token(self) -> bool:
         """Whether `location` is a storage token."""
         return self.location.startswith("@")

@@ -1,6 +1,8 @@
 """Reads articles from INN's spool, by storage token (through INN's `sm` program) or by file path."""
 
 import asyncio
+import errno
+import os
 from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import Sequence
 from pathlib import Path
@@ -10,7 +12,10 @@ import structlog
 from forebay.cli.channel.lines import ArticleRef
 from forebay.cli.errors import ConfigurationError
 from forebay.cli.outfeed.articleformats import TERMINATOR, normalize_article
+from forebay.outfeed.incoming.article import stated_message_id
 
+MAX_FILE_BYTES = 16 << 20
+"""No outfeed accepts a larger article."""
 SM = Path("/usr/lib/news/bin/sm")
 _NO_SPOOL = ("cannot initialize storage manager", "open of ")
 """Errors that `sm` prints if it finds no spool or inn.conf. With -q, it is silent about missing articles."""
@@ -31,21 +36,29 @@ class NewsSpool:
 
         Raises `ConfigurationError` if `sm` cannot be run or finds no spool.
         """
-        tokens = [article.location for article in articles if article.is_token]
-        by_token = iter(await self._by_tokens(tokens) if tokens else [])
+        stored = {article.location: article for article in articles if article.is_token}
+        by_token = await self._by_tokens(list(stored.values())) if stored else {}
         files = iter(await asyncio.to_thread(self._files, [each.location for each in articles if not each.is_token]))
-        return [next(by_token) if article.is_token else next(files) for article in articles]
+        return [by_token.get(article.location) if article.is_token else next(files) for article in articles]
 
-    async def _by_tokens(self, tokens: Sequence[str]) -> list[bytes | None]:
-        found = await self._retrieve(tokens)
+    async def _by_tokens(self, articles: Sequence[ArticleRef]) -> dict[str, bytes]:
+        """Return the articles that exist, by token."""
+        tokens = [article.location for article in articles]
+        found, is_complete = await self._retrieve(tokens)
         if len(found) == len(tokens):
-            return [normalize_article(wire) for wire in found]
-        # Some are missing, and the output does not show which.
-        one_by_one = [await self._retrieve([token]) for token in tokens]
-        return [normalize_article(found[0]) if found else None for found in one_by_one]
+            return dict(zip(tokens, found, strict=True))
+        if len(tokens) == 1 or (is_complete and not found):
+            return {}
+        # The output does not show which are missing. Their message IDs do, or else reading each half.
+        by_id = {article.message_id: article.location for article in articles if article.message_id}
+        ids = [stated_message_id(article) for article in found]
+        if is_complete and len(by_id) == len(tokens) and len(by_id.keys() & ids) == len(found):
+            return {by_id[message_id]: article for message_id, article in zip(ids, found, strict=True)}
+        half = len(articles) // 2
+        return await self._by_tokens(articles[:half]) | await self._by_tokens(articles[half:])
 
-    async def _retrieve(self, tokens: Sequence[str]) -> list[bytes]:
-        """Return those of the articles that exist, in wire form."""
+    async def _retrieve(self, tokens: Sequence[str]) -> tuple[list[bytes], bool]:
+        """Return those of the articles that exist, and whether `sm` looked for all of them without a problem."""
         try:
             process = await asyncio.create_subprocess_exec(
                 self._sm, "-R", "-q", *tokens, stdin=DEVNULL, stdout=PIPE, stderr=PIPE
@@ -61,14 +74,21 @@ class NewsSpool:
             raise ConfigurationError(problem, "Run the channel as INN's user, with its INNCONF.")
         if problem:
             log.warning("sm reported a problem", problem=problem)
-        return [article + TERMINATOR for article in out.split(TERMINATOR)[:-1]]
+        found = [normalize_article(article + TERMINATOR) for article in out.split(TERMINATOR)[:-1]]
+        return found, not problem and process.returncode in (0, 1)
 
     def _files(self, paths: Sequence[str]) -> list[bytes | OSError | None]:
         return [self._file(location) for location in paths]
 
     def _file(self, location: str) -> bytes | OSError | None:
         try:
-            return normalize_article((self._directory / location).read_bytes())
+            with (self._directory / location).open("rb") as file:
+                size = os.fstat(file.fileno()).st_size
+                # A read allocates its whole limit, and a device or a pipe has no size.
+                data = file.read(min(size or MAX_FILE_BYTES, MAX_FILE_BYTES) + 1)
+            if len(data) > MAX_FILE_BYTES:
+                raise OSError(errno.EFBIG, f"the file is over the limit of {MAX_FILE_BYTES >> 20} MiB")
+            return normalize_article(data)
         except OSError as error:
             log.warning("cannot read an article file", path=location, problem=error.strerror)
             return None if isinstance(error, FileNotFoundError) else error

@@ -1,10 +1,13 @@
 """Articles of an INN's spool, by tokens and by paths."""
 
+from pathlib import Path
+
 import pytest
 
+from forebay.cli.channel import channel_feeder
 from forebay.cli.channel.lines import ArticleRef
 from forebay.cli.channel.newsspool import NewsSpool, normalize_article
-from forebay.cli.errors import ConfigurationError
+from forebay.cli.errors import ConfigurationError, InputError
 from support.outfeed.articles import Article
 
 ARTICLE = Article(b"<1@x>", b"Subject: dots\r\n\r\n.a\r\n..b\r\nlast\r\n")
@@ -62,6 +65,35 @@ async def test_an_article_that_is_gone_is_none_and_the_others_keep_their_places(
     (tmp_path / "one/file").write_bytes(ARTICLE.wire)
     found = await spool.read(stored(token(1), "one/file", token(2), "one/gone", token(3)))
     assert found == [ARTICLE.content, ARTICLE.content, None, None, b"Subject: three\r\n\r\n"]
+
+
+@pytest.mark.parametrize(
+    ("line", "max_starts"), [("{0} <{1}@x>", 1), ("{0}", 13), ("{0} <wrong@x>", 13)], ids=["IDs", "none", "wrong"]
+)
+async def test_a_missing_article_does_not_end_batching(spool, tmp_path, line, max_starts):
+    expected = [None if number == 20 else b"Message-ID: <%d@x>\r\n\r\nText.\r\n" % number for number in range(40)]
+    for number, article in enumerate(expected):
+        if article:
+            (tmp_path / token(number)).write_bytes(article + b".\r\n")
+    assert await spool.read([ArticleRef(token(n), line.format(token(n), n)) for n in range(40)]) == expected
+    assert len((tmp_path / "calls").read_text().splitlines()) <= max_starts
+
+
+async def test_articles_after_one_that_crashes_sm_are_read(spool, tmp_path):
+    (tmp_path / "sm").write_text(SM.format(folder=tmp_path, calls="/dev/null").replace("2>/dev/null", "|| kill $$"))
+    (tmp_path / token(2)).write_bytes(ARTICLE.wire)
+    assert await spool.read(stored(token(1), token(2))) == [None, ARTICLE.content]
+
+
+async def test_an_endless_file_is_an_error(spool):
+    (found,) = await spool.read(stored("/dev/zero"))
+    assert "over the limit of 16 MiB" in found.strerror
+
+
+async def test_a_single_article_is_read_only_up_to_the_limit(monkeypatch):
+    monkeypatch.setattr(channel_feeder, "STANDARD_INPUT", Path("/dev/zero"))
+    with pytest.raises(InputError, match="over the limit of 16 MiB"):
+        await channel_feeder.offer_article(channel_feeder.ChannelTarget("127.0.0.1:1", None, 0))
 
 
 async def test_a_missing_program_is_told(tmp_path):
