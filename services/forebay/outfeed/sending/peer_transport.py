@@ -5,6 +5,7 @@ import socket
 import zlib
 from collections.abc import Iterable
 from contextlib import suppress
+from struct import Struct
 
 from forebay.msgstore.disk import Buffer
 from forebay.outfeed.errors import CompressionError
@@ -16,6 +17,14 @@ COMPRESSION_LEVEL = 3
 """Gives most of the savings on text in a third of the time of zlib's default."""
 MAX_DECOMPRESSED_BYTES = 1 << 22
 """Limit for one read. Replies are short, so more indicates a decompression bomb."""
+MIN_STORED_BYTES = 4096
+"""Smaller pieces are always compressed."""
+STORED_BLOCK_BYTES = 0xFFFF
+"""Maximum size of an uncompressed block (RFC 1951, section 3.2.4)."""
+SAMPLE_BYTES = 512
+MAX_TEXT_VALUES = 180
+"""Distinct byte values in a sample. Text and base64 have about 60, and yEnc of compressed files has 220."""
+_STORED_HEADER = Struct("<xHH")
 
 
 class DeflateCodec:
@@ -26,8 +35,17 @@ class DeflateCodec:
         self._decompressor = zlib.decompressobj(-zlib.MAX_WBITS)
 
     def pack(self, batch: Iterable[Buffer]) -> bytes:
-        """Compress a batch and flush, so that the peer can decode all of it immediately."""
-        packed = [self._compressor.compress(part) for part in batch]
+        """Encode a batch so that the peer can decode all of it immediately. Binary data is not compressed."""
+        packed: list[Buffer] = []
+        for part in batch:
+            for start in range(0, len(part), STORED_BLOCK_BYTES):
+                block = memoryview(part)[start : start + STORED_BLOCK_BYTES]
+                if _is_compressible(block):
+                    packed.append(self._compressor.compress(block))
+                else:
+                    # After a full flush, the compressor refers to nothing before the block, which it does not see.
+                    packed.append(self._compressor.flush(zlib.Z_FULL_FLUSH))
+                    packed += _STORED_HEADER.pack(len(block), len(block) ^ 0xFFFF), block
         packed.append(self._compressor.flush(zlib.Z_SYNC_FLUSH))
         return b"".join(packed)
 
@@ -40,6 +58,13 @@ class DeflateCodec:
         if len(plain) >= MAX_DECOMPRESSED_BYTES:
             raise CompressionError("the peer's reply exceeds the decompression limit")
         return plain
+
+
+def _is_compressible(block: memoryview) -> bool:
+    if len(block) < MIN_STORED_BYTES:
+        return True
+    middle = len(block) // 2
+    return len(set(block[middle : middle + SAMPLE_BYTES])) <= MAX_TEXT_VALUES
 
 
 class PeerTransport:

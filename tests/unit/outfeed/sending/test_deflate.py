@@ -2,6 +2,7 @@
 
 import os
 import zlib
+from random import Random
 
 import pytest
 
@@ -20,6 +21,17 @@ def test_what_repeats_over_batches_is_small():
     text = os.urandom(1000)
     assert len(here.pack([text])) > 1000
     assert len(here.pack([text])) < 100
+
+
+@pytest.mark.parametrize("size", [4096, 65_535, 65_536, 200_000])
+def test_binary_data_is_sent_uncompressed_between_compressed_text(size):
+    here, there = DeflateCodec(), DeflateCodec()
+    text, binary = b"TAKETHIS <a@b>\r\n" * 500, Random(1).randbytes(size)
+    for batch in ([text, binary, text], [binary, binary], [text]):
+        packed = here.pack(batch)
+        assert there.unpack(packed) == b"".join(batch)
+        assert packed.count(binary[:65_535]) == batch.count(binary)
+        assert len(packed) < size * batch.count(binary) + 400
 
 
 def test_what_is_not_compressed_is_told():
