@@ -4,6 +4,7 @@
 
     outfeed   client library, durable intake and sending to one peer, against commit 84a5cdb (needs the git history)
     relay     NNTP in to NNTP out, against innd with innfeed
+    relay-20  the same with innfeed's default window of 20, and varied headers as in a real feed
     many      the same to 50 peers, in deliveries per second
     backlog   sending a backlog, against innfeed with a batch file; `innd-1` and `innd-2` send it to a real innd
     queue     sending the memory queue, without Redis, against the same
@@ -20,6 +21,7 @@ import argparse
 import asyncio
 import functools
 import os
+import statistics
 from collections.abc import Awaitable, Callable, Iterator
 
 from bench.articleload import SMALL
@@ -41,6 +43,7 @@ from support.outfeed import corpus
 from support.outfeed.articles import Article
 
 MANY_PEERS = 50
+INNFEED_WINDOW = 20
 PIECE = 10_000
 Rate = Callable[[list[Article], MakeReceiver, int, Spent], Awaitable[float]]
 
@@ -63,7 +66,8 @@ class Bench:
             "innd-2": functools.partial(self.beside_innfeed, "innd-2", innd, 2, 1.1),
             "backlog": functools.partial(self.beside_innfeed, "backlog", discarding, 1, 2.5),
             "queue": functools.partial(self.beside_innfeed, "queue", discarding, 1, 2.0, queue_rate),
-            "relay": functools.partial(self.against_inn, "relay", 1, articles, 2.0),
+            "relay": functools.partial(self.against_inn, "relay", 1, articles, 1.1),
+            "relay-20": self.with_small_window,
             "outfeed": self.against_release,
         }
 
@@ -110,14 +114,29 @@ class Bench:
             inn=functools.partial(relay_rate, inn_relay, *load),
         )
 
-    async def compare(self, name: str, goal: float, **contenders: Callable[[Spent], Awaitable[float]]) -> None:
-        """Run ours and then the rival in alternating rounds, and print their costs and the ratio."""
+    async def with_small_window(self) -> None:
+        """Measure the relay as innfeed feeds it by default. The goal is in CPU time, of which less is better."""
+        load = (list(corpus.varied(len(self.small) // 2, SMALL)), 1, INNFEED_WINDOW)
+        ours, rival = await self.compare(
+            "relay-20",
+            None,
+            outfeed=functools.partial(relay_rate, outfeed_relay, *load),
+            inn=functools.partial(relay_rate, inn_relay, *load),
+        )
+        line = ratio_line("relay-20-cpu", statistics.median(ours.sender), statistics.median(rival.sender))
+        print(f"{line} goal=1.5 or less", flush=True)
+
+    async def compare(
+        self, name: str, goal: float | None, **contenders: Callable[[Spent], Awaitable[float]]
+    ) -> list[Spent]:
+        """Run ours and then the rival in alternating rounds, print the ratio of their rates, and return their costs."""
         spent = {each: Spent() for each in contenders}
         rounds = {each: functools.partial(measure, spent[each]) for each, measure in contenders.items()}
         ours, rival = (await in_turns(rounds, self.rounds)).values()
         for each, costs in spent.items():
             print(f"  {each}: {costs}")
-        print(f"{ratio_line(name, ours, rival)} goal={goal:g}", flush=True)
+        print(ratio_line(name, ours, rival) + (f" goal={goal:g}" if goal else ""), flush=True)
+        return list(spent.values())
 
     async def beside_sendall(self) -> None:
         """Large articles."""

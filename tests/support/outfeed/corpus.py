@@ -6,6 +6,7 @@ message-id depends only on its text, so two runs on one machine offer the same a
 
 import gzip
 import itertools
+import random
 import re
 import time
 from collections.abc import Iterator
@@ -104,6 +105,43 @@ def recent(count: int, size: int) -> Iterator[Article]:
     dates = [b"%b +0000" % formatdate(now - age)[:-6].encode() for age in range(3600)]
     for (message_id, content), date in zip(synthetic(count, size), itertools.cycle(dates)):
         yield Article(message_id, content.replace(b"Wed, 1 Jan 2025 00:00:00 +0000", date, 1))
+
+
+def varied(count: int, size: int) -> Iterator[Article]:
+    """Yield current articles of about `size` bytes with the headers of a real text feed, which defeat most caches.
+
+    Each has 16 headers, its own Path of 4 to 15 sites, a date within the last day, and one of 5,000 newsgroups.
+    """
+    chance, now = random.Random(1), time.time()
+    sites = [f"news{number}.site-{number * 7919 % 1000}.example" for number in range(400)]
+    zones = {"+0000": 0, "-0000 (UTC)": 0, "+0100": 3600, "-0500": -18_000, "GMT": 0}
+    line = "The quick water finds its own way past every stone that was laid in its bed.\r\n"
+    for number in range(count):
+        path, posted = chance.sample(sites, chance.randint(4, 15)), now - chance.randrange(86_400)
+        zone, site = chance.choice(list(zones)), path[-1]
+        message_id = f"<{chance.getrandbits(48):x}${number}@{site}>"
+        references = [f"<{chance.getrandbits(64):x}@{each}>" for each in chance.sample(sites, chance.randint(1, 4))]
+        headers = {
+            "Path": "!".join([*path, ".POSTED", "not-for-mail"]),
+            "From": f"Poster {chance.randrange(9999)} <poster{number}@{site}>",
+            "Newsgroups": f"test.feed,test.topic{int(5000 * chance.random() ** 3)}",
+            "Subject": f"Re: topic {chance.randrange(99_999)} and what follows from it",
+            "Date": formatdate(posted + zones[zone])[:-5] + zone,
+            "Organization": f"The users of {site}",
+            "Lines": str(size // len(line)),
+            "Message-ID": message_id,
+            "References": "\r\n ".join(references),
+            "MIME-Version": "1.0",
+            "Content-Type": "text/plain; charset=UTF-8; format=flowed",
+            "Content-Transfer-Encoding": "8bit",
+            "Injection-Date": formatdate(posted + 2)[:-5] + "+0000 (UTC)",
+            "Injection-Info": f'{site}; posting-host="{chance.getrandbits(128):x}";\r\n\tlogging-data="{number}"',
+            "User-Agent": f"Newsreader/{chance.randrange(200)}.0",
+            "Cancel-Lock": f"sha1:{chance.getrandbits(112):x}",
+        }
+        head = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+        body = line * max(1, (size - len(head)) // len(line))
+        yield Article(message_id.encode(), f"{head}\r\n{body}".encode())
 
 
 def synthetic(count: int, size: int, start: int = 0) -> Iterator[Article]:
