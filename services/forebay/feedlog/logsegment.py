@@ -64,6 +64,7 @@ class EncodedRecords(NamedTuple):
     """The peer bitmaps, `width` bytes per record."""
     width: int
     groups: list[bytes]
+    sizes: list[int]
 
 
 def segment_name(number: int) -> str:
@@ -91,7 +92,8 @@ def encode(records: Sequence[LogRecord], first_seq: int) -> EncodedRecords:
         frames.append(frame_prefix(checked) + checked)
         bits.append(bitmap)
     *starts, _ = accumulate(map(len, frames), initial=0)
-    return EncodedRecords(b"".join(frames), starts, b"".join(bits), width, [record.group for record in records])
+    groups, sizes = [record.group for record in records], [record.size for record in records]
+    return EncodedRecords(b"".join(frames), starts, b"".join(bits), width, groups, sizes)
 
 
 def entries(data: bytes, gaps: list[Gap], start: int) -> Iterator[tuple[int, int, Entry]]:

@@ -126,6 +126,17 @@ class SegmentBits:
         """Count the slots from `start` onward that the peer still needs."""
         return self._column(peer, bisect_left(self.slots, start)).count(1)
 
+    def owed_bytes(self, sizes: Sequence[int]) -> dict[int, int]:
+        """Return the total size of the articles that each peer needs among the last entries, which have `sizes`."""
+        first, totals = len(self) - len(sizes), {}
+        for byte_index in range(self.width):
+            column = self._bits[first * self.width + byte_index :: self.width]
+            union = reduce(or_, set(column), 0)
+            for bit in range(union.bit_length()):
+                if union >> bit & 1:
+                    totals[byte_index * 8 + bit] = sum(compress(sizes, column.translate(_TEST[bit])))
+        return totals
+
     def clear_runs(self, peer: int) -> list[tuple[int, int]]:
         """Return the (start, stop) runs of slots in which the peer's bit is clear. Runs may span removed entries."""
         spans = (match.span() for match in _CLEAR_RUN.finditer(self._column(peer, 0)))

@@ -76,11 +76,6 @@ class ArticleStorage:
         """Free disk space in bytes."""
         return RealDisk(self.directory).free_bytes()
 
-    @property
-    def disk_full(self) -> bool:
-        """Whether free space is below the reserve, so that only writes that free space are allowed."""
-        return self.disk_free < StoreSettings().reserve
-
     def backup_source(self, outfeed: Outfeed) -> BackupSource:
         """Select what a backup contains.
 
@@ -117,6 +112,10 @@ class ArticleStorage:
         await asyncio.to_thread(self.history.flush)
         self.feedlog.history_mark = front - 1
         await self.feedlog.maintain()
+        await self.reclaim()
+
+    async def reclaim(self) -> None:
+        """Compact the last files of bodies, and adjust the reserve."""
         with suppress(OSError):  # a failing disk is reported by the next write
             await finished(asyncio.to_thread(self.reclaimer.reclaim))
 

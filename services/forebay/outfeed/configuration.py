@@ -2,11 +2,12 @@
 
 import ssl
 import tempfile
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 
 from forebay.api import ParsedManifest, apply_defaults, read_objects
-from forebay.api.v1alpha1 import Auth, Durability, NntpListenerTls, Outfeed, Peerfeed, Spill, TlsMode
+from forebay.api.v1alpha1 import Auth, Durability, NntpListener, NntpListenerTls, Outfeed, Peerfeed, Spill, TlsMode
 from forebay.outfeed.environment import OutfeedEnvironment
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.incoming.access import ListenerAccess, parse_network
@@ -32,6 +33,8 @@ class Selection(BaseSelection[Outfeed]):
     peers: list[PeerOptions] = field(default_factory=list)
     nntp_access: ListenerAccess | None = None
     """None if the Outfeed is invalid, has no NNTP listener, or refers to a Secret that cannot be used."""
+    nntp_passwords: dict[str, Secret] = field(default_factory=dict, repr=False)
+    """The listener's usable passwords by user name, also if another of its Secrets cannot be used."""
 
     def is_child(self, result: ResourceResult) -> bool:
         """Return whether a result belongs to one of the selected Peerfeeds."""
@@ -74,6 +77,7 @@ class Selector:
             selection.durability = resource.spec.durability
             selection.url = spill_url(resource, selection.document, self._environment.managed_url)
         if isinstance(resource, Outfeed) and resource is selection.resource:
+            selection.nntp_passwords = _usable_passwords(resource, selection.document)
             selection.nntp_access = _listener_access(resource, selection.document)
         if isinstance(resource, Peerfeed) and _parent(resource) == self._identity:
             selection.peers.append(self._options(resource, readings, selection))
@@ -104,6 +108,29 @@ class Selector:
         if found is None or found.spec.listeners.nntp is None:
             raise FieldError("spec.target", f"the Outfeed {name} has no NNTP listener: set its spec.listeners.nntp")
         return self._environment.target_host(found), found.spec.listeners.nntp.port
+
+
+def restricted_access(
+    access: ListenerAccess, wanted: NntpListener, passwords: Mapping[str, Secret]
+) -> ListenerAccess | None:
+    """Apply a spec whose Secrets are not all usable to the rules in effect. Return None if it cannot be enforced.
+
+    Users whose new password is not among `passwords` keep their previous one. No kind of restriction is lifted.
+    """
+    known = {**access.passwords, **passwords}
+    kept = {user.username: known[user.username] for user in wanted.users or () if user.username in known}
+    if (wanted.users and not (kept and access.passwords)) or (wanted.tls and not access.tls):
+        return None
+    networks = tuple(map(parse_network, wanted.allow or ()))
+    return replace(access, networks=networks or access.networks, passwords=kept or access.passwords)
+
+
+def _usable_passwords(outfeed: Outfeed, document: ConfigDocument) -> dict[str, Secret]:
+    listener, passwords = outfeed.spec.listeners.nntp, {}
+    for user in (listener.users or ()) if listener else ():
+        with suppress(FieldError):
+            passwords[user.username] = _login(user, "", outfeed.metadata.namespace, document).password
+    return passwords
 
 
 def _listener_access(outfeed: Outfeed, document: ConfigDocument) -> ListenerAccess | None:

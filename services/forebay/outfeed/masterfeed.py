@@ -2,6 +2,7 @@
 
 import asyncio
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial, reduce
@@ -14,6 +15,7 @@ import structlog
 from forebay.feedlog.logsegment import LogRecord
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
 from forebay.outfeed.article_storage import ArticleStorage
+from forebay.outfeed.disk_space import DiskFullTracker
 from forebay.outfeed.errors import ArticleError, HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.article import Article, ArticleLimits, parse, printable_id, stated_message_id
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
@@ -79,6 +81,8 @@ class IntakeCounts:
     accepted_bytes: int = 0
     unknown_peer: int = 0
     """Deliveries that were lost because an article was addressed to a peer that does not exist."""
+    refused: Counter[str] = field(default_factory=Counter)
+    """Articles that their senders must offer again, by the resource that was exhausted."""
 
 
 class Masterfeed:
@@ -101,12 +105,14 @@ class Masterfeed:
         self._storeroom = storage
         self._clock = clock
         self._pending: dict[bytes, Batch] = {}
-        self._writing: set[asyncio.Future[bool]] = set()
-        """`Batch.done` of each batch in progress."""
+        self._writing: dict[asyncio.Future[bool], float] = {}
+        """`Batch.done` and the start time of each batch in progress, oldest first."""
+        self._disk = DiskFullTracker()
         self._judging = asyncio.Lock()
         self._peer_numbers: Mapping[str, int] = {}
         self._budget = ByteBudget(MAX_INTAKE_BYTES)
         self._rejections = ThrottledLog("article rejected", clock.monotonic)
+        self._refusals = ThrottledLog("articles refused", clock.monotonic)
         self._misaddressed = ThrottledLog("article addressed to an unknown peer", clock.monotonic)
 
     def name_peers(self, numbers: Mapping[str, int]) -> None:
@@ -117,7 +123,19 @@ class Masterfeed:
     def poll(self) -> None:
         """Report suppressed warnings. Call periodically."""
         self._rejections.poll()
+        self._refusals.poll()
         self._misaddressed.poll()
+
+    @property
+    def disk_full(self) -> bool:
+        """Whether articles are refused for lack of disk space."""
+        return self._disk.is_full(self._storeroom.disk_free, self._clock.monotonic())
+
+    @property
+    def write_seconds(self) -> float:
+        """Time for which the oldest batch in progress has been waiting for the disk."""
+        now = self._clock.monotonic()
+        return now - next(iter(self._writing.values()), now)
 
     # The `Intake` protocol, used by the NNTP listener
 
@@ -163,10 +181,11 @@ class Masterfeed:
 
     async def _offer_all(self, contents: Sequence[bytes], wire: bool, recipients: Recipients) -> list[IntakeResult]:
         batch = Batch(asyncio.get_running_loop().create_future(), recipients)
-        self._writing.add(batch.done)
+        self._writing[batch.done] = self._clock.monotonic()
         try:
             return await self._offer(contents, wire, batch)
         except (DiskFullError, HistoryFullError, LogFullError) as error:
+            self._refuse(contents, error)
             raise IntakeFullError(str(error)) from error
         except StoreFailedError as error:
             self.closed = str(error)
@@ -175,12 +194,20 @@ class Masterfeed:
         finally:
             self._finish_batch(batch)
 
+    def _refuse(self, contents: Sequence[bytes], error: Exception) -> None:
+        is_disk = not isinstance(error, LogFullError)
+        self.counts.refused["disk-full" if is_disk else "log-full"] += len(contents)
+        self._refusals.warn(articles=len(contents), reason=str(error))
+        if is_disk:
+            self._disk.refused(sum(map(len, contents)), self._storeroom.disk_free, self._clock.monotonic())
+
     async def _offer(self, contents: Sequence[bytes], wire: bool, batch: Batch) -> list[IntakeResult]:
         # One batch at a time, so that the first reaches the disk early and the peers get their share of the event loop.
         async with self._judging:
             for some in _slices(contents):
                 self._judge(some, wire, batch)
-                await asyncio.sleep(0)
+                if len(batch.verdicts) < len(contents):
+                    await asyncio.sleep(0)
         if batch.articles:
             await self._write(batch)
         batch.done.set_result(True)
@@ -268,7 +295,7 @@ class Masterfeed:
         for article in batch.articles:
             if self._pending.get(article.key) is batch:
                 del self._pending[article.key]
-        self._writing.discard(batch.done)
+        del self._writing[batch.done]
         if not batch.done.done():
             batch.done.set_result(False)
 
@@ -292,6 +319,7 @@ class Masterfeed:
         storage.bodies.add(zip(keys, bodies, strict=True))
         self._fan_out(make_tokens(message_ids, keys, count(first), repeat(now), sizes, repeat(0)), batch.peers)
         self.counts.accepted_bytes += sum(sizes)
+        self._disk.stored()
 
     def _remember(self, keys: Sequence[bytes], now: int) -> None:
         try:

@@ -8,6 +8,7 @@ import structlog
 
 from forebay.msgstore import DiskFullError
 from forebay.outfeed.article_storage import UNAUDITED, ArticleStorage
+from forebay.outfeed.disk_space import DropPacer
 from forebay.outfeed.errors import OutfeedError
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.masterfeed import Masterfeed
@@ -23,6 +24,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 DETACH_GRACE = 1.0
 """Seconds that a detached peer has to answer the articles in flight."""
+MIN_DROPPED_AGE_MS = 2000
+"""Age below which `make_room` spares an article, so that peers that keep up lose none."""
+SCAN_BATCH = 2000
+"""Feed log records to read at once when choosing the oldest articles."""
 
 
 class PeerManager:
@@ -44,6 +49,9 @@ class PeerManager:
             lambda: int(clock.wall() * 1000),
         )
         self._peers: dict[str, Peer] = {}
+        self._pacer = DropPacer()
+        self._cutoff = 0
+        """Position up to which `make_room` has dropped articles. What remains before it could not be dropped."""
         self._applied = False
         self._purge_needed = False
         self._purge: asyncio.Task[None] | None = None
@@ -151,6 +159,35 @@ class PeerManager:
         if self._purge_needed and self._spill.available and (self._purge is None or self._purge.done()):
             # A separate task, because it may have to wait for a lease.
             self._purge = self._tasks.spawn("purge orphaned spools", self._purge_orphaned_spools)
+
+    async def make_room(self) -> None:
+        """Drop the oldest articles of all peers if the disk is nearly full. Call once per second, after a flush."""
+        storage = self._storeroom
+        stats = storage.store.stats
+        size = self._pacer.poll(storage.disk_free, stats.live_bytes, stats.garbage_bytes)
+        # While deletion is held, dropping would free nothing.
+        if not size or stats.holds:
+            return
+        self._cutoff = await self._next_cutoff(size)
+        for peer in self._peers.values():
+            peer.feed.trimmer.cutoff = self._cutoff
+            peer.backlog.wake()
+        await storage.reclaim()
+
+    async def _next_cutoff(self, size: int) -> int:
+        """Return the feed log position before which another `size` bytes of articles wait."""
+        feedlog, front = self._storeroom.feedlog, self._masterfeed.front.head
+        latest = self._shared.now() - MIN_DROPPED_AGE_MS
+        firsts = (next(feedlog.owed(peer.number, self._cutoff), front) for peer in self._peers.values())
+        position = min(firsts, default=front)
+        while position < front:
+            tokens, position = feedlog.read_oldest(position, SCAN_BATCH)
+            for token in tokens:
+                if size <= 0 or token.arrival > latest:
+                    return min(token.seq, front)
+                size -= token.size
+            await asyncio.sleep(0)
+        return front
 
     async def _purge_orphaned_spools(self) -> None:
         """Delete the spools of peers that the feed log lacks. A spool only refers to articles in the feed log."""

@@ -11,6 +11,7 @@ from aiohttp.typedefs import Handler
 from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import NntpListener, Outfeed, OutfeedSpec
+from forebay.api.v1alpha1.outfeed import DiskFullPolicy
 from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import LifecycleManager
@@ -18,9 +19,8 @@ from forebay.lifecycle.servicer import LifecycleServicer
 from forebay.outfeed.article_storage import UNAUDITED, ArticleStorage
 from forebay.outfeed.catalogbackend import PeerBackend, PeerConfiguration
 from forebay.outfeed.components import OutfeedComponents
-from forebay.outfeed.configuration import Selection, Selector
+from forebay.outfeed.configuration import Selection, Selector, restricted_access
 from forebay.outfeed.environment import OutfeedEnvironment
-from forebay.outfeed.incoming.access import ListenerAccess
 from forebay.outfeed.incoming.article import ArticleLimits
 from forebay.outfeed.incoming.listener import Listener, ListenerSettings
 from forebay.outfeed.log.outcome_servicer import OutcomeLogServicer
@@ -49,6 +49,8 @@ SERVICE = outfeed_pb2.DESCRIPTOR.services_by_name["OutfeedService"].full_name
 POLL_SECONDS = 1.0
 MAINTENANCE_POLLS = 10
 SAMPLE_POLLS = 60
+STALLED_SECONDS = 30.0
+"""Duration of a write at which the disk is reported as stalled."""
 SHUTDOWN_GRACE = 5.0
 """Seconds to wait at shutdown for replies to articles in flight."""
 
@@ -125,7 +127,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             found["Peerfeed", name] = [violation]
         # Not earlier: an article offered before the peers exist would be recorded as wanted by nobody.
         self._servicer.masterfeed, self._servicer.peers = components.masterfeed, components.peers
-        if problem := await self._listen(components, spec, selection.nntp_access):
+        if problem := await self._listen(components, spec, selection):
             found["Outfeed", self._identity[1]] = [FieldViolation("spec.listeners.nntp", problem)]
         self._applied = outfeed
         results = selection.results_with(found)
@@ -145,21 +147,27 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         self._tasks.spawn("outfeed periodic tasks", lambda: self._run_periodic_tasks(components))
         return components
 
-    async def _listen(self, components: OutfeedComponents, spec: OutfeedSpec, access: ListenerAccess | None) -> str:
+    async def _listen(self, components: OutfeedComponents, spec: OutfeedSpec, selection: Selection) -> str:
         """Start, update or stop the NNTP listener to match the spec. Return an error message, or "".
 
-        Without `access`, no listener starts, and a running one continues only if it has every configured restriction.
+        If a Secret is unusable, no listener starts, and a running one continues only if it can enforce the new rules.
         """
         settings = None
         if wanted := spec.listeners.nntp:
-            if access is None:
-                # It would go on accepting the feeders that the new spec excludes.
-                if self._listener and _lacks_restriction(self._listener.settings.access, wanted):
-                    await self._listener.drain("the access rules changed")
-                    self._listener = None
+            if (access := selection.nntp_access) is None:
+                if self._listener:
+                    await self._restrict(self._listener, wanted, selection)
                 return ""
             address = wanted.address or self._environment.nntp_address
-            settings = ListenerSettings(address, wanted.port, spec.articles.max_size, access=access)
+            settings = ListenerSettings(
+                address,
+                wanted.port,
+                spec.articles.max_size,
+                connections=wanted.max_connections,
+                connections_per_feeder=wanted.max_connections_per_feeder,
+                idle_seconds=wanted.idle_timeout.total_seconds(),
+                access=access,
+            )
         if self._listener and (settings is None or settings.endpoint != self._listener.settings.endpoint):
             await self._listener.drain("the listener's address or TLS mode changed")
             self._listener = None
@@ -177,6 +185,14 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         self._listener = listener
         return ""
 
+    async def _restrict(self, listener: Listener, wanted: NntpListener, selection: Selection) -> None:
+        """Apply the revocations of a change that cannot be applied whole."""
+        if access := restricted_access(listener.settings.access, wanted, selection.nntp_passwords):
+            listener.apply(replace(listener.settings, access=access))
+        else:
+            await listener.drain("the access rules changed")
+            self._listener = None
+
     async def _run_periodic_tasks(self, components: OutfeedComponents) -> None:
         """Poll the peers and flush storage every second. A disk failure stops the service."""
         polls = 0
@@ -191,6 +207,8 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             await components.peers.poll()
             front = components.masterfeed.front.head
             await components.storage.flush(components.peers.checkpoints)
+            if self._applied and self._applied.spec.storage.when_full is DiskFullPolicy.DROP_OLDEST:
+                await components.peers.make_room()
             if polls % MAINTENANCE_POLLS == 0:
                 await components.storage.maintain(front, int(self._clock.wall() * 1000))
             if polls % SAMPLE_POLLS == 1:
@@ -231,7 +249,12 @@ class OutfeedService(BaseService[Outfeed, Selection]):
 
     def pages(self) -> Mapping[str, Handler]:
         """Return the handler of the status page."""
-        page = StatusPage(self._identity[1], lambda: self._components.peers if self._components else (), self._clock)
+        page = StatusPage(
+            self._identity[1],
+            lambda: self._components.peers if self._components else (),
+            self._clock,
+            lambda: self._listener.feeders if self._listener else (),
+        )
         return {PATH: page.answer}
 
     def degradations(self) -> Sequence[Degradation]:
@@ -243,6 +266,11 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             *spill_degradations(self._components, spill),
             *disk_degradations(self._components),
             *([Degradation("NotListening", self._not_listening)] if self._not_listening else ()),
+            *(
+                [Degradation("FeedersRefused", refusal)]
+                if (refusal := self._listener and self._listener.refusal)
+                else ()
+            ),
             *peer_degradations(self._components),
             *self._lifecycle.report.degradations(),
         ]
@@ -251,11 +279,6 @@ class OutfeedService(BaseService[Outfeed, Selection]):
 def _listener_problem(results: Iterable[ResourceResult], outfeed: tuple[str, str, str]) -> str:
     violations = (each for result in results if result.identity == outfeed for each in result.violations)
     return ": ".join(("the NNTP listener is not running", *next(violations, ())))
-
-
-def _lacks_restriction(access: ListenerAccess, wanted: NntpListener) -> bool:
-    pairs = (wanted.allow, access.networks), (wanted.users, access.passwords), (wanted.tls, access.tls)
-    return any(required and not present for required, present in pairs)
 
 
 def spill_degradations(components: OutfeedComponents, name: str) -> list[Degradation]:
@@ -275,12 +298,16 @@ def spill_degradations(components: OutfeedComponents, name: str) -> list[Degrada
 
 
 def peer_degradations(components: OutfeedComponents) -> list[Degradation]:
-    """Return a degradation for each peer that cannot be fed until its Peerfeed is corrected or created."""
+    """Return a degradation for each peer that loses articles, or whose Peerfeed is invalid or missing."""
     found = [
         Degradation("PeerMisconfigured", f"sending is paused: {peer.options.problem}", "Peerfeed", peer.options.name)
         for peer in components.peers
         if peer.options.problem
     ]
+    for peer in components.peers:
+        if reasons := ", ".join(sorted(peer.losses.reasons)):
+            problem = f"articles for {peer.options.name} were dropped ({reasons}): restore the peer or raise the limit"
+            found.append(Degradation("ArticlesDropped", problem, "Peerfeed", peer.options.name))
     if names := ", ".join(sorted(components.masterfeed.unknown_peers)):
         found.append(Degradation("UnknownPeer", f"articles for {names} were dropped: create a Peerfeed for each"))
     return found
@@ -292,8 +319,15 @@ def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
     if components.storage.feedlog.capacity.is_full:
         remedy = "restore Redis or the lagging peers, or raise spec.storage.logLimit"
         found.append(Degradation("FeedLogFull", f"new articles are refused: {remedy}"))
-    if components.storage.disk_full:
-        found.append(Degradation("DiskFull", "new articles are refused: free disk space or enlarge the volume"))
+    if components.masterfeed.disk_full:
+        remedy = "free disk space or enlarge the volume"
+        largest = max(components.peers, key=lambda peer: peer.feed.article_bytes, default=None)
+        if largest and (size := largest.feed.article_bytes):
+            remedy += f", or set spec.backlog.maxArticleBytes of {largest.options.name}, which keeps {size} bytes"
+        found.append(Degradation("DiskFull", f"new articles are refused: {remedy}"))
+    if components.masterfeed.write_seconds >= STALLED_SECONDS:
+        problem = f"articles have waited over {STALLED_SECONDS:g} s for the disk: check the volume and its node"
+        found.append(Degradation("DiskStalled", problem))
     if damaged := len(components.storage.feedlog.damage) + components.storage.store.stats.damaged:
         found.append(Degradation("Damage", f"{damaged} corrupt records on disk were skipped: see the log"))
     return found

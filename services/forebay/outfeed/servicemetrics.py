@@ -7,6 +7,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 
 from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.components import OutfeedComponents
+from forebay.outfeed.incoming.feeders import FeederStats
 from forebay.outfeed.incoming.listener import Listener
 from forebay.outfeed.masterfeed import IntakeCounts
 from forebay.outfeed.peering.peermetrics import peer_metrics
@@ -31,6 +32,12 @@ def _intake(counts: IntakeCounts) -> Iterable[Metric]:
     for verdict in ("accepted", "duplicate", "no_peer", "rejected"):
         verdicts.add_metric([verdict], getattr(counts, verdict))
     yield verdicts
+    refused = CounterMetricFamily(
+        "forebay_outfeed_intake_refused", "Articles refused for lack of space, by reason.", labels=["reason"]
+    )
+    for reason in ("disk-full", "log-full"):
+        refused.add_metric([reason], counts.refused[reason])
+    yield refused
     yield _counter("forebay_outfeed_taken_bytes", "Bytes of articles accepted by this outfeed.", counts.accepted_bytes)
     yield _counter(
         "forebay_outfeed_unknown_peer_articles",
@@ -83,6 +90,31 @@ def _listener(listener: Listener) -> Iterable[Metric]:
     for code, count in listener.counts.answers.items():
         answers.add_metric([code.decode()], count)
     yield answers
+    yield _counter(
+        "forebay_outfeed_nntp_refused_connections",
+        "Incoming NNTP connections refused by an address rule or a limit.",
+        listener.counts.refused_connections,
+    )
+    yield from _feeders(listener.counts.feeders)
+
+
+def _feeders(feeders: Iterable[FeederStats]) -> Iterable[Metric]:
+    prefix, labels = "forebay_outfeed_feeder", ["feeder"]
+    connections = GaugeMetricFamily(f"{prefix}_connections", "Open connections of a feeder.", labels=labels)
+    refused = CounterMetricFamily(
+        f"{prefix}_refused_connections", "Connections beyond a feeder's limit.", labels=labels
+    )
+    received = CounterMetricFamily(f"{prefix}_received_bytes", "Bytes received from a feeder.", labels=labels)
+    articles = CounterMetricFamily(
+        f"{prefix}_articles", "Articles offered by a feeder, by outcome.", labels=[*labels, "outcome"]
+    )
+    for feeder in feeders:
+        connections.add_metric([feeder.name], feeder.connections)
+        refused.add_metric([feeder.name], feeder.refused_connections)
+        received.add_metric([feeder.name], feeder.received_bytes)
+        for outcome, count in feeder.outcomes.items():
+            articles.add_metric([feeder.name, outcome], count)
+    return connections, refused, received, articles
 
 
 def _gauge(name: str, documentation: str, value: float) -> Metric:

@@ -113,6 +113,38 @@ async def test_peers_change_on_a_full_disk_as_far_as_they_can(cramped, small_dis
     assert (await cramped.drained("east")).accepted == 10
 
 
+@pytest.mark.parametrize("reason", ["limit-article-bytes", "disk-full"])
+async def test_an_absent_peer_loses_its_oldest_articles_instead_of_stopping_the_feed(
+    small_disk, redis, peer, recording_peer, reason
+):
+    absent = await recording_peer()
+    await absent.stop()
+    is_limited = reason == "limit-article-bytes"
+    outfeed = OutfeedServer(small_disk, redis.url, {} if is_limited else {"storage": {"whenFull": "drop-oldest"}})
+    outfeed.peer("healthy", peer.port)
+    outfeed.peer("absent", absent.port, backlog={"maxArticleBytes": "10MB"} if is_limited else {})
+    articles = list(synthetic(100, 900_000))
+    await outfeed.start()
+    try:
+        await outfeed.connected("healthy")
+        for first in range(0, len(articles), 5):
+
+            async def is_accepted(some=articles[first : first + 5]):
+                return not (await outfeed.offer(some)).failure
+
+            await eventually(is_accepted, within=60, every=0.25)
+            await outfeed.drained("healthy")
+        assert (await outfeed.counters("healthy")).accepted == len(articles)
+        await absent.start()
+        counters = await outfeed.drained("absent")
+        assert 10 <= counters.accepted < 70
+        assert absent.articles.keys() == set(ids(articles[-counters.accepted :]))
+        assert await outfeed.samples("forebay_outfeed_dropped_total", "reason", "absent") == {reason: counters.dropped}
+        assert reason in (await outfeed.problems())["ArticlesDropped"]
+    finally:
+        await outfeed.close()
+
+
 async def test_articles_fill_the_disk_and_are_confirmed_again_once_some_were_sent(cramped, peer):
     offered = await cramped.offer(synthetic(1000, 100_000))
     # gRPC sometimes tells that it could not send on, instead of what it was told.

@@ -214,6 +214,18 @@ async def test_octets_over_the_limit_go_oldest_first(spool: Spool) -> None:
     assert names(await drain(spool)) == [b"3", b"4"]
 
 
+async def test_trim_drops_the_chosen_entries_but_not_those_being_sent(spool: Spool) -> None:
+    await spool.append(Kind.BACKLOG, [b"sent", b"old-1", b"new-1"])
+    await spool.promote(0)
+    await spool.read(1)
+    await spool.append(Kind.DEFERRED, [b"old-2", b"old-3", b"new-2"])
+    found = []
+    while dropped := await spool.trim(lambda entries: sum(not each.startswith(b"new") for each in entries)):
+        found.append((dropped.kind, dropped.entries))
+    assert found == [(Kind.RESEND, [b"old-1"]), (Kind.DEFERRED, [b"old-2", b"old-3"])]
+    assert (spool.state.resend.entries, spool.state.deferred.entries) == (2, 1)
+
+
 async def test_the_newest_entry_stays_however_large(spool: Spool) -> None:
     await fill(spool, Kind.BACKLOG, b"1", b"2")
     spool.settings = SpoolSettings(100, 0, limit_bytes=1)

@@ -298,6 +298,16 @@ class MemorySpool:
     async def enforce(self, count: int = 1000) -> Dropped | None:
         return await self._run("enforce", lambda: self._enforce(count))
 
+    async def trim(self, choose: Callable[[list[bytes]], int], count: int = 1000) -> Dropped | None:
+        def trim() -> Dropped | None:
+            streams = sorted((_age(entries[0]), entries[:count]) for _, entries in self._droppable() if entries)
+            for _, entries in streams:
+                if chosen := entries[: choose([entry.data for entry in entries])]:
+                    return Dropped("limit-bytes", *self._drop(count, chosen.__contains__, None))
+            return None
+
+        return await self._run("trim", trim)
+
     async def dropped(self, count: int = 1000) -> Dropped | None:
         def dropped() -> Dropped | None:
             castoffs = self.streams.castoffs[self._told : self._told + 1]

@@ -103,11 +103,3 @@ async def test_tidying_forgets_what_is_too_old(tmp_path, clock):
         await storage.maintain(2, int(clock.wall() * 1000))
         assert not any(map(storage.history.seen, KEYS))
         assert storage.feedlog.history_mark == 1
-
-
-async def test_a_disk_with_less_than_the_reserve_is_full(tmp_path, clock, monkeypatch):
-    async with opened(tmp_path, clock) as storage:
-        monkeypatch.setattr("forebay.outfeed.article_storage.RealDisk.free_bytes", lambda disk: 1 << 40)
-        assert not storage.disk_full
-        monkeypatch.setattr("forebay.outfeed.article_storage.RealDisk.free_bytes", lambda disk: 1)
-        assert storage.disk_full

@@ -9,6 +9,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from forebay.msgstore import DiskFullError, StoreFailedError
+from forebay.outfeed.disk_space import RESERVE
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.intake import CheckResult, Verdict
 from forebay.outfeed.incoming.routing import Routing
@@ -341,6 +342,27 @@ async def test_a_failed_disk_ends_the_intake(intake):
     assert intake.masterfeed.wanted([message_id("b")]) == [CheckResult.PAUSED]
     with pytest.raises(IntakeFullError, match="sync failed"):
         await offer(intake, content("b"))
+
+
+async def test_a_refused_article_is_counted_and_reported_while_some_space_is_free(intake, monkeypatch):
+    monkeypatch.setattr(type(intake.storage), "disk_free", RESERVE + 50)
+    assert not intake.masterfeed.disk_full
+    monkeypatch.setattr(intake.storage.store, "put", failing_later(DiskFullError("disk full")))
+    with pytest.raises(IntakeFullError), capture_logs() as logs:
+        await offer(intake, content("a"))
+    assert intake.masterfeed.disk_full
+    assert (intake.masterfeed.counts.refused, logs[0]["event"]) == ({"disk-full": 1}, "articles refused")
+
+
+async def test_a_write_that_does_not_return_is_timed(intake):
+    with gate(intake.feed, "append") as opening:
+        work = asyncio.ensure_future(offer(intake, content("a")))
+        await settle(50)
+        intake.clock.advance(40)
+        assert intake.masterfeed.write_seconds == 40
+        opening.set_result(None)
+        await work
+    assert intake.masterfeed.write_seconds == 0
 
 
 async def test_a_closed_intake_says_why(intake):

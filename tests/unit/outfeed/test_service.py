@@ -35,6 +35,7 @@ class FakeListener:
         self.settings = settings
         self.port = settings.port
         self.connected = 0
+        self.refusal = ""
         self.drained = ""
 
     async def start(self):
@@ -265,6 +266,25 @@ async def test_a_listener_stops_if_a_new_restriction_cannot_be_applied(world, se
     assert "NotListening" not in reasons(service)
 
 
+async def test_revocations_apply_although_a_secret_is_missing(world, service):
+    def users(*names):
+        return [{"username": name, "passwordFrom": {"secretRef": {"name": "nntp", "key": name}}} for name in names]
+
+    def secrets(**values):
+        return {f"{NAMESPACE}/nntp": {name: Secret(value) for name, value in values.items()}}
+
+    before = {"allow": ["192.0.2.0/24"], "users": users("kept", "rotated", "removed"), "maxConnectionsPerFeeder": 3}
+    values = secrets(kept="1", rotated="2", removed="3")
+    await apply(world, service, spill(), outfeed(listeners={"nntp": before}), secrets=values)
+    after = {"allow": ["192.0.2.1"], "users": users("kept", "rotated", "new")}
+    assert faults(
+        await apply(world, service, spill(), outfeed(listeners={"nntp": after}), secrets=secrets(rotated="4"))
+    )
+    settings = service._listener.settings
+    assert settings.access.passwords == {"kept": Secret("1"), "rotated": Secret("4")}
+    assert (settings.access.allows("192.0.2.2"), settings.connections_per_feeder) == (False, 3)
+
+
 async def test_a_port_that_is_taken_is_told_and_the_rest_applied(world, service):
     FakeListener.taken = frozenset({1190})
     results = await apply(world, service, spill(), outfeed(listeners=PORT), peerfeed("a"))
@@ -322,7 +342,7 @@ async def test_bodies_that_are_held_are_a_degradation(world, service):
 
 
 async def test_a_full_log_a_full_disk_and_damage_are_degradations(house, monkeypatch):
-    monkeypatch.setattr(type(house.storage), "disk_full", True)
+    monkeypatch.setattr(type(house.storage), "disk_free", 0)
     monkeypatch.setattr(type(house.storage.feedlog.capacity), "is_full", True)
     monkeypatch.setattr(type(house.storage.feedlog), "damage", ["log/0 at 16"])
     found = {each.reason: each.message for each in disk_degradations(house.rooms)}

@@ -75,8 +75,9 @@ async def test_the_state_of_redis_shows(house):
 @pytest.mark.parametrize("listens", [False, True])
 async def test_feeders_are_counted_where_there_is_a_listener(house, listens):
     counts = ListenerCounts()
-    counts.answers[b"239"] = 5
+    counts.answers[b"239"] = counts.feeders.join("east", 1).answers[b"239"] = 5
     listener = SimpleNamespace(connected=3, counts=counts) if listens else None
     found = samples(house, listener)
     assert found.get(("forebay_outfeed_feeders",)) == (3 if listens else None)
     assert found.get(("forebay_outfeed_nntp_answers_total", "239")) == (5 if listens else None)
+    assert found.get(("forebay_outfeed_feeder_articles_total", "east", "accepted")) == (5 if listens else None)

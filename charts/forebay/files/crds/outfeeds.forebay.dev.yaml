@@ -1176,6 +1176,31 @@ spec:
                         - mode
                         - certificateFrom
                         - keyFrom
+                      maxConnections:
+                        description: Maximum number of connections of all feeders together.
+                        type: integer
+                        minimum: 1
+                        maximum: 10000
+                        default: 200
+                      maxConnectionsPerFeeder:
+                        description: 'Maximum number of connections of one feeder: a user or, before or without a login, an
+                          IP address.'
+                        type: integer
+                        minimum: 1
+                        maximum: 10000
+                        default: 100
+                      idleTimeout:
+                        description: Time without a command after which a connection is closed.
+                        type: string
+                        minLength: 2
+                        maxLength: 40
+                        x-kubernetes-validations:
+                        - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
+                            && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                            + '0s').getMilliseconds()) >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000
+                            + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
+                          message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
+                        default: 10m
                   health:
                     description: Plain HTTP listener for health checks and metrics.
                     type: object
@@ -1274,6 +1299,15 @@ spec:
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
                       message: expected 16MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
+                  whenFull:
+                    description: Action to take when the volume runs out of space. `refuse` loses nothing, but one peer's
+                      backlog can stop the feed to all. `drop-oldest` drops and counts the oldest articles of all backlogs
+                      before intake has to stop.
+                    type: string
+                    enum:
+                    - refuse
+                    - drop-oldest
+                    default: refuse
                   detachedRetention:
                     description: Retention period for the articles of a Peerfeed that was removed from the configuration.
                       Only time during which the service runs is counted.
@@ -1290,6 +1324,7 @@ spec:
                 default:
                   size: 20GiB
                   logLimit: 1GiB
+                  whenFull: refuse
                   detachedRetention: 7d
               history:
                 description: Duplicate detection by message-id.
@@ -1792,8 +1827,8 @@ spec:
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
                           message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       maxBytes:
-                        description: Maximum total size of the backlog, at about 70 bytes per entry. The oldest entries beyond
-                          it are dropped. No limit if omitted.
+                        description: Maximum size of the backlog's entries in the Spill, at about 70 bytes per article. The
+                          oldest entries beyond it are dropped. No limit if omitted. To limit disk use, set `maxArticleBytes`.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1804,8 +1839,22 @@ spec:
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
                           message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
+                      maxArticleBytes:
+                        description: Maximum total size of the articles that are kept on disk for the peer, not counting dead
+                          letters. The oldest articles beyond it are dropped, except for those in flight. No limit if omitted.
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        x-kubernetes-int-or-string: true
+                        maxLength: 40
+                        x-kubernetes-validations:
+                        - rule: 'type(self) == int ? self >= 1000000 && self <= 70368744177664 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
+                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000000''))
+                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                          message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                       maxAge:
-                        description: Maximum age of an article in the backlog. Older articles are not sent. No limit if omitted.
+                        description: Maximum time since an article's arrival, not counting `delay`. Older ones are not sent.
+                          No limit if omitted.
                         type: string
                         minLength: 2
                         maxLength: 40

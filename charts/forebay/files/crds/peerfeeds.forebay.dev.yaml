@@ -630,8 +630,8 @@ spec:
                         + '0s').getMilliseconds()) <= 86400000
                       message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                   maxBytes:
-                    description: Maximum total size of the backlog, at about 70 bytes per entry. The oldest entries beyond
-                      it are dropped. No limit if omitted.
+                    description: Maximum size of the backlog's entries in the Spill, at about 70 bytes per article. The oldest
+                      entries beyond it are dropped. No limit if omitted. To limit disk use, set `maxArticleBytes`.
                     anyOf:
                     - type: integer
                     - type: string
@@ -642,8 +642,22 @@ spec:
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
                       message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
+                  maxArticleBytes:
+                    description: Maximum total size of the articles that are kept on disk for the peer, not counting dead
+                      letters. The oldest articles beyond it are dropped, except for those in flight. No limit if omitted.
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    x-kubernetes-int-or-string: true
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: 'type(self) == int ? self >= 1000000 && self <= 70368744177664 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
+                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000000''))
+                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                      message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxAge:
-                    description: Maximum age of an article in the backlog. Older articles are not sent. No limit if omitted.
+                    description: Maximum time since an article's arrival, not counting `delay`. Older ones are not sent. No
+                      limit if omitted.
                     type: string
                     minLength: 2
                     maxLength: 40

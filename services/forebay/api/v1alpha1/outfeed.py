@@ -1,6 +1,7 @@
 """The Outfeed resource: a service that accepts each article once and feeds it to NNTP peers."""
 
 from datetime import timedelta
+from enum import StrEnum
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field
@@ -21,7 +22,7 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE, PemSource
 from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
-from forebay.api.values import Duration, Flag, Size, Text
+from forebay.api.values import Duration, Flag, Integer, Size, Text
 
 
 class NntpListenerTls(Model):
@@ -57,6 +58,12 @@ class NntpListener(Model):
     """Accounts, one of which a feeder must log in to with AUTHINFO. If omitted, no login is required."""
     tls: NntpListenerTls | None = None
     """TLS settings. If set, every feeder must use TLS. If omitted, connections are not encrypted."""
+    max_connections: Annotated[int, Integer(1, 10_000, "connections")] = 200
+    """Maximum number of connections of all feeders together."""
+    max_connections_per_feeder: Annotated[int, Integer(1, 10_000, "connections")] = 100
+    """Maximum number of connections of one feeder: a user or, before or without a login, an IP address."""
+    idle_timeout: Annotated[timedelta, Duration("1s", "1d")] = timedelta(minutes=10)
+    """Time without a command after which a connection is closed."""
 
 
 class OutfeedListeners(Model):
@@ -76,6 +83,15 @@ class OutfeedListeners(Model):
     """Plain HTTP listener for health checks and metrics."""
 
 
+class DiskFullPolicy(StrEnum):
+    """Action to take when the volume runs out of space."""
+
+    REFUSE = "refuse"
+    """Refuse new articles until there is space."""
+    DROP_OLDEST = "drop-oldest"
+    """Drop the oldest articles that peers are waiting for."""
+
+
 class OutfeedStorage(VolumeOptions):
     """Disk storage settings."""
 
@@ -85,6 +101,12 @@ class OutfeedStorage(VolumeOptions):
     """Maximum size of the feed log, at about 100 bytes per article.
 
     If the log reaches it while the Spill is unavailable, the service stops accepting articles.
+    """
+    when_full: DiskFullPolicy = DiskFullPolicy.REFUSE
+    """Action to take when the volume runs out of space.
+
+    `refuse` loses nothing, but one peer's backlog can stop the feed to all. `drop-oldest` drops and counts the oldest
+    articles of all backlogs before intake has to stop.
     """
     detached_retention: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
     """Retention period for the articles of a Peerfeed that was removed from the configuration.

@@ -300,12 +300,17 @@ class PeerBacklog(Model):
     rotate_age: Annotated[timedelta, Duration("1s", "1d")] = timedelta(minutes=5)
     """Minimum time for which a backlog stream stays open."""
     max_bytes: Annotated[int, Size("4KB", "1TB")] | None = None
-    """Maximum total size of the backlog, at about 70 bytes per entry.
+    """Maximum size of the backlog's entries in the Spill, at about 70 bytes per article.
 
-    The oldest entries beyond it are dropped. No limit if omitted.
+    The oldest entries beyond it are dropped. No limit if omitted. To limit disk use, set `maxArticleBytes`.
+    """
+    max_article_bytes: Annotated[int, Size("1MB", "64TiB")] | None = None
+    """Maximum total size of the articles that are kept on disk for the peer, not counting dead letters.
+
+    The oldest articles beyond it are dropped, except for those in flight. No limit if omitted.
     """
     max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
-    """Maximum age of an article in the backlog. Older articles are not sent. No limit if omitted."""
+    """Maximum time since an article's arrival, not counting `delay`. Older ones are not sent. No limit if omitted."""
 
 
 class Deferral(Model):

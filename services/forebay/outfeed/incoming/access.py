@@ -13,6 +13,11 @@ TLS_REQUIRED = b"483 TLS is required: send STARTTLS\r\n"
 LOGIN_REQUIRED = b"480 login is required: send AUTHINFO USER and AUTHINFO PASS\r\n"
 
 
+def feeder_address(host: str) -> str:
+    """Return the name of a feeder that has not logged in. It is the same on a dual-stack socket as on an IPv4 one."""
+    return host.removeprefix("::ffff:") if "." in host else host
+
+
 def parse_network(text: str) -> IPv4Network | IPv6Network:
     """Parse an entry of the allow-list. `::ffff:192.0.2.1`, as a dual-stack listener logs it, is an IPv4 address."""
     network = ip_network(text, strict=False)
@@ -56,21 +61,26 @@ class FeederSession:
     """The TLS and login state of one connection."""
 
     def __init__(
-        self, access: ListenerAccess = ListenerAccess(), on_failure: Callable[[], None] = lambda: None
+        self,
+        access: ListenerAccess = ListenerAccess(),
+        on_failure: Callable[[], None] = lambda: None,
+        on_login: Callable[[str], str] = lambda _: "",
     ) -> None:
-        """`on_failure` is called for each failed login."""
+        """`on_failure` is called for each failed login. `on_login` returns why a user may not connect now, or ""."""
+        self._on_login = on_login
         self.denial = b""
         """The reply to every feeding command until the conditions are met; then empty."""
         self._on_failure = on_failure
         self._secure = access.implicit_tls
         self._user = ""
+        self._password: Secret | None = None
         self._claimed_user = ""
         self._failures = 0
         self.apply(access)
 
     @property
     def locked_out(self) -> bool:
-        """Whether too many logins have failed."""
+        """Whether too many logins have failed, or the user may not connect now."""
         return self._failures >= MAX_FAILED_LOGINS
 
     @property
@@ -79,11 +89,11 @@ class FeederSession:
         return {TLS_REQUIRED: b"STARTTLS\r\n", LOGIN_REQUIRED: b"AUTHINFO USER\r\n"}.get(self.denial, b"")
 
     def apply(self, access: ListenerAccess) -> None:
-        """Check the session against new conditions. A login outlasts a change of its password."""
+        """Check the session against new conditions. A change of its password ends a login."""
         self._access = access
         if access.tls and not self._secure:
             self.denial = TLS_REQUIRED
-        elif access.passwords and self._user not in access.passwords:
+        elif access.passwords and (self._password is None or access.passwords.get(self._user) != self._password):
             self.denial = LOGIN_REQUIRED
         else:
             self.denial = b""
@@ -113,6 +123,9 @@ class FeederSession:
             self._failures += 1
             self._on_failure()
             return b"481 wrong user name or password\r\n"
-        self._user = user
+        if problem := self._on_login(user):
+            self._failures = MAX_FAILED_LOGINS
+            return b"400 %b\r\n" % problem.encode()
+        self._user, self._password = user, expected
         self.apply(self._access)
         return b"281 logged in\r\n"

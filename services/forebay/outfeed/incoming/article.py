@@ -11,8 +11,9 @@ allow:
 """
 
 import re
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from operator import itemgetter
 from typing import NamedTuple, NoReturn
 
@@ -24,6 +25,7 @@ TERMINATOR = b"\r\n.\r\n"
 MAX_MESSAGE_ID_BYTES = 250
 """RFC 3977 section 3.6."""
 
+_DOT = ord(".")
 _MAX_QUOTED_BYTES = 60
 _MAX_CACHED_BYTES = 1000
 
@@ -112,6 +114,10 @@ class Article(NamedTuple):
         return len(self.wire)
 
 
+_article: Callable[[Iterable[object]], Article] = partial(tuple.__new__, Article)
+"""Fast constructor: a named tuple's own is Python code."""
+
+
 def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
     """Validate an article and extract the fields needed for routing. Raises `ArticleError`.
 
@@ -130,7 +136,7 @@ def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
         if date and sender and message_id and path and subject and 0 < len(groups) <= limits.groups:
             distributions = _cached_names(distribution) if distribution else ()
             key, date_ms = message_key(message_id), _cached_date(injected or date)
-            return Article(message_id, key, groups, distributions, path.strip(), date_ms, stored)
+            return _article((message_id, key, groups, distributions, path.strip(), date_ms, stored, b""))
     return _parse_unusual(stored, limits)
 
 
@@ -157,6 +163,8 @@ def message_id_problem(message_id: bytes) -> str:
 
 def _checked_wire(content: bytes) -> bytes:
     found = _LONE_DOT.search(content)
+    if found and content[found.start() - 1 :] == TERMINATOR and content[0] != _DOT:
+        return content
     # With an early terminator, a peer would interpret the rest of the article as commands.
     if found and not content.startswith(TERMINATOR, max(found.start() - 1, 0)):
         raise ArticleError("article has a lone dot next to a bare LF: lines must end in CRLF")

@@ -10,7 +10,7 @@ import structlog
 
 from forebay.outfeed.errors import HistoryFullError
 from forebay.outfeed.incoming.dates import DAY_MS
-from forebay.outfeed.incoming.idtable import IdTable, TableDamagedError, halves
+from forebay.outfeed.incoming.idtable import IdTable, TableDamagedError, halves, unpack_key
 
 _CLEAN = "clean"
 _MIN_SLOTS = 1 << 16
@@ -99,7 +99,8 @@ class History:
 
     def seen(self, key: bytes) -> bool:
         """Return whether a key is in the history."""
-        first, second = halves(key)
+        first, second = unpack_key(key)
+        first = first or 1  # as in `halves`, without the cost of a call
         day_filter = self._filter
         for table in self._candidates[day_filter.cells[first & day_filter.mask]]:  # noqa: SIM110 - any() takes twice the time
             if table.has(first, second):

@@ -22,7 +22,7 @@ HEADER_BYTES = 4096
 KEY_BYTES = 16
 _HEADER = Struct("<8sIIqQ")
 _CHECKSUM = Struct("<I")
-_HALVES = Struct("<QQ")
+unpack_key = Struct("<QQ").unpack
 _TARGET_LOAD = 0.6
 _MAX_LOAD = 0.9
 _SCANNED_SLOTS = 8192
@@ -34,7 +34,7 @@ class TableDamagedError(OutfeedError):
 
 def halves(key: bytes) -> tuple[int, int]:
     """Split a key into two integers. The first is never 0, which marks a free slot."""
-    first, second = _HALVES.unpack(key)
+    first, second = unpack_key(key)
     return first or 1, second
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import ssl
+import time
 from collections import Counter, deque
 from dataclasses import dataclass, field
 from functools import partial
@@ -10,7 +11,8 @@ from typing import Any, cast
 import structlog
 
 from forebay.outfeed.errors import IntakeFullError
-from forebay.outfeed.incoming.access import FeederSession, ListenerAccess
+from forebay.outfeed.incoming.access import FeederSession, ListenerAccess, feeder_address
+from forebay.outfeed.incoming.feeders import FeederStats, FeederTable, RejectedIds
 from forebay.outfeed.incoming.intake import Intake, IntakeResult
 from forebay.outfeed.incoming.nntpinput import CommandReader
 from forebay.outfeed.incoming.nntpserver import MessageIdClaims, NntpServer, ReplyBatch
@@ -21,6 +23,14 @@ MAX_PENDING_BYTES = 4 << 20
 """Bytes of articles awaiting verdicts at which a connection stops reading."""
 MAX_PENDING_BATCHES = 64
 """Batches awaiting verdicts at which a connection stops reading."""
+GATHER_SECONDS = 0.001
+"""Time for which a streaming feeder's input is gathered, so that its whole window shares one commit."""
+GATHER_BYTES = 128 << 10
+"""Gathered input that is worth a commit of its own."""
+CLOSE_SECONDS = 10.0
+"""Time that a feeder has to read the last replies of a closing connection."""
+REFUSAL_SECONDS = 60.0
+"""Time for which a connection that was refused at a limit is reported."""
 TLS_SHUTDOWN_SECONDS = 5.0
 """Time that a feeder has to confirm the end of a TLS session."""
 
@@ -36,8 +46,10 @@ class ListenerSettings:
     """0 selects a free port."""
     max_article_bytes: int = 1_000_000
     """Maximum size in wire form. Larger articles are rejected without being buffered."""
-    connections: int = 100
+    connections: int = 200
     """Maximum number of open connections. Further ones are greeted with 400."""
+    connections_per_feeder: int = 100
+    """The same for one user or, before or without a login, one IP address."""
     idle_seconds: float = 600.0
     """Time without a command after which a connection is closed with 400."""
     login_seconds: float = 30.0
@@ -61,6 +73,7 @@ class ListenerCounts:
     bytes_read: int = 0
     answers: Counter[bytes] = field(default_factory=Counter)
     """Replies sent, by code."""
+    feeders: FeederTable = field(default_factory=FeederTable)
 
 
 @dataclass
@@ -72,6 +85,9 @@ class ListenerContext:
     counts: ListenerCounts = field(default_factory=ListenerCounts)
     claims: MessageIdClaims = field(default_factory=MessageIdClaims)
     feeders: "set[FeederConnection]" = field(default_factory=set)
+    rejected: RejectedIds = field(default_factory=RejectedIds)
+    last_refusal: tuple[float, str] = (float("-inf"), "")
+    """When a limit last refused a connection, and a description."""
     takes: set[asyncio.Task[list[IntakeResult]]] = field(default_factory=set)
     """Batches being stored. They run to completion even if their connection closes."""
     denials: ThrottledLog = field(default_factory=lambda: ThrottledLog("feeder denied"))
@@ -89,8 +105,16 @@ class FeederConnection(asyncio.Protocol):
         self.closed = asyncio.Event()
         self.reader = CommandReader(context.settings.max_article_bytes)
         self._context = context
-        self._session = FeederSession(context.settings.access, partial(self._log_denial, "wrong user name or password"))
-        self._server = NntpServer(self.reader, context.intake, context.claims, self._session)
+        failed = partial(self._log_denial, "wrong user name or password")
+        self._session = FeederSession(context.settings.access, failed, self._join)
+        self._server = NntpServer(self.reader, context.intake, context.claims, self._session, context.rejected)
+        self._stats: FeederStats | None = None
+        self._gathered: list[bytes] = []
+        """Input that is not parsed yet. A commit costs as much as ten articles, so small reads are combined."""
+        self._gathered_bytes = 0
+        self._gather_timer: asyncio.TimerHandle | None = None
+        self._is_streaming = False
+        """Whether the feeder has just been sending articles without waiting for each reply."""
         self._securing: asyncio.Task[None] | None = None
         """The STARTTLS handshake, while it runs."""
         self._early = b""
@@ -114,13 +138,39 @@ class FeederConnection(asyncio.Protocol):
             context.counts.refused_connections += 1
             self._log_denial("the address is not in spec.listeners.nntp.allow")
             self._finish(ReplyBatch([b"502 your address is not allowed\r\n"], closing=True))
-        elif context.draining or len(context.feeders) >= context.settings.connections:
+        elif context.draining:
             context.counts.refused_connections += 1
-            self.end(context.draining or "too many connections, try again later")
+            self.end(context.draining)
+        elif len(context.feeders) >= context.settings.connections:
+            self._refuse(f"all {context.settings.connections} connections are in use", "maxConnections")
+            self.end("too many connections, try again later")
+        elif problem := self._join(feeder_address(self._peer[0])):
+            self.end(problem)
         else:
             context.feeders.add(self)
             log.info("feeder connected", peer=self._peer)
             transport.write(b"200 Forebay ready, streaming supported\r\n")
+
+    def _join(self, feeder: str) -> str:
+        """Count the connection as a feeder's, or return why it may not have another."""
+        limit = self._context.settings.connections_per_feeder
+        self._leave()
+        self._stats, self._server.feeder = self._context.counts.feeders.join(feeder, limit), feeder
+        if self._stats:
+            return ""
+        self._refuse(f"{feeder} already has {limit} connections", "maxConnectionsPerFeeder")
+        return f"too many connections: the limit per feeder is {limit}"
+
+    def _leave(self) -> None:
+        if self._stats:
+            self._context.counts.feeders.leave(self._stats)
+            self._stats = None
+
+    def _refuse(self, problem: str, setting: str) -> None:
+        reason = f"{problem}: raise spec.listeners.nntp.{setting}"
+        self._context.counts.refused_connections += 1
+        self._context.last_refusal = time.monotonic(), reason
+        self._log_denial(reason)
 
     def data_received(self, data: bytes) -> None:  # noqa: D102
         if self._closing:
@@ -130,6 +180,32 @@ class FeederConnection(asyncio.Protocol):
             return
         self._active = self._loop.time()
         self._context.counts.bytes_read += len(data)
+        if self._stats:
+            self._stats.received_bytes += len(data)
+        self._gathered.append(data)
+        self._gathered_bytes += len(data)
+        if self._gathered_bytes >= GATHER_BYTES:
+            self._process()
+        elif not self._pending_bytes and not self._gather_timer:
+            # While articles are being stored, later replies have to wait anyway.
+            if self._is_streaming and data.startswith(b"TAKETHIS"):
+                self._gather()
+            else:
+                self._process()
+
+    def _gather(self) -> None:
+        self._gather_timer = self._gather_timer or self._loop.call_later(GATHER_SECONDS, self._process)
+
+    def _process(self) -> None:
+        """Run the commands in the gathered input."""
+        if self._gather_timer:
+            self._gather_timer.cancel()
+            self._gather_timer = None
+        data = b"".join(self._gathered)
+        self._gathered.clear()
+        self._gathered_bytes = 0
+        if self._closing or not data:
+            return
         for batch in self._server.receive(data):
             self._batches.append(batch)
             self._closing = self._closing or batch.closing
@@ -139,6 +215,7 @@ class FeederConnection(asyncio.Protocol):
 
     def eof_received(self) -> bool:
         """Answer the commands of a sender that has closed its side. The event loops cannot do so over TLS."""
+        self._process()
         if self._securing or self._transport.get_extra_info("ssl_object"):
             return False
         self._finish(ReplyBatch(closing=True))
@@ -162,6 +239,7 @@ class FeederConnection(asyncio.Protocol):
             self._context.counts.truncated += 1
         if self in self._context.feeders:
             self._context.feeders.discard(self)
+            self._leave()
             self._server.disconnected()
             within_article = self.reader.within_article
             log.info("feeder disconnected", peer=self._peer, within_article=within_article, error=exc and str(exc))
@@ -172,6 +250,9 @@ class FeederConnection(asyncio.Protocol):
         self.reader.max_article_bytes = settings.max_article_bytes
         denial = self._session.denial
         self._session.apply(settings.access)
+        if not self._closing:
+            self._idle.cancel()
+            self._idle = self._loop.call_later(1.0, self._check_idle)
         if self._session.denial not in (b"", denial) or not settings.access.allows(self._peer[0]):
             self.end("the access rules changed")
 
@@ -181,6 +262,7 @@ class FeederConnection(asyncio.Protocol):
             self._closing = True
             self._securing.cancel()
         else:
+            self._process()
             self._finish(ReplyBatch.ending(reason))
 
     def _finish(self, last: ReplyBatch) -> None:
@@ -244,13 +326,16 @@ class FeederConnection(asyncio.Protocol):
         if task.cancelled():
             batch.refuse("shutting down")
         elif (error := task.exception()) is None:
-            batch.fill(task.result())
+            self._server.settle(batch, task.result())
         elif isinstance(error, IntakeFullError):
             batch.refuse(str(error))
         else:
             log.error("failed to accept articles", exc_info=error)
             batch.refuse("internal error")
         self._flush()
+        self._is_streaming = len(batch.articles) > 1 or bool(self._gathered)
+        if self._gathered and not self._pending_bytes:
+            self._gather()
 
     def _flush(self) -> None:
         """Send replies, up to the first batch that still awaits its verdicts."""
@@ -261,12 +346,18 @@ class FeederConnection(asyncio.Protocol):
             answers += batch.answers
             closing, securing = batch.closing, batch.securing
         if answers and not self._transport.is_closing():
-            self._context.counts.answers.update([answer[:3] for answer in answers])
+            codes = Counter([answer[:3] for answer in answers])
+            self._context.counts.answers.update(codes)
+            if self._stats:
+                self._stats.answers.update(codes)
             self._transport.write(b"".join(answers))
         if closing:
             self._closing = True
             self._batches.clear()
             self._transport.close()
+            # Closing waits for the replies to be read, and so does a shutdown.
+            self._idle.cancel()
+            self._idle = self._loop.call_later(CLOSE_SECONDS, self.abort)
         elif securing and not self._transport.is_closing():
             self._secure()
         self._apply_backpressure()
@@ -292,7 +383,6 @@ class FeederConnection(asyncio.Protocol):
             self.abort()
         else:
             self.end(f"no command for {settings.idle_seconds:g} s")
-            self._idle = self._loop.call_later(settings.idle_seconds, self.abort)
 
 
 class Listener:
@@ -318,6 +408,17 @@ class Listener:
     def counts(self) -> ListenerCounts:
         """Statistics since startup."""
         return self._context.counts
+
+    @property
+    def feeders(self) -> FeederTable:
+        """Statistics by feeder."""
+        return self._context.counts.feeders
+
+    @property
+    def refusal(self) -> str:
+        """Why a connection was recently refused at a limit; empty if none was."""
+        refused_at, reason = self._context.last_refusal
+        return reason if time.monotonic() - refused_at < REFUSAL_SECONDS else ""
 
     async def start(self) -> None:
         """Start listening. Raises `OSError` if the address is unavailable."""
@@ -347,6 +448,7 @@ class Listener:
     def apply(self, settings: ListenerSettings) -> None:
         """Apply new settings, including to open connections. Their `endpoint` must be the same."""
         self._context.settings = settings
+        self._context.rejected.clear()
         for feeder in list(self._context.feeders):
             feeder.apply(settings)
 

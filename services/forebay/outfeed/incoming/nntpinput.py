@@ -1,6 +1,8 @@
 """An incremental parser that splits an incoming NNTP byte stream into commands and articles."""
 
 import re
+from collections.abc import Callable, Iterable
+from functools import partial
 from typing import NamedTuple
 
 from forebay.outfeed.incoming.article import MAX_MESSAGE_ID_BYTES, TERMINATOR
@@ -23,6 +25,10 @@ class Command(NamedTuple):
     """The article of a TAKETHIS or an accepted IHAVE, in wire form with its terminator."""
     error: str = ""
     """Reason that the line or article is unusable. If set, the body is empty."""
+
+
+_command: Callable[[Iterable[object]], Command] = partial(tuple.__new__, Command)
+"""Fast constructor: a named tuple's own is Python code."""
 
 
 class CommandReader:
@@ -102,7 +108,7 @@ class CommandReader:
             stop = data.find(TERMINATOR, start - 2) + len(TERMINATOR)
             if stop < start or stop - start > self.max_article_bytes:
                 break
-            commands.append(Command(b"TAKETHIS", line[1], data[start:stop]))
+            commands.append(_command((b"TAKETHIS", line[1], data[start:stop], "")))
             at = stop
         return at
 

@@ -8,6 +8,7 @@ from importlib.metadata import version
 
 from forebay.outfeed.incoming.access import TLS_REQUIRED, FeederSession
 from forebay.outfeed.incoming.article import message_id_problem, printable_id, stated_message_id
+from forebay.outfeed.incoming.feeders import RejectedIds
 from forebay.outfeed.incoming.intake import CheckResult, Intake, IntakeResult, Verdict
 from forebay.outfeed.incoming.nntpinput import Command, CommandReader
 
@@ -60,7 +61,7 @@ class MessageIdClaims:
 
     def release(self, message_ids: Iterable[bytes]) -> None:
         """Release the claims for articles that have arrived."""
-        for message_id in message_ids:
+        for message_id in message_ids if self._claims else ():
             self._claims.pop(message_id, None)
 
     def forget(self, owner: Hashable) -> None:
@@ -124,9 +125,17 @@ class NntpServer:
     """The protocol state of one incoming connection."""
 
     def __init__(
-        self, reader: CommandReader, intake: Intake, claims: MessageIdClaims, session: FeederSession | None = None
+        self,
+        reader: CommandReader,
+        intake: Intake,
+        claims: MessageIdClaims,
+        session: FeederSession | None = None,
+        rejected: RejectedIds | None = None,
     ) -> None:
         self.reader = reader
+        self.feeder = ""
+        """Name of the feeder, by which its rejected articles are remembered."""
+        self._rejected = rejected or RejectedIds()
         self._session = session or FeederSession()
         self._intake = intake
         self._claims = claims
@@ -152,6 +161,16 @@ class NntpServer:
             data = b""
         return batches
 
+    def settle(self, batch: ReplyBatch, judged: Sequence[IntakeResult]) -> None:
+        """Fill in a batch's replies from the intake's verdicts, and remember the rejected articles."""
+        batch.fill(judged)
+        for message_id in [each.message_id for each in judged if each.reason]:
+            self._remember_rejected(message_id)
+
+    def _remember_rejected(self, message_id: bytes) -> None:
+        if not message_id_problem(message_id):
+            self._rejected.add(message_id, self.feeder, time.monotonic())
+
     def disconnected(self) -> None:
         """Release this connection's claims."""
         self._claims.forget(self)
@@ -173,6 +192,7 @@ class NntpServer:
                 if batch.closing or batch.securing:
                     break
                 denial = self._session.denial
+        self._claims.release(command.argument for command in commands if command.body is not None and not denial)
         if checks:
             self._answer_checks(checks, batch)
         return batch
@@ -190,30 +210,32 @@ class NntpServer:
 
     def _reject(self, start: bytes, command: Command, reason: str, batch: ReplyBatch) -> None:
         self._intake.reject(command.argument, reason)
+        if command.error:  # not after a mismatch, which says nothing about the article that the command names
+            self._remember_rejected(command.argument)
         batch.answers.append(_line(start, reason))
 
     def _answer_checks(self, checks: list[tuple[int, bytes]], batch: ReplyBatch) -> None:
         now = time.monotonic()
         wants = self._intake.wanted([message_id for _, message_id in checks])
         for (index, message_id), want in zip(checks, wants, strict=True):
-            if want is CheckResult.SEND and not self._claims.claim(message_id, self, now):
+            if self._rejected.refuses(message_id, self.feeder, now):
+                want = CheckResult.HAVE
+            elif want is CheckResult.SEND and not self._claims.claim(message_id, self, now):
                 want = CheckResult.LATER
             batch.answers[index] = _ANSWERS_TO_CHECK[want] + message_id + b"\r\n"
 
     def _takethis(self, command: Command, batch: ReplyBatch) -> None:
-        message_id, body = command.argument, command.body or b""
-        self._claims.release((message_id,))
+        _, message_id, body, error = command
         if not message_id:
-            batch.answers.append(_line(b"501", command.error or "TAKETHIS needs a message-id"))
-        elif problem := command.error or _upload_problem(message_id, body):
+            batch.answers.append(_line(b"501", error or "TAKETHIS needs a message-id"))
+        elif problem := error or _upload_problem(message_id, body or b""):
             self._reject(b"439 " + _echo(message_id), command, problem, batch)
         else:
-            batch.reserve(message_id, body)
+            batch.reserve(message_id, body or b"")
 
     def _ihave(self, command: Command, batch: ReplyBatch) -> None:
         message_id = command.argument
         if command.body is not None:
-            self._claims.release((message_id,))
             if problem := command.error or _upload_problem(message_id, command.body):
                 self._reject(b"437", command, problem, batch)
             else:
@@ -229,6 +251,8 @@ class NntpServer:
         (want,) = self._intake.wanted([command.argument])
         if want is CheckResult.HAVE:
             return b"435 seen before\r\n"
+        if self._rejected.refuses(command.argument, self.feeder, time.monotonic()):
+            return b"435 rejected before\r\n"
         if want is not CheckResult.SEND or not self._claims.claim(command.argument, self, time.monotonic()):
             return b"436 try again later\r\n"
         self.reader.expect_article(command)
@@ -288,7 +312,7 @@ def _upload_problem(message_id: bytes, body: bytes) -> str:
         return problem
     # Fast path: the first occurrence of the message ID is nearly always its header.
     first = body.find(message_id)
-    if body[max(first - _ID_HEADER_BYTES, 0) : max(first, 0)].lower() == b"message-id: ":
+    if first >= _ID_HEADER_BYTES and body[first - _ID_HEADER_BYTES : first].lower() == b"message-id: ":
         return ""
     stated = stated_message_id(body)
     return "header Message-ID does not match the command's message-id" if stated and stated != message_id else ""

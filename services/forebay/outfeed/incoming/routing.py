@@ -10,10 +10,12 @@ from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import hash_value, message_digest
 from forebay.outfeed.incoming.rules import PeerRules, Refusal, count_hops, sites
 from forebay.outfeed.incoming.traits import ArticleTraits
-from forebay.outfeed.incoming.wildmat import Match
+from forebay.outfeed.incoming.wildmat import Match, Wildmat
 
 _CACHED_SUBSCRIPTIONS = 8192
 _CACHED_NAME_BYTES = 1000
+_CACHED_GROUPS = 32_768
+_CACHED_GROUP_BYTES = 100
 _CACHED_TRAITS = 8192
 _CACHED_PATHS = 4096
 
@@ -54,7 +56,8 @@ class Ranges:
 class Routing:
     """The compiled rules of all peers. Immutable and cheap to rebuild on a configuration change.
 
-    Results that depend only on newsgroups and distributions are cached per combination, and so are those for a Path.
+    Results that depend only on newsgroups and distributions are cached per newsgroup and per combination, and
+    those for a Path per value.
     """
 
     def __init__(self, rules: Iterable[PeerRules]) -> None:
@@ -65,6 +68,12 @@ class Routing:
             raise ValueError("duplicate peer number: each peer needs its own bit")
         self.rules: Mapping[int, PeerRules] = MappingProxyType(peers)
         self._subscriptions: dict[tuple[tuple[bytes, ...], tuple[bytes, ...], bytes], int] = {}
+        self._groups: dict[bytes, tuple[int, int]] = {}
+        self._wildmats: defaultdict[Wildmat, int] = defaultdict(int)
+        for rule in items:
+            self._wildmats[rule.wildmat] |= rule.bit
+        self._control_peers = _union(rule.bit for rule in items if rule.control_groups)
+        self._subscription_rules = [rule for rule in items if rule.limits_subscription]
         self._sizes = Ranges((rule.min_size, rule.max_size, rule.bit) for rule in items)
         self._reads_size = any(rule.min_size or rule.max_size is not None for rule in items)
         self._paths: dict[bytes, int] = {}
@@ -73,7 +82,8 @@ class Routing:
         for rule in items:
             for site in rule.excluded:
                 self._excluding[site] |= rule.bit
-        self._reads_path = bool(self._excluding) or any(rule.min_hops or rule.max_hops is not None for rule in items)
+        self._reads_hops = any(rule.min_hops or rule.max_hops is not None for rule in items)
+        self._reads_path = bool(self._excluding) or self._reads_hops
         self._unhashed = _union(rule.bit for rule in items if not rule.hashfeed)
         self._hashed = _hash_tables(items)
         self._trait_rules = [rule for rule in items if rule.uses_traits]
@@ -101,19 +111,42 @@ class Routing:
         return [RoutingDecision(number, rule.refusal(article)) for number, rule in self.rules.items()]
 
     def _subscribe(self, groups: tuple[bytes, ...], distributions: tuple[bytes, ...], control_group: bytes) -> int:
-        rules = [rule for rule in self.rules.values() if rule.match_groups(groups, control_group) is Match.YES]
-        peers = _union(rule.bit for rule in rules if rule.subscription_refusal(groups, distributions) is None)
+        peers = poisoned = 0
+        for group in groups:
+            wanting, poisoning = self._groups.get(group) or self._match(group)
+            peers |= wanting
+            poisoned |= poisoning
+        if control_group:
+            peers |= (self._groups.get(control_group) or self._match(control_group))[0] & self._control_peers
+        peers &= ~poisoned
+        for rule in self._subscription_rules:
+            if peers & rule.bit and rule.subscription_refusal(groups, distributions):
+                peers ^= rule.bit
         if sum(map(len, groups + distributions)) <= _CACHED_NAME_BYTES:
             if len(self._subscriptions) >= _CACHED_SUBSCRIPTIONS:
                 self._subscriptions.clear()
             self._subscriptions[groups, distributions, control_group] = peers
         return peers
 
+    def _match(self, group: bytes) -> tuple[int, int]:
+        """Return the peers that want a newsgroup, and those for which it is poisoned."""
+        wanting = poisoning = 0
+        for wildmat, peers in self._wildmats.items():
+            if (found := wildmat.match(group)) is Match.YES:
+                wanting |= peers
+            elif found is Match.POISON:
+                poisoning |= peers
+        if len(group) <= _CACHED_GROUP_BYTES:
+            if len(self._groups) >= _CACHED_GROUPS:
+                self._groups.clear()
+            self._groups[group] = wanting, poisoning
+        return wanting, poisoning
+
     def _by_path(self, path: bytes) -> int:
         if (peers := self._paths.get(path)) is not None:
             return peers
         passed = sites(path)
-        peers = self._hops[count_hops(path, passed)]
+        peers = self._hops[count_hops(path, passed)] if self._reads_hops else -1
         for site in self._excluding.keys() & passed:
             peers &= ~self._excluding[site]
         if len(path) <= _CACHED_NAME_BYTES:

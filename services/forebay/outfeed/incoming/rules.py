@@ -12,6 +12,8 @@ from forebay.outfeed.incoming.wildmat import Match, Wildmat, compile_wildmat
 
 _MAX_REPORTED_GROUPS = 5
 _PATH_TABLE = re.sub(rb"[^0-9a-z._:-]", b"!", bytes(range(256)).lower())
+_SPACE, _TAB = b" \t"
+"""As numbers, which `in` finds several times faster than one-byte strings."""
 _BLANKS_BEFORE_SITE = re.compile(rb"(?<![0-9A-Za-z._-])[ \t]+")
 
 
@@ -102,6 +104,12 @@ class PeerRules:
             or (self.traits_refusal(ArticleTraits(article)) if self.uses_traits else None)
             or self._hash_refusal(article)
         )
+
+    @property
+    def limits_subscription(self) -> bool:
+        """Whether `subscription_refusal` can exclude any article."""
+        limits_crossposts = self.min_crossposts or self.max_crossposts is not None
+        return bool(self.required_groups or self.distributions or self.needs_distribution or limits_crossposts)
 
     def subscription_refusal(self, groups: tuple[bytes, ...], distributions: tuple[bytes, ...]) -> Refusal | None:
         """Return the first newsgroup or distribution rule, other than `groups`, that excludes an article."""
@@ -237,7 +245,7 @@ def sites(path: bytes) -> list[bytes]:
     Follows INN, so that its limits and exclusions carry over: any character that a site name cannot contain ends an
     entry, and the tail entry, diagnostics such as `.POSTED` and the empty entry of `!!` all count.
     """
-    if b" " in path or b"\t" in path:
+    if _SPACE in path or _TAB in path:
         path = _BLANKS_BEFORE_SITE.sub(b"", path)
     return path.translate(_PATH_TABLE).removesuffix(b"!").split(b"!")
 

@@ -234,6 +234,10 @@ class FeedLog:
         """Count the articles from `start` that the peer still needs."""
         return self._ownership.count_owed(peer, start)
 
+    def owed_bytes(self, peer: int) -> int:
+        """Return the total size of the articles that the peer still needs."""
+        return self._ownership.owed_bytes[peer]
+
     def groups_of(self, seqs: Iterable[int]) -> list[bytes]:
         """Return each article's first newsgroup, or an empty value if its record is gone."""
         return self._ownership.groups_of(seqs)
@@ -295,6 +299,11 @@ class FeedLog:
         `damage`.
         """
         wanted, following = self._ownership.wanted(peer, start, limit)
+        return self._files.tokens(wanted), following
+
+    def read_oldest(self, start: int, limit: int) -> tuple[list[Token], int]:
+        """Like `read`, for the articles that any peer needs."""
+        wanted, following = self._ownership.oldest(start, limit)
         return self._files.tokens(wanted), following
 
     async def flush(self) -> list[bytes]:

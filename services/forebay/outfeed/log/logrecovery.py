@@ -46,14 +46,19 @@ def recover(disk: Disk) -> Recovered:
     files = LogFiles(disk)
     ownership = Ownership()
     numbers = sorted(number for name in disk.names(LOG_FOLDER) if (number := segment_number(name)) is not None)
+    sizes: dict[int, array[int]] = {}
     for number in numbers:
         may_be_torn = number == numbers[-1] and not was_clean
-        ownership.segments[number] = _load(disk, files, number, ownership.groups, may_be_torn=may_be_torn)
+        entries = _load(disk, files, number, may_be_torn=may_be_torn)
+        ownership.segments[number] = _bits(number, entries, ownership.groups)
+        sizes[number] = array("I", [entry.size for entry in entries])
     journal = _recover_journal(disk, ownership, files, was_clean=was_clean)
     peers = _recover_peers(disk, ownership)
     ownership.touched.update(ownership.segments)
     if _clear_unknown_peers(ownership, set(peers.items().values())):
         journal.replace(state(list(ownership.segments.values()), ownership.checkpoints))
+    for number, segment in ownership.segments.items():
+        ownership.owed_bytes.update(segment.owed_bytes(sizes[number]))
     next_number = numbers[-1] + 1 if numbers else 0
     return Recovered(files, ownership, journal, peers, next_number, was_clean)
 
@@ -79,11 +84,11 @@ def _prepare(disk: Disk, directory: str) -> None:
             disk.unlink(f"{directory}/{name}")
 
 
-def _load(disk: Disk, files: LogFiles, number: int, groups: GroupNames, *, may_be_torn: bool) -> SegmentBits:
+def _load(disk: Disk, files: LogFiles, number: int, *, may_be_torn: bool) -> list[Entry]:
     entries, data, gaps = files.load(number)
     name = segment_name(number)
     files.indexes[number].size = _handle_damage(disk, name, data, gaps, files, may_be_torn=may_be_torn)
-    return _bits(number, entries, groups)
+    return entries
 
 
 def _handle_damage(disk: Disk, name: str, data: bytes, gaps: list[Gap], files: LogFiles, *, may_be_torn: bool) -> int:

@@ -151,4 +151,4 @@ class LogWriter:
             slots = range(first_slot, first_slot + len(encoded.starts))
             index.add(slots, encoded.starts, offset, offset + len(encoded.data))
             self.size_bytes += len(encoded.data)
-            self.written.append(DurableRecords(number, encoded.bits, encoded.width, encoded.groups))
+            self.written.append(DurableRecords(number, encoded.bits, encoded.width, encoded.groups, encoded.sizes))

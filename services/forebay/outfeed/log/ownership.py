@@ -1,8 +1,8 @@
 """In-memory record of which peers still need which articles: bitmaps, checkpoints and unflushed releases."""
 
 from array import array
-from bisect import bisect_right
-from collections import defaultdict
+from bisect import bisect_left, bisect_right
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby, islice
@@ -24,6 +24,7 @@ class DurableRecords(NamedTuple):
     bits: bytes
     width: int
     groups: list[bytes]
+    sizes: list[int]
 
 
 @dataclass(slots=True)
@@ -77,6 +78,8 @@ class Ownership:
         """Checkpoints by peer. Unsettled articles up to a checkpoint are owned by Redis."""
         self.detached: frozenset[int] = frozenset()
         """Peers whose checkpoints cannot advance, and so do not count towards the log's backlog."""
+        self.owed_bytes: Counter[int] = Counter()
+        """Total size of the articles that each peer needs."""
         self.groups = GroupNames()
         self.touched: set[int] = set()
         """Segments with releases since the last compaction pass."""
@@ -99,6 +102,7 @@ class Ownership:
             self.segments[written.number] = segment
         numbers = {name: self.groups.number(name) for name in dict.fromkeys(written.groups)}
         segment.extend(written.bits, written.width, [numbers[name] for name in written.groups])
+        self.owed_bytes.update(segment.owed_bytes(written.sizes))
 
     def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
         """Clear the peer's bits for these articles, and return the tokens whose bit was set."""
@@ -106,6 +110,7 @@ class Ownership:
         for number, some in _by_segment(tokens):
             released += self._release(peer, number, some)
         self._pending.keys += [token.key for token in released]
+        self.owed_bytes[peer] -= sum([token.size for token in released])
         return released
 
     def _release(self, peer: int, number: int, tokens: Sequence[Token]) -> Sequence[Token]:
@@ -143,7 +148,7 @@ class Ownership:
 
     def drop(self, peer: int) -> None:
         """Remove the checkpoint of a peer that has no bits left."""
-        for checkpoints in (self.checkpoints, self._pending.checkpoints, self._fronts):
+        for checkpoints in (self.checkpoints, self._pending.checkpoints, self._fronts, self.owed_bytes):
             checkpoints.pop(peer, None)
 
     def holds(self, peer: int, seq: int) -> bool:
@@ -190,6 +195,14 @@ class Ownership:
                 if not limit or span <= 0 or len(slots) < len(near):
                     return wanted, segment.base + slots[-1] + 1
         return wanted, max(start, self.head)
+
+    def oldest(self, start: int, limit: int) -> tuple[list[tuple[int, list[int]]], int]:
+        """Like `wanted`, for the articles that any peer needs."""
+        for segment, slot in self._from(start):
+            live = segment.live()
+            if slots := live[bisect_left(live, slot) :][:limit]:
+                return [(segment.number, slots)], segment.base + slots[-1] + 1
+        return [], max(start, self.head)
 
     def front(self) -> int | None:
         """Return the start of the log's backlog: the lowest seq that an attached peer needs above its checkpoint."""

@@ -1,8 +1,9 @@
-"""Per-peer data for the `/status` page. The keys are the page's stable JSON format."""
+"""Per-peer and per-feeder data for the `/status` page. The keys are the page's stable JSON format."""
 
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from forebay.outfeed.incoming.feeders import FeederStats
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_counters import BUCKETS
 from forebay.outfeed.peering.peerstatus import peer_refusals, peer_status
@@ -30,6 +31,20 @@ class Connections(NamedTuple):
 def peer_stats(peers: Iterable[Peer], now: float) -> list[Json]:
     """Return one JSON object per peer. `now` is the wall clock time in seconds."""
     return [_stats(peer_status(peer, now), peer_refusals(peer)) for peer in peers]
+
+
+def feeder_stats(feeders: Iterable[FeederStats]) -> list[Json]:
+    """Return one JSON object per feeder."""
+    return [
+        {
+            "name": feeder.name,
+            "connections": feeder.connections,
+            "refused_connections": feeder.refused_connections,
+            **feeder.outcomes,
+            "received_bytes": feeder.received_bytes,
+        }
+        for feeder in feeders
+    ]
 
 
 def accept_percentage(counters: pb.PeerCounters) -> float | None:
@@ -84,7 +99,14 @@ def _stats(status: pb.PeerStatus, refusals: pb.PeerRefusals) -> Json:
 def _backlog(backlog: pb.Backlog) -> Json:
     held = {name: getattr(backlog, name) for name in ("entries", "bytes", "segments")}
     age = backlog.limit_age.ToMilliseconds() / 1000 if backlog.HasField("limit_age") else None
-    return {**held, "limit_bytes": backlog.limit_bytes or None, "limit_seconds": age}
+    return {
+        **held,
+        "limit_bytes": backlog.limit_bytes or None,
+        "limit_seconds": age,
+        "article_bytes": backlog.article_bytes,
+        "limit_article_bytes": backlog.limit_article_bytes or None,
+        "dead_letter_bytes": backlog.dead_letter_bytes,
+    }
 
 
 def _queue(status: pb.PeerStatus) -> Json:

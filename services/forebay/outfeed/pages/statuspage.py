@@ -6,7 +6,8 @@ from datetime import UTC, datetime
 
 from aiohttp import web
 
-from forebay.outfeed.pages.status_data import Json, peer_stats
+from forebay.outfeed.incoming.feeders import FeederStats
+from forebay.outfeed.pages.status_data import Json, feeder_stats, peer_stats
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_counters import BUCKETS
 from forebay.runtime.clock import Clock
@@ -24,7 +25,14 @@ TOP_REFUSALS = 10
 class StatusPage:
     """The request handler for the status page."""
 
-    def __init__(self, title: str, get_peers: Callable[[], Iterable[Peer]], clock: Clock) -> None:
+    def __init__(
+        self,
+        title: str,
+        get_peers: Callable[[], Iterable[Peer]],
+        clock: Clock,
+        get_feeders: Callable[[], Iterable[FeederStats]] = tuple,
+    ) -> None:
+        self._get_feeders = get_feeders
         self._title = title
         self._get_peers = get_peers
         self._clock = clock
@@ -41,9 +49,11 @@ class StatusPage:
             peers = [each for each in peers if each["name"] == name]
             if not peers:
                 raise web.HTTPNotFound(text=f"peer {name!r} not found: omit `peer` to show all\n")
+        feeders = feeder_stats(self._get_feeders()) if name is None else []
         if wanted == "json":
-            return web.Response(text=json.dumps(self._json(peers), indent=1) + "\n", content_type="application/json")
-        return web.Response(text=status_html(self._title, peers), content_type="text/html")
+            text = json.dumps(self._json(peers, feeders), indent=1) + "\n"
+            return web.Response(text=text, content_type="application/json")
+        return web.Response(text=status_html(self._title, peers, feeders), content_type="text/html")
 
     def _cached_stats(self) -> list[Json]:
         now = self._clock.monotonic()
@@ -51,15 +61,17 @@ class StatusPage:
             self._stats, self._until = peer_stats(self._get_peers(), self._clock.wall()), now + CACHE_SECONDS
         return self._stats
 
-    def _json(self, peers: list[Json]) -> Json:
+    def _json(self, peers: list[Json], feeders: list[Json]) -> Json:
         time = datetime.fromtimestamp(self._clock.wall(), UTC).isoformat(timespec="seconds")
-        return {"outfeed": self._title, "time": time, "peers": peers}
+        return {"outfeed": self._title, "time": time, "peers": peers, "feeders": feeders}
 
 
-def status_html(title: str, peers: Sequence[Json]) -> str:
+def status_html(title: str, peers: Sequence[Json], feeders: Sequence[Json]) -> str:
     """Render the page as HTML."""
     builders = (_peers, _articles, _dropped, _spooling, _waiting, _queues, _bytes, _refusals, _errors)
     tables = [table for build in builders if (table := build(peers))]
+    if feeders:
+        tables.append(_feeders(feeders))
     alerts = [
         Badge(f"Peer {each['name']} is failing: {each['last_error'] or each['reason']}", Health.FAILED)
         for each in peers
@@ -110,7 +122,7 @@ def _spooling(peers: Sequence[Json]) -> Table:
     names = ("spooled_overflow", "spooled_on_close", "spooled_sleeping", "unspooled")
     headers = (
         *("peer", ">overflow", ">on close", ">sleeping", ">unspooled", ">entries now", ">bytes now", ">segments"),
-        *(">max bytes", ">max age, s"),
+        *(">max bytes", ">max age, s", ">article bytes", ">max article bytes", ">dead letter bytes"),
     )
     rows = [[each["name"], *(each[name] for name in names), *_backlog(each["backlog"])] for each in peers]
     return Table("Spooled to the backlog", headers, rows)
@@ -167,6 +179,12 @@ def _errors(peers: Sequence[Json]) -> Table | None:
         [each["name"], each["reason"], each["last_error"]] for each in peers if each["reason"] or each["last_error"]
     ]
     return Table("Errors", ("peer", "state reason", "last error"), rows) if rows else None
+
+
+def _feeders(feeders: Sequence[Json]) -> Table:
+    _, *names = feeders[0]
+    headers = ("feeder", *(f">{name.replace('_', ' ')}" for name in names))
+    return Table("Feeders", headers, [list(each.values()) for each in feeders])
 
 
 def _columns(caption: str, peers: Sequence[Json], names: Sequence[str]) -> Table:

@@ -66,6 +66,9 @@ class BacklogOwner(Protocol):
     def is_sending(self) -> bool:
         """Whether a connection is up."""
 
+    async def trim(self) -> None:
+        """Drop the articles that exceed the size limit or must make room on the disk. Raises `SpillError`."""
+
     def refilled(self) -> None:
         """Signal that the queue has tokens again."""
 
@@ -248,6 +251,8 @@ class Backlog:
         self._deferred: deque[Token] = deque()
         self._dead_letters: deque[PendingDeadLetter] = deque()
         self._writing = False
+        self._is_empty = False
+        """Whether the last step left no stream to read."""
         self._min_tries = 0
         """Fewest tries of any token deferred since the last promotion; 0 if unknown."""
 
@@ -279,6 +284,16 @@ class Backlog:
         return len(self._dead_letters)
 
     @property
+    def pending_dead_bytes(self) -> int:
+        """Size of the articles that `pending_dead_letters` counts."""
+        return sum(pending.token.size for pending in self._dead_letters)
+
+    @property
+    def is_draining(self) -> bool:
+        """Whether entries can be read and dropped, which also works while Redis is full."""
+        return self.error is None or isinstance(self.error, SpillFullError)
+
+    @property
     def has_unread(self) -> bool:
         """Whether Redis has, or is about to have, unread entries other than deferred ones."""
         state = self.spool.state
@@ -287,6 +302,11 @@ class Backlog:
     def wake(self) -> None:
         """Wake the drain task."""
         self._wakeup.set()
+
+    def request_refill(self) -> None:
+        """Wake the drain task if Redis has something to read. A peer that keeps up asks after every batch."""
+        if not self._is_empty:
+            self._wakeup.set()
 
     def by_origin(self, tokens: Sequence[Token]) -> tuple[list[Token], list[Token]]:
         """Split tokens into those from the feed log and those from the resend stream."""
@@ -352,7 +372,9 @@ class Backlog:
         released = await self.discards.release()
         refilled = await self._refill()
         await self.discards.enforce()
+        await self._owner.trim()
         await self._confirm()
+        self._is_empty = not self.spool.state.segments
         async with self._stepped:
             self._stepped.notify_all()
         return released or refilled or (self.writable and bool(self._queue.spilling))

@@ -71,13 +71,13 @@ async def replay(peer: Peer, selection: DeadLetterFilter) -> int:
 
 async def _replay(peer: Peer, letters: list[tuple[bytes, Token]]) -> int:
     # A crash may leave two dead letters for one article, or one for an article that is also queued.
-    count = len({token.seq for _, token in letters if peer.backlog.lacks(token.seq)})
+    sizes = {token.seq: token.size for _, token in letters if peer.backlog.lacks(token.seq)}
     try:
         await peer.spool.replay([(letter_id, token._replace(tries=0).encode()) for letter_id, token in letters])
     except SpillError as error:
         raise UnavailableError(f"peer {peer.options.name}: {error}", retry_after=RETRY_SECONDS) from error
-    peer.feed.counters.replay(count)
-    return count
+    peer.feed.counters.replay(len(sizes), sum(sizes.values()))
+    return len(sizes)
 
 
 def message(letter: DeadLetter) -> pb.DeadLetter:

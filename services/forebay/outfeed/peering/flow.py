@@ -48,6 +48,10 @@ class FlowSettings:
     """Maximum articles per second over all connections; None means no limit."""
     headers_only: bool = False
     """Whether bodies are omitted."""
+    max_age: float | None = None
+    """Seconds after its arrival and `delay` at which an article expires; None means never."""
+    max_article_bytes: int | None = None
+    """Maximum total size of the articles kept for the peer; None means no limit."""
 
 
 class RateLimiter:

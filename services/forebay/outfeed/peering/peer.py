@@ -6,6 +6,7 @@ from contextlib import suppress
 from forebay.outfeed.peering.backlog import Backlog
 from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.flow import PeerContext
+from forebay.outfeed.peering.loss_reporter import LossReporter
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.peeroptions import PeerOptions
 from forebay.outfeed.peering.peerqueue import PeerQueue
@@ -38,6 +39,7 @@ class Peer:
         self.spool = spill.spool(options.data_id, options.spool)
         self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, options.deferral, context.now)
         self.supervisor = SpoolSupervisor(self.feed, self.backlog, context.feedlog)
+        self.losses = LossReporter(options.name, self.feed.counters)
         self.paused_by_call = False
         self._clock = clock
         self._reason = ""
@@ -88,6 +90,7 @@ class Peer:
         if self._reason_to_hold() != self._reason:
             self._hold()
         self.feed.poll()
+        self.losses.poll(self._clock.monotonic())
 
     def _reason_to_hold(self) -> str:
         if self.options.problem:

@@ -37,6 +37,8 @@ class PeerCounters:
     in_flight: int = 0
     dead_kept: int = 0
     """Dead letters that can be replayed."""
+    dead_bytes: int | None = None
+    """Size of the articles of those dead letters; None until the backlog has been audited."""
     requeued: int = 0
     """Returned unanswered by a closed connection."""
     bytes_offered: int = 0
@@ -93,11 +95,13 @@ class PeerCounters:
         self.queued += self.deferred - deferred
         self.deferred = deferred
 
-    def replay(self, count: int) -> None:
+    def replay(self, count: int, size: int = 0) -> None:
         """Count replayed dead letters as offered again."""
         # A crash may leave dead letters for articles that are also queued.
         count = min(count, self.dead_kept)
         self.dead_kept -= count
+        if self.dead_bytes:
+            self.dead_bytes = max(0, self.dead_bytes - size) if self.dead_kept else 0
         self.offer(count)
 
     def send(self, count: int) -> None:
@@ -134,11 +138,13 @@ class PeerCounters:
         self.rejected += count
         self.bytes_rejected += size
 
-    def dead_letter(self, count: int) -> None:
+    def dead_letter(self, count: int, size: int = 0) -> None:
         """Move articles from in flight to dead-lettered."""
         self.in_flight -= count
         self.dead_lettered += count
         self.dead_kept += count
+        if self.dead_bytes is not None:
+            self.dead_bytes += size
 
     def lose(self, count: int, reason: str) -> None:
         """Move articles from in flight to dropped."""

@@ -13,6 +13,7 @@ from forebay.outfeed.peering.peerqueue import PeerQueue
 from forebay.outfeed.peering.poison import PoisonDetector
 from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.peering.reply_counter import ReplyCounter
+from forebay.outfeed.peering.trimmer import BacklogTrimmer
 from forebay.outfeed.sending.feed import Bodies, OnLoaded, Outcome
 from forebay.outfeed.sending.headfeed import without_bodies
 from forebay.outfeed.token import Token
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 log = structlog.stdlib.get_logger(__name__)
 CATCH_UP_BATCH = 1000
 """Number of records to read from the feed log at once."""
+EXPIRED = "limit-age"
 DISCONNECT_REASON = "the connection broke at this article"
 """Recorded in place of a reply when an article makes the peer drop the connection."""
 
@@ -55,6 +57,7 @@ class Peerfeed:
         self.counters = PeerCounters()
         self.replies = ReplyCounter()
         self.occupancy = QueueOccupancy()
+        self.trimmer = BacklogTrimmer(self)
         self.pool: ConnectionPool
         self.backlog: Backlog
         self.cursor = context.feedlog.checkpoint(number) + 1
@@ -86,6 +89,11 @@ class Peerfeed:
         if len(self._window):
             return self._window.low_water
         return (self._context.front.head if self.live else self.cursor) - 1
+
+    @property
+    def article_bytes(self) -> int:
+        """Size of the articles that are kept for the peer, except for its dead letters."""
+        return max(0, self._log.owed_bytes(self.number) - (self.counters.dead_bytes or 0))
 
     @property
     def flow(self) -> FlowSettings:
@@ -180,7 +188,7 @@ class Peerfeed:
             self.counters.spooled["overflow" if self.pool.is_up else "sleeping"] += count
             self.backlog.wake()
         else:
-            self._discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
+            self.discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
 
     def oldest_in_log(self) -> int | None:
         """Return the arrival time of the first undispatched article, in milliseconds since the epoch."""
@@ -188,11 +196,23 @@ class Peerfeed:
         tokens = [] if self.live else self._log.read(self.cursor, 1, self.number)[0]
         return tokens[0].arrival if tokens and tokens[0].seq < front else None
 
+    def undispatched(self, limit: int) -> list[Token]:
+        """Return up to `limit` of the first articles that wait only in the feed log."""
+        front, position = self._context.front.head, self.cursor
+        while not self.live and position < front:
+            tokens, position = self._log.read(position, limit, self.number)
+            if tokens := [token for token in tokens if token.seq < front and token.seq not in self._spilled]:
+                return tokens
+        return []
+
     def poll(self) -> None:
         """Sample statistics, poll the pool and wake the background tasks. Call once per second."""
         self.rate.sample(self.counters.settled)
         self.occupancy.sample(len(self.queue.fresh), self.queue.size)
         self.pool.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
+        # Before the first audit, dead letters would count towards the limit.
+        if not self.backlog.is_draining and self.counters.dead_bytes is not None:
+            self.trimmer.trim_local()
         self._behind.set()
         self.backlog.wake()
 
@@ -230,8 +250,11 @@ class Peerfeed:
 
     def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
         """Release articles that a limit or a compaction removed and that have no other copy pending."""
-        foreign = foreign_seqs(self._log, self.number, tokens)
-        self._record_dropped(dropped, [token for token in tokens if token.seq not in foreign])
+        self.drop_spilled(dropped.kind, tokens, dropped.reason)
+
+    async def trim(self) -> None:
+        """Drop the articles that exceed the size limit or must make room on the disk."""
+        await self.trimmer.trim()
 
     @property
     def next_flush(self) -> int:
@@ -262,14 +285,25 @@ class Peerfeed:
         spilling_too = not self.backlog.writable
         # Articles from a dropped connection go first: one of them may be the cause.
         resent_first = self._flow.backlog_first or self.pool.disconnects.isolating
-        tokens = self.queue.take(limit, spilling_too=spilling_too, resent_first=resent_first)
+        while tokens := self.queue.take(limit, spilling_too=spilling_too, resent_first=resent_first):
+            if tokens := self._without_expired(tokens):
+                break
         self._rate_limiter.spend(len(tokens))
         self.counters.send(len(tokens))
         if self.queue.running_low:
-            self.backlog.wake()
+            self.backlog.request_refill()
             if not self.live:
                 self._behind.set()
         return tokens
+
+    def _without_expired(self, tokens: list[Token]) -> list[Token]:
+        """Expire the articles that are too old. Redis knows only when an entry was last written."""
+        if self._flow.max_age is None:
+            return tokens
+        earliest = self._context.now() - int((self._flow.max_age + self._flow.delay) * 1000)
+        if expired := [token for token in tokens if token.arrival < earliest]:
+            self.discard(expired, EXPIRED)
+        return [token for token in tokens if token.arrival >= earliest]
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
         """Load bodies in wire form; see `Feed.load`."""
@@ -314,24 +348,25 @@ class Peerfeed:
             self.counters.answers[reply[:3]] += len(tokens)
         self._context.outcomes.add(self.name, outcome.value, reply, tokens)
 
-    def _discard(self, tokens: list[Token], reason: str) -> None:
-        """Drop queued articles."""
-        self.counters.drop(len(tokens), reason)
+    def discard(self, tokens: list[Token], reason: str) -> None:
+        """Drop articles that were taken from the memory queue, or that wait only in the feed log."""
+        self._count_dropped(tokens, reason)
         self._finish(tokens)
-        self._context.outcomes.add(self.name, "dropped", reason, tokens)
 
-    def _record_dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
-        tokens = self._log.release(self.number, tokens)
-        if not tokens:
-            return
-        counters, expired = self.counters, dropped.reason == "limit-age"
-        if dropped.kind is Kind.DEFERRED:
-            counters.recall(len(tokens))
-        if expired:
-            counters.expire(len(tokens))
+    def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+        """Drop articles whose entries were removed from a stream of this kind."""
+        foreign = foreign_seqs(self._log, self.number, tokens)
+        if tokens := self._log.release(self.number, [token for token in tokens if token.seq not in foreign]):
+            if kind is Kind.DEFERRED:
+                self.counters.recall(len(tokens))
+            self._count_dropped(tokens, reason)
+
+    def _count_dropped(self, tokens: list[Token], reason: str) -> None:
+        if reason == EXPIRED:
+            self.counters.expire(len(tokens))
         else:
-            counters.drop(len(tokens), dropped.reason)
-        self._context.outcomes.add(self.name, "expired" if expired else "dropped", dropped.reason, tokens)
+            self.counters.drop(len(tokens), reason)
+        self._context.outcomes.add(self.name, "expired" if reason == EXPIRED else "dropped", reason, tokens)
 
     def _accepted(self, tokens: list[Token], reply: str) -> None:
         self.counters.accept(len(tokens), _total_size(tokens))
@@ -391,7 +426,7 @@ class Peerfeed:
     def _dead_letter(self, tokens: list[Token], reply: str) -> None:
         if tokens:
             log.warning("articles dead-lettered", peer=self.name, articles=len(tokens), reply=reply)
-            self.counters.dead_letter(len(tokens))
+            self.counters.dead_letter(len(tokens), _total_size(tokens))
             self.backlog.dead_letter(tokens, reply)
             self._context.outcomes.add(self.name, "dead-lettered", reply, tokens)
 

@@ -83,12 +83,20 @@ def _backlog_depths(peers: list[Peer]) -> Iterable[Metric]:
     sizes = GaugeMetricFamily(
         "forebay_outfeed_backlog_bytes", "Bytes of entries in Redis, by stream.", labels=["peer", "stream"]
     )
+    articles = GaugeMetricFamily(
+        "forebay_outfeed_backlog_article_bytes", "Bytes of articles that wait for a peer.", labels=["peer"]
+    )
+    dead = GaugeMetricFamily(
+        "forebay_outfeed_dead_letter_bytes", "Bytes of articles kept as a peer's dead letters.", labels=["peer"]
+    )
     for peer in peers:
+        articles.add_metric([peer.options.name], peer.feed.article_bytes)
+        dead.add_metric([peer.options.name], peer.feed.counters.dead_bytes or 0)
         for stream in ("backlog", "deferred", "resend", "dead"):
             depth = getattr(peer.spool.state, stream)
             entries.add_metric([peer.options.name, stream], depth.entries)
             sizes.add_metric([peer.options.name, stream], depth.bytes)
-    yield from (entries, sizes)
+    yield from (entries, sizes, articles, dead)
 
 
 def _byte_counters(peers: list[Peer]) -> Iterable[Metric]:

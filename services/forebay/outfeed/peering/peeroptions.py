@@ -77,7 +77,13 @@ def options(
             spec.deferral.min_age.total_seconds(), spec.deferral.factor, spec.deferral.longest.total_seconds()
         ),
         flow=FlowSettings(
-            spec.delay.total_seconds(), spec.backlog.first, spec.backlog.enabled, spec.max_rate, spec.headfeed
+            delay=spec.delay.total_seconds(),
+            backlog_first=spec.backlog.first,
+            keeps_backlog=spec.backlog.enabled,
+            rate=spec.max_rate,
+            headers_only=spec.headfeed,
+            max_age=_seconds(spec.backlog.max_age),
+            max_article_bytes=spec.backlog.max_article_bytes,
         ),
         hours=_hours(spec),
         dead_letter_policy=DeadLetterPolicy(

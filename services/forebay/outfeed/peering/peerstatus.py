@@ -171,7 +171,13 @@ def _backlog(peer: Peer) -> pb.Backlog:
     depth = state.backlog + state.deferred + state.resend
     limits = peer.spool.settings
     backlog = pb.Backlog(
-        entries=depth.entries, bytes=depth.bytes, segments=state.segments, limit_bytes=limits.limit_bytes or 0
+        entries=depth.entries,
+        bytes=depth.bytes,
+        segments=state.segments,
+        limit_bytes=limits.limit_bytes or 0,
+        article_bytes=peer.feed.article_bytes,
+        limit_article_bytes=peer.feed.flow.max_article_bytes or 0,
+        dead_letter_bytes=peer.feed.counters.dead_bytes or 0,
     )
     if limits.limit_age is not None:
         backlog.limit_age.FromMilliseconds(int(limits.limit_age * 1000))

@@ -4,6 +4,7 @@ import asyncio
 from array import array
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from itertools import compress
 from typing import Protocol
 
 import structlog
@@ -83,6 +84,7 @@ class SpoolInventory:
         self._lacks = lacks
         self._ahead: set[int] = set()
         self._dead = array("Q")
+        self._dead_sizes = array("I")
         self._deferred = array("Q")
         self._owner = owner
 
@@ -98,6 +100,7 @@ class SpoolInventory:
                 self._ahead.add(token.seq)
             if kind is Kind.DEAD:
                 self._dead.append(token.seq)
+                self._dead_sizes.append(token.size)
             elif kind is Kind.DEFERRED:
                 self._deferred.append(token.seq)
         return tokens
@@ -111,6 +114,11 @@ class SpoolInventory:
     def dead(self) -> int:
         """Number of dead letters, excluding those also in memory."""
         return sum(map(self._lacks, self._dead))
+
+    @property
+    def dead_bytes(self) -> int:
+        """Size of the articles that `dead` counts."""
+        return sum(compress(self._dead_sizes, map(self._lacks, self._dead)))
 
     @property
     def deferred(self) -> int:
@@ -213,6 +221,7 @@ class SpoolSupervisor:
         owner.counters.recover(
             inventory.deferred + self._backlog.pending_deferrals, inventory.dead + self._backlog.pending_dead_letters
         )
+        owner.counters.dead_bytes = inventory.dead_bytes + self._backlog.pending_dead_bytes
         log.info("backlog audited", peer=owner.name, put_back=len(orphans), deferred=inventory.deferred)
         if orphans:
             owner.counters.restored += len(orphans)

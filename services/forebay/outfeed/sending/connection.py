@@ -215,7 +215,8 @@ class Connection(asyncio.Protocol):
             self._end(CloseCause.PROTOCOL_ERROR, str(error))
         except Exception as error:  # noqa: BLE001 - asyncio would report it as a lost connection
             self._fail(error)
-        if self.phase is not Phase.ENDED and not self._transport.wrote:
+        is_waiting = self.phase is not Phase.FEEDING or self._window.unanswered
+        if is_waiting and self.phase is not Phase.ENDED and not self._transport.wrote:
             self._transport.acknowledge()
 
     def eof_received(self) -> None:

@@ -1,11 +1,12 @@
 """Enforces the size and age limits of a Redis queue (spool) by dropping its oldest entries."""
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.spill.keys import Kind, Reason
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Reply
-from forebay.spill.spool.context import SpoolContext
+from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_reloads
 
 if TYPE_CHECKING:
     from forebay.spill.redis.scripts import Argument
@@ -48,6 +49,22 @@ class LimitEnforcer:
             return dropped
         return None
 
+    async def trim(self, choose: Callable[[list[bytes]], int], count: int) -> Dropped | None:
+        """Drop as many first entries of a stream as `choose` returns. See `Spool.trim`."""
+        context = self._context
+        for _ in range(MAX_RELOADS):
+            heads, _ = await self._heads()
+            for head in heads:
+                (reply,) = await context.run(("XRANGE", head.stream, head.start, "+", "COUNT", count))
+                if chosen := choose([fields[1] for _, fields in reply]):
+                    break
+            else:
+                return None
+            if dropped := await self._drop("limit-bytes", head, b"+", chosen, ""):
+                context.metrics.dropped_bytes += len(dropped.entries)
+                return dropped
+        raise too_many_reloads(context.keys)
+
     async def _over_bytes(self, limit: int, count: int) -> Dropped | None:
         state = self._context.metadata.state()
         total = state.backlog + state.deferred + state.resend
@@ -56,20 +73,20 @@ class LimitEnforcer:
         max_entries = min(count, total.entries - len(self._context.window) - 1)
         if excess <= 0 or max_entries <= 0:
             return None
-        oldest, _ = await self._oldest()
-        return await self._drop("limit-bytes", oldest, b"+", max_entries, excess) if oldest else None
+        heads, _ = await self._heads()
+        return await self._drop("limit-bytes", heads[0], b"+", max_entries, excess) if heads else None
 
     async def _over_age(self, limit: float, count: int) -> Dropped | None:
         if not self._context.metadata.segments():
             return None
-        oldest, now = await self._oldest()
+        heads, now = await self._heads()
         before = now - round(limit * 1000)
-        if oldest is None or oldest.since >= before:
+        if not heads or heads[0].since >= before:
             return None
-        return await self._drop("limit-age", oldest, b"%d" % (before - 1), count, "")
+        return await self._drop("limit-age", heads[0], b"%d" % (before - 1), count, "")
 
-    async def _oldest(self) -> tuple[OldestEntry | None, int]:
-        """Return the location of the oldest entry, and Redis' current time."""
+    async def _heads(self) -> tuple[list[OldestEntry], int]:
+        """Return the location of the first entry of each kind of stream, oldest first, and Redis' current time."""
         context = self._context
         queues = [context.metadata.oldest(Kind.BACKLOG), context.metadata.oldest(Kind.DEFERRED)]
         candidates = [(segment.kind, segment, b"-") for segment in queues if segment]
@@ -87,7 +104,7 @@ class LimitEnforcer:
             for reply, stream, (kind, segment, start) in zip(replies, streams, candidates, strict=True)
             if reply
         ]
-        return min(found, default=None), int(clock[0]) * 1000 + int(clock[1]) // 1000
+        return sorted(found), int(clock[0]) * 1000 + int(clock[1]) // 1000
 
     async def _drop(
         self, reason: Reason, oldest: OldestEntry, end: bytes, max_entries: int, min_bytes: int | str

@@ -1,7 +1,7 @@
 """The spool: one owner's ordered queue in Redis, with acknowledgements, deferral, dead letters and limits."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
 from typing import NamedTuple
 
@@ -222,6 +222,15 @@ class Spool:
         """
         async with self._exclusive():
             return await self._limits.enforce(count)
+
+    async def trim(self, choose: Callable[[list[bytes]], int], count: int = BATCH_ENTRIES) -> Dropped | None:
+        """Drop the oldest entries for a size limit that only the owner can measure. Repeat until it returns None.
+
+        `choose` receives up to `count` first entries of a stream, and returns how many of them to drop. If that is
+        none, it is asked about the next kind of stream. Entries awaiting acknowledgement are never dropped.
+        """
+        async with self._exclusive():
+            return await self._limits.trim(choose, count)
 
     async def dropped(self, count: int = BATCH_ENTRIES) -> Dropped | None:
         """Return the next `count` or fewer entries that compactions dropped, or None if there are no more.

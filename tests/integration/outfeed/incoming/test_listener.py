@@ -11,7 +11,7 @@ import uvloop
 
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
-from forebay.outfeed.incoming.listener import MAX_PENDING_BYTES, Listener, ListenerSettings
+from forebay.outfeed.incoming.listener import GATHER_BYTES, MAX_PENDING_BYTES, Listener, ListenerSettings
 from support.common.eventually import eventually
 from support.outfeed.articles import Article
 from support.outfeed.nntp import NntpSender
@@ -115,11 +115,11 @@ async def test_articles_that_came_together_are_taken_together(serve, intake):
 async def test_the_next_is_read_while_verdicts_are_awaited(serve, intake):
     listener = await serve()
     intake.open.clear()
-    first, second = articles(2)
+    first, second = articles(2, GATHER_BYTES)
     async with NntpSender(listener.port) as sender:
         sender.writer.write(takethis([first]))
         await eventually(lambda: len(intake.batches) == 1)
-        sender.writer.write(takethis([second]) + b"DATE\r\n")
+        sender.writer.write(takethis([second]) + b"DATE\r\n" + b" " * GATHER_BYTES)
         await eventually(lambda: len(intake.batches) == 2)
         intake.open.set()
         assert [(await sender.line())[:3] for _ in range(3)] == [b"239", b"239", b"111"]

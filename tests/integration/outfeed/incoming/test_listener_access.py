@@ -179,7 +179,8 @@ async def test_implicit_tls_serves_a_renewed_certificate_on_the_same_socket(serv
 @pytest.mark.parametrize(
     ("nntp", "reply"),
     [
-        pytest.param({"users": USERS, "allow": ["127.0.0.1"]}, 238, id="new password"),
+        pytest.param({"users": USERS, "allow": ["127.0.0.1"]}, 238, id="still allowed"),
+        pytest.param({"users": USERS}, 400, id="new password"),
         pytest.param({"users": [{**USERS[0], "username": "other"}]}, 400, id="user removed"),
         pytest.param({"users": USERS, "allow": ["192.0.2.1"]}, 400, id="address removed"),
         pytest.param({"users": USERS, "tls": tls("starttls")}, 400, id="TLS required"),
@@ -190,7 +191,7 @@ async def test_a_change_ends_only_the_connections_that_it_excludes(serving, nntp
         with suppress(ConnectionError):
             async with NntpSender(listener.port) as sender:
                 await codes(sender, b"AUTHINFO USER feeder", b"AUTHINFO PASS two words")
-                reconfigure(listener, nntp, password="rotated")
+                reconfigure(listener, nntp, password="rotated" if nntp == {"users": USERS} else "two words")
                 if reply == 238:
                     sender.writer.write(b"CHECK <a@b>\r\n")
                 line = await sender.line()

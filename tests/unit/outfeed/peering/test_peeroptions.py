@@ -75,7 +75,7 @@ def test_every_field_of_a_peer_reaches_its_part():
     assert option.spool == SpoolSettings(1_000_000, 120.0, 5_000_000, 86_400.0)
     assert option.deferral == DeferralBackoff(45.0, 3.0, 600.0)
     assert option.dead_letter_policy == DeadLetterPolicy(7, 5, 7200.0)
-    assert option.flow == FlowSettings(180.0, True, False, 4.0, True)
+    assert option.flow == FlowSettings(180.0, True, False, 4.0, True, 86400.0)
     assert option.hours == FeedHours((Window(frozenset({1}), 22 * 60, 6 * 60 + 30),), UTC)
     connection = option.pool.connection
     assert connection.window == 55

@@ -262,9 +262,9 @@ async def test_the_write_buffer_is_bounded():
     assert bench.transport.high == BATCH_BYTES
 
 
-@pytest.mark.parametrize(("count", "apart"), [(1, True), (2, False)], ids=["nothing to write", "written"])
+@pytest.mark.parametrize(("count", "apart"), [(1, False), (2, True), (3, False)], ids=["done", "waiting", "written"])
 async def test_a_read_is_acknowledged_at_once_lest_a_peer_under_nagle_waits(count, apart):
-    bench = Bench(count, window=1)
+    bench = Bench(count, window=2)
     bench.up()
     bench.transport.options.clear()
     bench.say(*lines(438, 0))
@@ -547,7 +547,7 @@ async def test_an_error_while_connecting_is_internal(monkeypatch):
 
 async def test_feeding_works_without_quick_acknowledgements(monkeypatch):
     monkeypatch.delattr(socket, "TCP_QUICKACK")
-    bench = Bench(1)
+    bench = Bench(2)
     bench.up()
     bench.say(*lines(438, 0))
     assert (bench.connection.phase, bench.feed.outcomes) == (Phase.FEEDING, {b"<0@t>": Outcome.REFUSED})

@@ -1,0 +1,93 @@
+"""Per-feeder state of the NNTP listener: statistics, and the message IDs that were rejected. Performs no I/O."""
+
+from collections import Counter, OrderedDict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+MAX_DISCONNECTED = 256
+"""Feeders without a connection whose statistics are kept."""
+MAX_REJECTED_IDS = 50_000
+REJECTED_SECONDS = 3600.0
+"""Time for which a rejection is remembered. Other feeders offer the same article within minutes."""
+OUTCOME_CODES = {
+    "accepted": (b"239", b"235"),
+    "refused": (b"438", b"435"),
+    "rejected": (b"439", b"437"),
+    "deferred": (b"431", b"436"),
+}
+
+
+@dataclass(slots=True)
+class FeederStats:
+    """The statistics of one feeder, which is a user or, before or without a login, an IP address."""
+
+    name: str
+    connections: int = 0
+    """Open connections."""
+    refused_connections: int = 0
+    """Connections beyond the limit per feeder."""
+    received_bytes: int = 0
+    answers: Counter[bytes] = field(default_factory=Counter)
+    """Replies sent, by code."""
+
+    @property
+    def outcomes(self) -> dict[str, int]:
+        """The number of articles, by the outcome that the feeder was told."""
+        return {outcome: sum(self.answers[code] for code in codes) for outcome, codes in OUTCOME_CODES.items()}
+
+
+class FeederTable:
+    """The statistics of the connected feeders, and of those that disconnected last."""
+
+    def __init__(self) -> None:
+        self._connected: dict[str, FeederStats] = {}
+        self._disconnected: OrderedDict[str, FeederStats] = OrderedDict()
+
+    def __iter__(self) -> Iterator[FeederStats]:
+        return iter(sorted((*self._connected.values(), *self._disconnected.values()), key=lambda stats: stats.name))
+
+    def join(self, name: str, limit: int) -> FeederStats | None:
+        """Count a feeder's new connection, or return None if it already has `limit`."""
+        stats = self._connected.get(name) or self._disconnected.pop(name, None) or FeederStats(name)
+        self._connected[name] = stats
+        if stats.connections >= limit:
+            stats.refused_connections += 1
+            return None
+        stats.connections += 1
+        return stats
+
+    def leave(self, stats: FeederStats) -> None:
+        """Count the end of a connection."""
+        stats.connections -= 1
+        if not stats.connections:
+            self._disconnected[stats.name] = self._connected.pop(stats.name)
+            if len(self._disconnected) > MAX_DISCONNECTED:
+                self._disconnected.popitem(last=False)
+
+
+class RejectedIds:
+    """Recently rejected message IDs, so that their articles are not transferred again. Times are in seconds.
+
+    One feeder's damaged copy must not keep out another's intact one. An ID is therefore refused to the feeder whose
+    copy was rejected, and to all once a second feeder's copy was rejected too.
+    """
+
+    def __init__(self) -> None:
+        self._rejected: OrderedDict[bytes, tuple[str | None, float]] = OrderedDict()
+        """The feeder, or None for all, and the expiry time."""
+
+    def add(self, message_id: bytes, feeder: str, now: float) -> None:
+        """Record that a feeder's copy was rejected."""
+        earlier, expires = self._rejected.pop(message_id, (feeder, now))
+        self._rejected[message_id] = feeder if earlier == feeder or expires <= now else None, now + REJECTED_SECONDS
+        if len(self._rejected) > MAX_REJECTED_IDS:
+            self._rejected.popitem(last=False)
+
+    def refuses(self, message_id: bytes, feeder: str, now: float) -> bool:
+        """Return whether the feeder should not send the article."""
+        found = self._rejected.get(message_id)
+        return found is not None and found[0] in (None, feeder) and found[1] > now
+
+    def clear(self) -> None:
+        """Forget all rejections, because the limits may have changed."""
+        self._rejected.clear()

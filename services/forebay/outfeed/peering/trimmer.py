@@ -1,0 +1,89 @@
+"""Drops a peer's oldest articles, wherever they wait, to keep a size limit or to free disk space."""
+
+from collections import deque
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from forebay.outfeed.peering.peerqueue import pop
+from forebay.outfeed.token import Token, read_token
+
+if TYPE_CHECKING:
+    from forebay.outfeed.peering.peerfeed import Peerfeed
+
+OVER_LIMIT = "limit-article-bytes"
+DISK_FULL = "disk-full"
+FIRST_BATCH, MAX_BATCH = 16, 1000
+"""Articles to examine at once. A backlog that stays at its limit loses only a few each time."""
+MAX_LOG_BATCHES = 20
+"""Reads of the feed log in one call, which blocks the event loop."""
+
+
+class BacklogTrimmer:
+    """Trims one peer's backlog. Articles in flight and dead letters are never dropped."""
+
+    def __init__(self, feed: "Peerfeed") -> None:
+        self.cutoff = 0
+        """Set to a feed log position to have the next trim drop the articles before it."""
+        self._feed = feed
+
+    async def trim(self) -> None:
+        """Drop what is due, oldest first. Call it from the backlog's drain task. Raises `SpillError`."""
+        feed, cutoff = self._feed, self.cutoff
+        if not self._is_due:
+            return
+        self._trim_queue(feed.queue.resent)
+        count = FIRST_BATCH
+        while self._is_due and (dropped := await feed.backlog.spool.trim(self._count_entries, count)):
+            tokens = [token for data in dropped.entries if (token := read_token(data))]
+            feed.drop_spilled(dropped.kind, [token for token in tokens if feed.backlog.lacks(token.seq)], self._reason)
+            count = min(count * 4, MAX_BATCH)
+        # A cutoff that was set meanwhile may not have been applied to Redis.
+        if self.trim_local() and self.cutoff == cutoff:
+            self.cutoff = 0
+
+    def trim_local(self) -> bool:
+        """Drop what is due from memory and the feed log, which needs no Redis. Return False if more is left."""
+        feed = self._feed
+        if not self._is_due:
+            return True
+        for queue in (feed.queue.resent, feed.queue.spilling, feed.queue.fresh):
+            self._trim_queue(queue)
+        for _ in range(MAX_LOG_BATCHES):
+            tokens = feed.undispatched(MAX_BATCH) if self._is_due else []
+            if not (count := self._count(tokens)):
+                return True
+            feed.discard(tokens[:count], self._reason)
+        return False
+
+    @property
+    def _excess(self) -> int:
+        limit = self._feed.flow.max_article_bytes
+        return 0 if limit is None else self._feed.article_bytes - limit
+
+    @property
+    def _is_due(self) -> bool:
+        return self.cutoff > 0 or self._excess > 0
+
+    @property
+    def _reason(self) -> str:
+        return DISK_FULL if self.cutoff else OVER_LIMIT
+
+    def _trim_queue(self, queue: deque[Token]) -> None:
+        if count := self._count(queue):
+            self._feed.discard(pop(queue, count), self._reason)
+
+    def _count_entries(self, entries: list[bytes]) -> int:
+        # Dropping an unreadable or redundant entry frees nothing, but it must not shield those behind it.
+        lacks = self._feed.backlog.lacks
+        return self._count(token if token and lacks(token.seq) else None for token in map(read_token, entries))
+
+    def _count(self, tokens: Iterable[Token | None]) -> int:
+        """Return how many of the first tokens are to be dropped."""
+        excess, count = self._excess, 0
+        for token in tokens:
+            if token:
+                if excess <= 0 and token.seq >= self.cutoff:
+                    break
+                excess -= token.size
+            count += 1
+        return count

@@ -1,0 +1,142 @@
+"""The size and age limits of a backlog hold wherever its articles wait. The test articles have 1,000 + seq bytes."""
+
+from dataclasses import replace
+
+import pytest
+from structlog.testing import capture_logs
+
+from forebay.outfeed.peering import deadletters
+from forebay.outfeed.peering.loss_reporter import REPORT_SECONDS, LossReporter
+from forebay.outfeed.sending.feed import Outcome
+from support.outfeed.onepeer import MIN_DEFERRED_AGE
+
+THREE_ARTICLES = 3500
+
+
+async def configure(peer, **changes):
+    peer.feed.flow = replace(peer.feed.flow, **changes)
+    for _ in range(2):
+        peer.feed.poll()
+        await peer.rest()
+
+
+async def in_redis(peer):
+    await peer.offer(6)
+
+
+async def in_memory(peer):
+    peer.up()
+    await peer.offer(6)
+
+
+async def read_back(peer):
+    await peer.offer(6)
+    await peer.rest()
+    peer.up()
+
+
+async def deferred(peer):
+    await in_memory(peer)
+    peer.take()
+    peer.settle(Outcome.DEFERRED)
+
+
+async def delayed(peer):
+    await configure(peer, delay=10)
+    await peer.offer(6)
+
+
+async def without_redis(peer):
+    peer.redis.away = True
+    await peer.offer(2)
+    await peer.rest()
+    await peer.offer(4)
+
+
+everywhere = pytest.mark.parametrize("wait", [in_redis, in_memory, read_back, deferred, delayed, without_redis])
+
+
+async def deliver(peer):
+    peer.on_redis_available()
+    peer.clock.advance(MIN_DEFERRED_AGE + 1)
+    peer.feed.poll()
+    # A batch that expires whole ends `send_all`, where a connection would be woken for the next.
+    sent = await peer.send_all() + await peer.send_all()
+    counters = peer.feed.counters
+    assert (counters.queued, counters.deferred, counters.imbalance, peer.feed.article_bytes) == (0, 0, 0, 0)
+    return sorted(sent)
+
+
+@everywhere
+async def test_the_size_limit_drops_the_oldest_articles(peer, wait):
+    await wait(peer)
+    await peer.rest()
+    assert peer.feed.article_bytes == 6015
+    await configure(peer, max_article_bytes=THREE_ARTICLES)
+    assert (peer.feed.article_bytes, peer.feed.counters.dropped) == (3012, {"limit-article-bytes": 3})
+    assert len(await peer.flush()) == 3
+    assert await deliver(peer) == [3, 4, 5]
+
+
+@everywhere
+async def test_a_cutoff_drops_the_articles_before_it(peer, wait):
+    await wait(peer)
+    await peer.rest()
+    peer.feed.trimmer.cutoff = 2
+    await configure(peer)
+    assert peer.feed.counters.dropped == {"disk-full": 2}
+    assert await deliver(peer) == [2, 3, 4, 5]
+    assert peer.feed.trimmer.cutoff == 0
+
+
+@everywhere
+async def test_an_article_beyond_the_maximum_age_is_not_sent(peer, wait):
+    await wait(peer)
+    await configure(peer, max_age=15)
+    assert await deliver(peer) == []
+    assert peer.feed.counters.expired == 6
+
+
+async def test_the_delay_does_not_count_towards_the_age(peer):
+    await configure(peer, delay=MIN_DEFERRED_AGE, max_age=15)
+    await peer.offer(2)
+    assert await deliver(peer) == [0, 1]
+
+
+async def test_articles_in_flight_are_not_dropped(peer):
+    await in_memory(peer)
+    peer.take(4)
+    await configure(peer, max_article_bytes=THREE_ARTICLES)
+    assert list(peer.log.owed(peer.number)) == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize("restart", ["stop", "crash"])
+async def test_sizes_survive_a_restart_and_dead_letters_are_counted_apart(peer, restart):
+    peer.feed.poison.limits = replace(peer.limits, failures=1)
+    await in_memory(peer)
+    peer.take(3)
+    peer.settle(Outcome.ACCEPTED, [0])
+    peer.settle(Outcome.FAILED, reply="500 no")
+    await peer.rest()
+    assert (peer.feed.article_bytes, peer.feed.counters.dead_bytes) == (3012, 2003)
+    await peer.flush()
+    await getattr(peer, restart)()
+    peer.flow = replace(peer.flow, max_article_bytes=THREE_ARTICLES)
+    await peer.start()
+    await peer.rest()
+    assert (peer.feed.article_bytes, peer.feed.counters.dead_bytes) == (3012, 2003)
+    await configure(peer, max_article_bytes=None)
+    await deadletters.replay(peer, deadletters.DeadLetterFilter())
+    assert (peer.feed.article_bytes, peer.feed.counters.dead_bytes) == (5015, 0)
+
+
+async def test_losses_are_logged_once_a_minute_and_reported_for_a_while(peer):
+    reporter = LossReporter("east", peer.feed.counters)
+    with capture_logs() as logs:
+        for now in (0, 1, 2):
+            peer.feed.counters.drop(2, "disk-full")
+            reporter.poll(now)
+        reporter.poll(60)
+    assert ([entry["articles"] for entry in logs], reporter.reasons) == ([2, 4], {"disk-full"})
+    reporter.poll(2 + REPORT_SECONDS)
+    assert not reporter.reasons
