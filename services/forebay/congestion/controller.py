@@ -15,6 +15,12 @@ INITIAL_DATAGRAMS = 10
 MIN_DATAGRAMS = 4
 MAX_WINDOW = 64 << 20
 
+SLOWEST_RATE = 4000
+"""Bytes per second that a link is assumed to carry until a large datagram has been timed."""
+TIMEOUT_MARGIN = 1.25
+SLOW_LINK_SECONDS = 0.15
+"""A link that takes longer than this for `MIN_DATAGRAMS` is slow. It may be limited to one in flight."""
+
 TOLERATED_WASTE = 0.2
 """Fraction of the window that may be queued or lost in a round trip."""
 TOLERATED_QUEUE_SECONDS = 0.08
@@ -40,6 +46,8 @@ BURST_SECONDS = 0.01
 
 LOCAL_RTT = 2 * GRANULARITY
 """Below this round-trip time, timers are too coarse for pacing, and the window alone limits the sender."""
+LOCAL_MAX_DELAY = 0.05
+"""Smoothed round-trip time from which a path is not local after all: a traffic shaper passes light traffic at once."""
 LOCAL_MIN_DATAGRAMS = 32
 """Minimum window of such a path, whose delays come from scheduling rather than from queues."""
 
@@ -52,6 +60,8 @@ class Transmission:
     sent_at: float
     serial: int
     """Position in the order of sending."""
+    flight: int
+    """Bytes that were in flight when it was sent, including its own."""
 
 
 @dataclass(slots=True)
@@ -77,11 +87,16 @@ class CongestionController:
         """Bytes that were sent and are neither acknowledged nor lost."""
         self._datagram = datagram_bytes
         self._serial = 0
+        self._byte_time = 1 / SLOWEST_RATE
+        """Seconds per byte in flight that the latest large datagram took beyond the minimum round trip."""
+        self._timed = False
+        """Whether that has been measured."""
         self.restart()
 
     def reset(self) -> None:
         """Forget all measurements, because the peer is now reached over another path."""
         self.rtt = RttEstimator(self.rtt.max_ack_delay)
+        self._byte_time, self._timed = 1 / SLOWEST_RATE, False
         self.restart()
 
     def restart(self) -> None:
@@ -129,6 +144,15 @@ class CongestionController:
         """The time from which `can_send` is true, possibly in the past; infinite while the window is full."""
         return self._release_at if self.in_flight < self.window else inf
 
+    def transit_time(self, size: int) -> float:
+        """Return how long the acknowledgement of `size` bytes may take. Light traffic does not show that."""
+        return self.rtt.minimum + TIMEOUT_MARGIN * size * self._byte_time if self.rtt.measured else 0.0
+
+    @property
+    def is_slow(self) -> bool:
+        """Whether a few datagrams occupy the link for long, or may, because it has not been measured."""
+        return MIN_DATAGRAMS * self._datagram * self._byte_time > SLOW_LINK_SECONDS
+
     def sent_unreliable(self, size: int, now: float) -> None:
         """Charge a datagram that will not be acknowledged to pacing."""
         if self._rate != inf:
@@ -144,7 +168,7 @@ class CongestionController:
             self._limited_at = now
         if self._rate != inf:
             self.sent_unreliable(size, now)
-        return Transmission(size, now, self._serial)
+        return Transmission(size, now, self._serial, self.in_flight)
 
     def discarded(self, size: int) -> None:
         """Remove bytes from the flight that say nothing about the path."""
@@ -155,10 +179,18 @@ class CongestionController:
         self.in_flight -= transmission.size
         if transmission.serial > self._recovery:
             self._round.lost += transmission.size
+            if self._slow_start and self._timed and self.is_slow:
+                # The end of the round trip is seconds away, and a whole window of retransmissions would be lost too.
+                carried = int((self.rtt.minimum + SLOW_LINK_SECONDS) / self._byte_time)
+                self.window = min(self.window, max(carried, self._datagram // 2))
+                self._recover()
 
-    def measured(self, sample: float, ack_delay: float) -> None:
+    def measured(self, sample: float, ack_delay: float, timed: Transmission) -> None:
         """Add a sample of the round-trip time."""
         self.rtt.update(sample, ack_delay)
+        if 4 * timed.size >= self._datagram:
+            self._byte_time = min((sample - self.rtt.minimum) / timed.flight, 1 / SLOWEST_RATE)
+            self._timed = True
         current, forward = self._round, max(sample - ack_delay, GRANULARITY)
         self._base_rtt, self._latest_forward_rtt = min(self._base_rtt, forward), forward
         current.min_rtt = min(current.min_rtt, sample)
@@ -176,14 +208,27 @@ class CongestionController:
             self.window = min(self.window + int(size * self._growth), MAX_WINDOW)
         if newest.serial > current.serial:
             self._round = _Round(self._serial, now)
+            if current.lost and current.min_rtt == inf and self.is_slow and self.rtt.measured:
+                # Only retransmissions have arrived.
+                current.min_rtt = current.min_forward_rtt = self.rtt.latest
             if current.serial > self._recovery and current.min_rtt < inf and now > current.started:
                 self.bandwidth = current.acknowledged / (now - current.started)
                 self._end_round(current)
-        if self._base_rtt < LOCAL_RTT:
+        self._pace()
+
+    def _pace(self) -> None:
+        if self._is_local:
             self._rate, self._release_at = inf, -inf
+        elif self._timed and self.is_slow and not self._slow_start:
+            # The smoothed round trip follows by an eighth per sample, which takes many seconds here.
+            self._rate = PACING_GAIN * self.window / (self.rtt.minimum + self.window * self._byte_time)
         elif self.rtt.measured:
             gain = SLOW_START_PACING_GAIN if self._slow_start else PACING_GAIN
             self._rate = gain * self.window / self.rtt.smoothed
+
+    @property
+    def _is_local(self) -> bool:
+        return self._base_rtt < LOCAL_RTT and self.rtt.smoothed < LOCAL_MAX_DELAY
 
     @property
     def _queue_builds(self) -> bool:
@@ -216,11 +261,24 @@ class CongestionController:
         if self._ineffective >= 2:
             self._base_rtt = rtt
         self._congested_rtt = rtt
-        minimum = LOCAL_MIN_DATAGRAMS if self._base_rtt < LOCAL_RTT else MIN_DATAGRAMS
         window = self.window * max(DRAIN_FACTOR * (1 - waste), MAX_DECREASE)
         if self._slow_start:
             # The window may have doubled again since the measured datagrams were sent.
             window = min(window, max(self.bandwidth * self._base_rtt, window / 2))
-        self.window = min(self.window, max(int(window), minimum * self._datagram))
+        self.window = min(self.window, max(int(window), self._min_window(rtt)))
+        self._recover()
+
+    def _recover(self) -> None:
         self._slow_start, self._recovery = False, self._serial
         self._growth, self._rounds = 0.0, 0
+        self._pace()
+
+    def _min_window(self, rtt: float) -> int:
+        if self._is_local:
+            return LOCAL_MIN_DATAGRAMS * self._datagram
+        minimum = MIN_DATAGRAMS * self._datagram
+        # Random loss lowers the bandwidth too, but adds no delay.
+        if rtt - self.rtt.minimum > TOLERATED_QUEUE_SECONDS:
+            carried = int(self.bandwidth * (self.rtt.minimum + SLOW_LINK_SECONDS))
+            return min(minimum, max(carried, self._datagram // 2))
+        return minimum

@@ -5,10 +5,14 @@ from collections.abc import Hashable, Iterable
 from math import inf
 from typing import Generic, TypeVar
 
-from forebay.congestion.controller import CongestionController, Transmission
+from forebay.congestion.controller import TIMEOUT_MARGIN, CongestionController, Transmission
 
 MAX_PROBE_SECONDS = 2.0
 """Limit of the timeout's backoff, so that the end of an outage is noticed soon."""
+MAX_DOUBT_SECONDS = 1.0
+"""Longest wait for further acknowledgements that would show a probe to have been needless."""
+UNDERESTIMATE = 2.0
+"""Multiple of the smoothed round trip from which even a retransmission is a sample."""
 OUTAGE_PROBES = 3
 """Consecutive timeouts after which the bandwidth estimate is discarded."""
 
@@ -29,6 +33,12 @@ class LossDetector(Generic[Key]):
         """Keys that await retransmission."""
         self._repeated: set[Key] = set()
         """Keys that were lost or retransmitted. Their acknowledgement may be for any transmission."""
+        self._probed: dict[Key, Transmission] = {}
+        """For each key that was repeated on silence alone, the earlier transmission that may still be on its way."""
+        self._doubted = 0
+        """Serial number of a probe that may have arrived. If silence follows, it did, and earlier ones are lost."""
+        self._min_timeout = 0.0
+        """How long a probed datagram may have taken. It applies until the round trip can be measured again."""
         self._overtaken = 0
         """Serial number of the latest transmission that is known to have arrived."""
         self._probes = 0
@@ -46,7 +56,9 @@ class LossDetector(Generic[Key]):
         if key in self._lost:
             del self._lost[key]
         elif key in self._flight:
-            self.path.discarded(self._flight.pop(key).size)
+            earlier = self._flight.pop(key)
+            self.path.discarded(earlier.size)
+            self._probed.setdefault(key, earlier)
             self._repeated.add(key)
         elif not (self._flight or self._lost):
             self._progress_at = now
@@ -58,13 +70,15 @@ class LossDetector(Generic[Key]):
         outstanding, size = len(self), 0
         original: Transmission | None = None
         repeat: Transmission | None = None
+        probed: Transmission | None = None
         for key in keys:
             transmission = self._flight.pop(key, None)
             if key in self._repeated:
                 self._repeated.remove(key)
                 self._lost.pop(key, None)
                 if transmission and (repeat is None or transmission.serial > repeat.serial):
-                    repeat = transmission
+                    repeat, probed = transmission, self._probed.get(key)
+                self._probed.pop(key, None)
             elif transmission and (original is None or transmission.serial > original.serial):
                 original = transmission
             if transmission:
@@ -72,9 +86,21 @@ class LossDetector(Generic[Key]):
         if len(self) == outstanding:
             return False
         self._progress_at = self._timer_from = now
-        self._probes = 0
+        self._probes = self._doubted = 0
+        if repeat and (original is None or original.serial < repeat.serial):
+            self._measure_repeat(repeat, now, ack_delay)
+        if repeat and probed and original is None:
+            # The link may only be slow. Crediting the probe would declare all that was sent before it lost.
+            self._doubted = repeat.serial
+            self._min_timeout = min(TIMEOUT_MARGIN * (now - probed.sent_at), MAX_DOUBT_SECONDS)
+            repeat = probed
         self._delivered(size, original, repeat, now, ack_delay)
         return True
+
+    def _measure_repeat(self, repeat: Transmission, now: float, ack_delay: float) -> None:
+        """Use a retransmission to correct an estimate that is far too low. Whichever copy arrived took this long."""
+        if now - repeat.sent_at - ack_delay > UNDERESTIMATE * self.path.rtt.smoothed:
+            self.path.measured(now - repeat.sent_at, ack_delay, repeat)
 
     def _delivered(
         self, size: int, original: Transmission | None, repeat: Transmission | None, now: float, ack_delay: float
@@ -85,7 +111,8 @@ class LossDetector(Generic[Key]):
             self._overtaken = max(self._overtaken, original.serial)
             # Karn's rule: an acknowledgement that a retransmission may have caused is no sample.
             if repeat is None or repeat.serial < original.serial:
-                path.measured(now - original.sent_at, ack_delay)
+                path.measured(now - original.sent_at, ack_delay, original)
+                self._min_timeout = 0.0
             path.acknowledged(size, original, now)
         elif repeat and (now - repeat.sent_at >= path.rtt.minimum or not path.rtt.measured):
             self._overtaken = max(self._overtaken, repeat.serial)
@@ -112,17 +139,22 @@ class LossDetector(Generic[Key]):
         for key in keys:
             if transmission := self._flight.get(key):
                 # A first transmission is reported only once a later one has arrived.
-                age = rtt.loss_delay if key in self._repeated else rtt.minimum if rtt.measured else 0.0
+                age = rtt.minimum if rtt.measured else 0.0
+                if key in self._repeated:
+                    age = max(rtt.loss_delay, min(self.path.transit_time(transmission.flight), MAX_PROBE_SECONDS))
                 if now - transmission.sent_at >= age:
                     self._lose(key)
 
     def _lose(self, key: Key) -> None:
         self.path.lost(self._flight.pop(key))
+        self._probed.pop(key, None)
         self._lost[key] = None
         self._repeated.add(key)
 
     def next_lost(self, now: float) -> Key | None:
         """Return a key to retransmit now and report to `sent`, or None. Call it before sending new data."""
+        if self._doubted and now >= self._probe_at:
+            self._overtaken, self._doubted = max(self._overtaken, self._doubted), 0
         while now >= self._loss_at:
             self._lose(next(iter(self._flight)))
         if self._lost and self.path.can_send(now):
@@ -146,7 +178,10 @@ class LossDetector(Generic[Key]):
     def _probe_at(self) -> float:
         if not (self._flight or self._lost):
             return inf
-        timeout = self.path.rtt.timeout
+        timeout = max(self.path.rtt.timeout, self._min_timeout)
+        for oldest in self._flight.values():
+            timeout = max(timeout, self.path.transit_time(oldest.size))
+            break
         if self._probes:
             timeout = max(timeout, min(timeout * 2 ** min(self._probes, 16), MAX_PROBE_SECONDS))
         return self._timer_from + timeout
@@ -166,6 +201,7 @@ class LossDetector(Generic[Key]):
             if transmission := self._flight.pop(key, None):
                 self.path.discarded(transmission.size)
             self._lost.pop(key, None)
+            self._probed.pop(key, None)
             self._repeated.discard(key)
 
     def clear(self) -> None:

@@ -40,11 +40,20 @@ def test_silence_causes_single_probes_with_bounded_backoff(flight):
     assert flight.stalled_for(10.0) == 9.0
 
 
-def test_the_acknowledgement_of_a_probe_reveals_the_other_losses_and_is_no_sample(flight):
+def test_the_acknowledgement_of_a_probe_and_then_silence_reveal_the_other_losses(flight):
     assert retransmit(flight, 2.0) == [1]
-    flight.acknowledged([1], 2.5)
-    assert retransmit(flight, 2.5) == [2, 3, 4]
+    flight.acknowledged([1], 2.1)
+    assert retransmit(flight, 2.1) == []
+    assert retransmit(flight, flight.wake_at) == [2, 3, 4]
     assert flight.path.rtt.latest == pytest.approx(0.1)
+
+
+def test_a_late_acknowledgement_of_the_original_is_not_credited_to_its_probe(flight):
+    assert retransmit(flight, 1.4) == [1]
+    for key in range(1, 5):
+        assert retransmit(flight, 0.99 + 0.55 * key) == []
+        flight.acknowledged([key], 1.0 + 0.55 * key)
+    assert flight.path.rtt.latest == pytest.approx(2.2)
 
 
 def test_late_acknowledgements_cause_no_further_retransmissions(flight):

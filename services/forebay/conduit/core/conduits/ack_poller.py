@@ -61,6 +61,7 @@ class AckPoller:
         self._sent_at = now
         if (
             limited
+            or (self._path.is_slow and size * REQUESTS_PER_WINDOW >= settings.mtu)
             or self._unasked * REQUESTS_PER_WINDOW >= settings.window_bytes
             or now - self._asked_at >= MAX_REQUEST_DELAY
             or (last and settings.synch_interval > MAX_REQUEST_DELAY)
