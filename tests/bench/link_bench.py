@@ -11,7 +11,8 @@ Then two flows compete, of which the second starts later:
     silent    messages of both phases that were neither reported nor delivered once and in order
 
 The TCP proxy emulates a loss as one round trip of delay, without the kernel's reaction; see `TcpProxy`. The exit status
-is 1 if a cell misses a target. The results are valid only on an otherwise idle machine.
+is 1 if a cell misses a target. `burst_bench` measures bursts, and links that the kernel shapes.
+The results are valid only on an otherwise idle machine.
 """
 
 import argparse
@@ -63,10 +64,12 @@ class Result(NamedTuple):
     @property
     def misses(self) -> list[str]:
         near = self.cell.rtt_ms <= 200
+        # A datagram fills the queue of such a link, and a phase has too few messages to compare shares.
+        narrow = self.cell.kbit <= 64
         missed = {
-            "goodput": near and self.goodput < 0.7,
-            "cost": near and self.cost > 1.4,
-            "fairness": self.fairness > 2,
+            "goodput": near and not narrow and self.goodput < 0.7,
+            "cost": self.cost > 2 if narrow else near and self.cost > 1.4,
+            "fairness": not narrow and self.fairness > 2,
             "silent": self.silent > 0,
         }
         return [name for name in missed if missed[name]]
@@ -130,7 +133,7 @@ def measure_together(seconds: float, cells: list[Cell]) -> list[Result]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--protocol", nargs="+", choices=list(PROTOCOLS), default=list(PROTOCOLS))
-    parser.add_argument("--kbit", nargs="+", type=int, default=[256, 2000, 10_000])
+    parser.add_argument("--kbit", nargs="+", type=int, default=[32, 64, 256, 2000, 10_000])
     parser.add_argument("--rtt", nargs="+", type=int, default=[50, 200, 600])
     parser.add_argument("--loss", nargs="+", type=int, default=[0, 5])
     parser.add_argument("--seconds", type=float, default=20.0)

@@ -67,9 +67,16 @@ async def start_router(stack: AsyncExitStack, domain: str, *links: LinkSettings)
     return router
 
 
-async def linked_routers(stack: AsyncExitStack, forward: Link, backward: Link, *, udp: bool) -> tuple[Router, Router]:
+async def linked_routers(
+    stack: AsyncExitStack,
+    forward: Link,
+    backward: Link,
+    *,
+    udp: bool,
+    udp_proxy: Callable[..., LossyProxy] = LossyProxy,
+) -> tuple[Router, Router]:
     west = await start_router(stack, "west")
-    kind, port = (LossyProxy, west.node.udp_port) if udp else (TcpProxy, west.port)
+    kind, port = (udp_proxy, west.node.udp_port) if udp else (TcpProxy, west.port)
     proxy = await stack.enter_async_context(kind((HOST, port), forward=forward, backward=backward))
     east = await start_router(stack, "east", LinkSettings("west", [proxy.address], udp))
     await eventually(lambda: east.switch.routes and west.switch.routes)
@@ -105,7 +112,9 @@ async def router_udp(stack: AsyncExitStack, forward: Link, backward: Link) -> li
     return [await router_flow(stack, *await linked_routers(stack, forward, backward, udp=True), name) for name in "ab"]
 
 
-async def conduit_flow(stack: AsyncExitStack, forward: Link, backward: Link) -> Flow:
+async def conduit_flow(
+    stack: AsyncExitStack, forward: Link, backward: Link, kind: Callable[..., LossyProxy] = LossyProxy
+) -> Flow:
     """Return a reliable flow. Every sample that does not arrive counts as silent, whether or not it was reported."""
     flow = Flow()
 
@@ -115,7 +124,7 @@ async def conduit_flow(stack: AsyncExitStack, forward: Link, backward: Link) -> 
 
     hub = await stack.enter_async_context(Node(ConduitNodeSettings(listen=f"udp/{HOST}:0")))
     hub.subscribe("/bench", receive)
-    proxy = await stack.enter_async_context(LossyProxy(hub.address, forward=forward, backward=backward))
+    proxy = await stack.enter_async_context(kind(hub.address, forward=forward, backward=backward))
     device = await stack.enter_async_context(Node(ConduitNodeSettings(listen=f"udp/{HOST}:0", peers=(proxy.place,))))
     flow.write = device.publisher("/bench").write
     return await flow.greet()

@@ -53,7 +53,7 @@ def test_cumulative_acknowledgements_cause_no_retransmission_storm(options):
 @pytest.mark.slow
 def test_two_flows_share_a_link():
     net = SimNet()
-    net.connect("one", "hub", bandwidth=2e6, rtt=0.2, loss=0.05)
+    net.connect("one", "hub", bandwidth=2e6, rtt=0.2, loss=0.05, seed=3)
     net.links["two", "hub"], net.links["hub", "two"] = net.links["one", "hub"], net.links["hub", "one"]
     hub, sources = start(net, "hub"), [start(net, name, "hub") for name in ("one", "two")]
     for rid, source in enumerate(sources, 1):
