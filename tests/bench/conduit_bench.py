@@ -1,4 +1,4 @@
-"""Compare conduit with zenoh on loopback: throughput, loss recovery and round trips. Also measure its memory.
+"""Compare conduit with zenoh on loopback: throughput, loss recovery and round trips. Also its memory and idle CPU.
 
     cd tests && ../.venv/bin/python -m bench.conduit_bench [--rounds N] [--samples N] [--rows NAME...]
 
@@ -36,6 +36,8 @@ GOAL_TRIP = 3.0
 """Multiple of the rival's round trip."""
 GOAL_MEMORY = 150
 """MiB."""
+GOAL_IDLE = 0.25
+"""Part of a core."""
 
 OpenRoute = Callable[[int], Any]
 """An asynchronous context manager that turns the reader's port into a route to it."""
@@ -122,11 +124,14 @@ async def round_trip(side: str) -> tuple[float, float]:
 class Bench:
     """The rows and their settings."""
 
-    def __init__(self, rounds: int, samples: int) -> None:
+    def __init__(self, rounds: int, samples: int, devices: int, host: str) -> None:
         self.rounds = rounds
+        self.devices = devices
+        self.host = host
         self.samples = samples
         self.rows: dict[str, Callable[[], Awaitable[None]]] = {
             "memory": self.memory,
+            "fleet": self.fleet,
             "round-trip": self.round_trip,
             "lossy": self.lossy,
             "conduit": self.conduit,
@@ -145,6 +150,22 @@ class Bench:
         print(
             f"memory ours={used:.0f} MiB with {holding['resources']:,} resources, {holding['peers']} peers "
             f"goal={GOAL_MEMORY} {met(used < GOAL_MEMORY)}",
+            flush=True,
+        )
+
+    async def fleet(self) -> None:
+        """Print the CPU time and memory of a node with many idle devices."""
+        port = free_port()
+        start = partial(program, "bench.conduitfleet")
+        async with start("gateway", port, self.devices, self.host) as node:
+            await node.told()
+            async with start("devices", port, self.devices, self.host) as devices:
+                found, _ = await asyncio.gather(node.told(), devices.told())
+                used = cost(node.process.pid).rss / MIB
+        good = found["idle"] < GOAL_IDLE and found["peers"] == self.devices
+        print(
+            f"fleet ours={found['idle']:.1%} of a core with {found['peers']:,} idle devices, {used:.0f} MiB, "
+            f"{found['joining'] * 1000:.1f} ms of CPU per connection goal={GOAL_IDLE:.0%} {met(good)}",
             flush=True,
         )
 
@@ -194,8 +215,10 @@ async def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--samples", type=int, default=400_000 * SCALE)
     parser.add_argument("--rows", nargs="*", default=[])
+    parser.add_argument("--devices", type=int, default=2000, help="size of the fleet")
+    parser.add_argument("--host", default="127.0.0.1", help="its gateway's address; 0.0.0.0 costs more per datagram")
     options = parser.parse_args()
-    bench = Bench(options.rounds, options.samples)
+    bench = Bench(options.rounds, options.samples, options.devices, options.host)
     for name in options.rows or bench.rows:
         print(f"{name}: load average {os.getloadavg()[0]:.1f}", flush=True)
         await bench.rows[name]()

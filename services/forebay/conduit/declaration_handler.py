@@ -96,7 +96,7 @@ class DeclarationHandler:
         guard = self._guard(request.guard)
 
         def make() -> Subscriber:
-            subscriber = Subscriber(node.runtime, SubscriberQueue(limit, slow))
+            subscriber = Subscriber(node.runtime, SubscriberQueue(limit, slow, node.limits.queued_bytes))
             subscriber.number = self._participant.declare_subscriber(
                 resource,
                 partial(self._put_guarded, subscriber.queue, guard) if guard else subscriber.queue.put,

@@ -21,6 +21,7 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
         for uri, reason in node.problems()
     ]
     found += [*node.losses.degradations(), *_blocked_subscriptions(node), *_not_persistent(node, resource)]
+    found += node.peer_problems.degradations()
     spill = resource.spec.spill_ref
     if spill is None:
         return found

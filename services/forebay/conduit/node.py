@@ -24,6 +24,7 @@ from forebay.conduit.durable.manager import DurableManager
 from forebay.conduit.errors import NodeEndedError
 from forebay.conduit.event_broadcaster import EventBroadcaster
 from forebay.conduit.losses import LossReport
+from forebay.conduit.peer_problems import PeerProblemReport
 from forebay.conduit.specs import declared_qos
 from forebay.conduit.spilling.owners import SpoolOwner
 from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.declarations.resource_definer import Definition
     from forebay.conduit.core.session.events import PeerEvent
+    from forebay.conduit.core.session.problems import PeerProblem
     from forebay.conduit.core.settings import NodeSettings
     from forebay.conduit.durable.recovery import Recovered
     from forebay.conduit.settings import ClientSettings
@@ -86,6 +88,7 @@ class ServiceNode(Listener):
         """Session events."""
         self.counters = SampleCounters()
         self.losses = LossReport(clock)
+        self.peer_problems = PeerProblemReport(clock)
         self.retained = self.runtime.core.declarations.histories.retained
         """The samples of persistent resources."""
         self.retained.on_eviction = self._evicted
@@ -191,6 +194,10 @@ class ServiceNode(Listener):
         """Broadcast a session event to the watchers."""
         self.peers.broadcast(event)
         self._wake_spill_manager()
+
+    def peer_problem(self, problem: PeerProblem, total: int) -> None:
+        """Log a problem with a peer, and show it in the status if it needs an administrator."""
+        self.peer_problems.record(problem, total)
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
         """Forward refusals and conflicts to all clients."""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.conduit.clients.attachments import Quota
+from forebay.conduit.core.session.problems import ProblemKind
 from forebay.conduit.statuses import resources, suspended
 
 if TYPE_CHECKING:
@@ -71,6 +72,12 @@ def _sessions(node: ServiceNode) -> Iterator[Metric]:
     yield _counter("resumed_sessions", "Sessions that resumed after an outage.", core.sessions.resumed)
     yield _counter("address_changes", "Times that a session followed its peer to a new address.", core.sessions.moved)
     yield _counter("malformed_datagrams", "Datagrams that could not be decoded.", core.datagram_receiver.malformed)
+    problems = CounterMetricFamily(
+        f"{PREFIX}_peer_problems", "Refusals, ended sessions and other problems with peers.", labels=["reason"]
+    )
+    for kind in ProblemKind:
+        problems.add_metric([kind.value], core.sessions.problems.counts[kind])
+    yield problems
 
 
 def _network(node: ServiceNode) -> Iterator[Metric]:

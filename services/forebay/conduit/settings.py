@@ -24,6 +24,8 @@ class ClientSettings:
     """Maximum subscribers of all clients together."""
     queued_samples: int = 16_384
     """Maximum unread samples per subscriber."""
+    queued_bytes: int = 64 << 20
+    """Size of a subscriber's unread samples at which its queue is full."""
     spill_buffer_bytes: int = 16 << 20
     """Maximum bytes per publisher held in memory on their way to the Spill."""
     durable_subscriptions: int = 64

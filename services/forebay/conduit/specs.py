@@ -8,7 +8,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from forebay.api.v1alpha1.conduits import SequenceNumberWidth
-from forebay.conduit.core.authenticator import Authentication
+from forebay.conduit.core.authenticator import Authentication, max_senders
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.declarations.declared_qos import DeclaredQos
@@ -206,4 +206,4 @@ def _authentication(spec: ConduitNodeSpec, keys: Mapping[int, bytes]) -> Authent
     if spec.authentication is None:
         return None
     tolerance = spec.authentication.tolerance.total_seconds()
-    return Authentication(keys, spec.authentication.keys[0].id, time.time, tolerance)
+    return Authentication(keys, spec.authentication.keys[0].id, time.time, tolerance, max_senders(spec.limits.peers))

@@ -17,6 +17,7 @@ from forebay.conduit.core.declarations.events import DeclarationEvent
 from forebay.conduit.core.listener import Listener
 from forebay.conduit.core.node import Node
 from forebay.conduit.core.session.events import PeerEvent
+from forebay.conduit.core.session.problems import PeerProblem
 from forebay.conduit.core.session.settings import SessionSettings
 from forebay.conduit.core.settings import NodeSettings
 from forebay.conduit.core.subscribers import Delivery
@@ -47,6 +48,7 @@ class Recorder(Listener):
     def __init__(self) -> None:
         self.events: list[PeerEvent] = []
         self.spilled: defaultdict[int, list[bytes]] = defaultdict(list)
+        self.problems: list[PeerProblem] = []
         self.rooms: list[int] = []
         self.declarations: list[DeclarationEvent] = []
         self.losses: list[SampleLoss] = []
@@ -54,6 +56,9 @@ class Recorder(Listener):
 
     def peer_changed(self, event: PeerEvent) -> None:
         self.events.append(event)
+
+    def peer_problem(self, problem: PeerProblem, total: int) -> None:
+        self.problems.append(problem)
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
         self.declarations.append(event)

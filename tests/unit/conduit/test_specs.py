@@ -136,3 +136,9 @@ def test_what_clients_may_have():
 def test_what_holds_until_a_restart(given, changed):
     before, after = restart_only_fields(spec_of()), restart_only_fields(spec_of(**given))
     assert {name for name, value in after.items() if value != before[name]} == changed
+
+
+def test_authentication_tracks_enough_senders_for_all_peers():
+    keys = [{"id": 1, "keyFrom": {"secretRef": {"name": "keys", "key": "key"}}}]
+    settings = node_settings(spec_of(limits={"peers": 2000}, authentication={"keys": keys}), b"1", {1: bytes(16)})
+    assert settings.authentication.max_senders >= 2 * 2000

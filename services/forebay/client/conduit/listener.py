@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from forebay.conduit.core.conduits.receipts import DeliveryLoss
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.session.events import PeerEvent
+    from forebay.conduit.core.session.problems import PeerProblem
 
 log = LibraryLogger(__name__)
 
@@ -51,6 +52,13 @@ class NodeListener(Listener):
         if self._on_peer:
             self._on_peer(event)
         self.changes.wake()
+
+    def peer_problem(self, problem: PeerProblem, total: int) -> None:
+        """Log a problem with a peer."""
+        kind, address, peer_id, cause = problem
+        log.warning(
+            "problem with a peer", reason=kind.value, cause=cause, address=str(address), peer=peer_id.hex(), total=total
+        )
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
         """Report a declaration event."""

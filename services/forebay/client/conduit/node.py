@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING, Any, Self
 
 from forebay.client.conduit.declaration import Declaration
 from forebay.client.conduit.errors import NodeClosedError, ResourceRefusedError
+from forebay.client.conduit.gatherer import Gatherer
 from forebay.client.conduit.listener import NodeListener
 from forebay.client.conduit.publisher import Publisher
 from forebay.client.conduit.subscription import Subscription, run_callback
-from forebay.conduit.core.authenticator import Authentication
+from forebay.conduit.core.authenticator import Authentication, max_senders
 from forebay.conduit.core.conduits.publisher import Congestion
 from forebay.conduit.core.conduits.receipts import DeliveryLoss
 from forebay.conduit.core.declarations.declared_qos import DeclaredQos
@@ -51,7 +52,8 @@ class Node:
     Args:
         settings: Addresses, peers and limits.
         on_peer: Called when a peer connects, disconnects or reconnects. It runs on the event loop and must not block.
-        on_declaration: Called when a declaration changes. It runs on the event loop and must not block.
+        on_declaration: Called when a declaration changes. It runs on the event loop and must not block. With
+            it, peers send all their declarations, rather than those that concern this node.
         on_loss: Called when reliable samples are given up. It runs on the event loop and must not block.
 
     Raises:
@@ -75,7 +77,11 @@ class Node:
         self._reported = 0
         """Lost samples for which `drained` has raised an error."""
         self._discovery: Discovery
-        self._runtime = NodeRuntime(core_settings(settings, self.peer_id), settings.transport, self._listener)
+        core = core_settings(settings, self.peer_id, all_declarations=on_declaration is not None)
+        self._runtime = NodeRuntime(core, settings.transport, self._listener)
+        self.gatherer = Gatherer(self._runtime)
+        """Internal: used by `Publisher`."""
+        self._runtime.engine.prepare = self.gatherer.flush
         self._subscriptions: set[Subscription] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False
@@ -94,6 +100,7 @@ class Node:
 
         Await `drained` first to avoid losing samples.
         """
+        self.gatherer.flush()
         self._open = False
         self._discovery.finished = True
         self._listener.changes.wake()
@@ -121,6 +128,7 @@ class Node:
     @property
     def participant(self) -> Participant:
         """The lower-level API, for queries and pulls. Call `advance` after using it."""
+        self.gatherer.flush()
         return self._runtime.participant
 
     @property
@@ -343,7 +351,7 @@ class Node:
         """
         self._check_open()
         admits = partial(self._admits, tuple(guard)) if guard else None
-        subscription = Subscription(self.settings.queue_samples, self._forget, admits)
+        subscription = Subscription(self.settings.queue_samples, self._forget, admits, self.settings.queue_bytes)
         now = time.monotonic()
         subscription.number = self._runtime.participant.declare_subscriber(
             resource, subscription.take, now, history=history
@@ -373,6 +381,11 @@ class Node:
         """Write samples for a publisher. Internal: use `Publisher.write`."""
         self._check_open()
         return self._runtime.write(number, samples)
+
+    def gather(self, number: int, *, in_burst: bool) -> None:
+        """Gather a publisher's next writes if they follow closely. Internal: used by `Publisher`."""
+        if self._open and self._discovery.finished:
+            self.gatherer.written(number, in_burst=in_burst)
 
     async def written(self, write: Write) -> None:
         """Wait until no sample of a write is pending. Internal: used by `Publisher`."""
@@ -420,12 +433,14 @@ class Node:
 
     def _unspill_all(self) -> None:
         if self._open:
+            self.gatherer.flush()
             for publisher in [each for each in self._publishers.values() if each.aside]:
                 self._listener.room(publisher.number)
             self.advance()
 
     def _admits(self, guard: Sequence[tuple[Publisher, int]]) -> bool:
         writes = [(each.number, size) for each, size in guard if self._publishers.get(each.number) is each]
+        self.gatherer.flush()
         return self._runtime.core.admits(tuple(writes))
 
     def _declared(self, forget: Callable[[int, float], None], number: int) -> Declaration:
@@ -433,6 +448,7 @@ class Node:
 
         def withdraw() -> None:
             if self._open:
+                self.gatherer.flush()
                 forget(number, time.monotonic())
                 self.advance()
 
@@ -442,12 +458,14 @@ class Node:
     def _forget(self, subscription: Subscription) -> None:
         self._subscriptions.discard(subscription)
         if self._open:
-            self._runtime.participant.forget_subscriber(subscription.number, time.monotonic())
+            self.participant.forget_subscriber(subscription.number, time.monotonic())
             self.advance()
 
     def _check_open(self) -> None:
+        """Raise `NodeClosedError`, or make the core ready for a call."""
         if not self._open:
             raise NodeClosedError("the node is not open: use it within `async with`")
+        self.gatherer.flush()
 
     def _spawn(self, work: Coroutine[Any, Any, None], name: str) -> None:
         task = asyncio.get_running_loop().create_task(work, name=name)
@@ -455,7 +473,7 @@ class Node:
         task.add_done_callback(self._tasks.discard)
 
 
-def core_settings(settings: ConduitNodeSettings, peer_id: bytes) -> NodeSettings:
+def core_settings(settings: ConduitNodeSettings, peer_id: bytes, *, all_declarations: bool = False) -> NodeSettings:
     """Convert the public settings to the settings of the protocol core."""
     offered = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS
     if settings.largest_sample:
@@ -469,13 +487,14 @@ def core_settings(settings: ConduitNodeSettings, peer_id: bytes) -> NodeSettings
         scout_interval=settings.scout_interval,
         max_peers=settings.max_peers,
         extras=Extras(offered, bits, settings.largest_sample),
+        all_declarations=all_declarations,
     )
-    keys = dict(settings.keys)
+    keys, senders = dict(settings.keys), max_senders(settings.max_peers)
     return NodeSettings(
         session,
         settings.conduits,
         settings.unicast,
-        authentication=Authentication(keys, next(iter(keys)), time.time) if keys else None,
+        authentication=Authentication(keys, next(iter(keys)), time.time, max_senders=senders) if keys else None,
         reassembly_bytes=max(REASSEMBLY_BYTES, settings.largest_sample),
         group=settings.transport.group_address,
     )

@@ -13,6 +13,7 @@ from forebay.client.conduit.errors import ExpiredError, SpillFullError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from forebay.client.conduit.gatherer import Gatherer
     from forebay.conduit.core.conduits.publisher import Congestion, Write
 
 WRITES_PER_YIELD = 64
@@ -23,6 +24,8 @@ UNSPILL_BATCH = 256
 
 class Writer(Protocol):
     """The node, as its publishers use it."""
+
+    gatherer: Gatherer
 
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
         """Write samples and send the completed datagrams."""
@@ -41,6 +44,9 @@ class Writer(Protocol):
 
     def is_matched(self, number: int) -> bool:
         """Return whether a publisher has a subscriber."""
+
+    def gather(self, number: int, *, in_burst: bool) -> None:
+        """Gather a publisher's next writes if they follow closely."""
 
     def forget_publisher(self, number: int) -> None:
         """Remove a publisher."""
@@ -61,6 +67,7 @@ class Publisher:
         self.lost_samples = 0
         """Number of reliable samples that a subscribing peer had not acknowledged when its session ended."""
         self._writer = writer
+        self._gatherer = writer.gatherer
         self._congestion = congestion
         self._deadline = deadline
         self._limit = spill_bytes
@@ -97,6 +104,9 @@ class Publisher:
             UnknownPublisherError: The publisher is closed or its resource was refused.
             NodeClosedError: The node is not open.
         """
+        if self._gatherer.add(self.number, samples):
+            return len(samples)
+        in_burst = self._gatherer.is_gathering(self.number)
         await self._writer.discovered(self._congestion, self._deadline)
         if self._spilled_bytes >= self._limit:
             raise SpillFullError(self._spilled_bytes, self._limit)
@@ -104,7 +114,7 @@ class Publisher:
         self._writes += 1
         if write.pending:
             await self._writer.written(write)
-        elif write.dropped or write.spilled or self._writes % WRITES_PER_YIELD == 0:
+        elif in_burst or write.dropped or write.spilled or self._writes % WRITES_PER_YIELD == 0:
             await asyncio.sleep(0)
         self.unmatched += write.unmatched
         if write.expired:
@@ -112,6 +122,7 @@ class Publisher:
         if write.error:
             raise write.error
         self.dropped += write.dropped
+        self._writer.gather(self.number, in_burst=in_burst)
         return write.written + write.spilled
 
     def close(self) -> None:

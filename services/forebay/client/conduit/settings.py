@@ -68,6 +68,8 @@ class ConduitNodeSettings:
     """Time after a lease has expired for which a session with a Forebay peer can resume without loss; 0 disables it."""
     discovery_timeout: float = 5.0
     """Maximum time after opening for which writes wait until the node knows the subscriptions of `peers` or `group`."""
+    queue_bytes: int = 64 << 20
+    """Size in bytes of the unread samples of a subscription at which senders get backpressure."""
 
     if TYPE_CHECKING:
         spill_octets: int = field(default=0, kw_only=True)
@@ -90,7 +92,7 @@ class ConduitNodeSettings:
         for name in ("largest_sample", "resume_period", "discovery_timeout"):
             if getattr(self, name) < 0:
                 raise SettingError(f"{name} is {getattr(self, name)}: must not be negative")
-        for name in ("resolve_interval", "queue_samples", "spill_bytes", "socket_bytes"):
+        for name in ("resolve_interval", "queue_samples", "queue_bytes", "spill_bytes", "socket_bytes"):
             if getattr(self, name) <= 0:
                 raise SettingError(f"{name} is {getattr(self, name)}: must be greater than 0")
 

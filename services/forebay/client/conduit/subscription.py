@@ -6,6 +6,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from inspect import isawaitable, iscoroutinefunction
+from math import inf
 from typing import TYPE_CHECKING, Self
 
 from forebay.conduit.transport.notifier import Notifier
@@ -31,9 +32,13 @@ class Subscription:
     """
 
     def __init__(
-        self, limit: int, forget: Callable[[Subscription], None], admits: Callable[[], bool] | None = None
+        self,
+        limit: int,
+        forget: Callable[[Subscription], None],
+        admits: Callable[[], bool] | None = None,
+        max_bytes: float = inf,
     ) -> None:
-        """`limit` is the queue size in samples; `forget` is called on close; `admits` checks the guard."""
+        """`limit` and `max_bytes` bound the queue; `forget` is called on close; `admits` checks the guard."""
         self.number = 0
         """The subscriber's number in the node."""
         self._limit = limit
@@ -41,6 +46,7 @@ class Subscription:
         self._admits = admits
         self._waiting: deque[Delivery] = deque()
         self._samples = 0
+        self._free_bytes = max_bytes
         self._notifier = Notifier()
         self._closed = False
 
@@ -52,12 +58,13 @@ class Subscription:
     def take(self, delivery: Delivery) -> int:
         """Queue a delivery and return how many samples fit. Internal: called by the node."""
         payloads = delivery.payloads
-        space = self._limit - self._samples
+        space = self._limit - self._samples if self._free_bytes > 0 else 0
         if len(payloads) > space:
             payloads = payloads[:space]
             delivery = delivery._replace(payloads=payloads)
         if payloads:
             self._samples += len(payloads)
+            self._free_bytes -= sum(map(len, payloads))
             self._waiting.append(delivery)
             self._notifier.wake()
         return len(payloads)
@@ -87,6 +94,7 @@ class Subscription:
             self._waiting.appendleft(delivery._replace(payloads=delivery.payloads[1:]))
             delivery = delivery._replace(payloads=delivery.payloads[:1])
         self._samples -= len(delivery.payloads)
+        self._free_bytes += sum(map(len, delivery.payloads))
         return delivery
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from enum import Enum
+from math import inf
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -26,8 +27,8 @@ class Slow(Enum):
 class SubscriberQueue:
     """Deliveries in arrival order."""
 
-    def __init__(self, limit: int, slow: Slow) -> None:
-        """`limit` is the capacity in samples."""
+    def __init__(self, limit: int, slow: Slow, max_bytes: float = inf) -> None:
+        """`limit` is the capacity in samples. The queue is also full once it holds `max_bytes`."""
         self.wake: Callable[[], None] = _noop
         """Called when there is something to read."""
         self.overrun = False
@@ -37,6 +38,7 @@ class SubscriberQueue:
         self.samples = 0
         """Number of queued samples."""
         self._limit = limit
+        self._free_bytes = max_bytes
         self._slow = slow
         self._waiting: deque[Delivery] = deque()
 
@@ -45,6 +47,11 @@ class SubscriberQueue:
         if self.overrun:
             return len(delivery.payloads)
         over = self.samples + len(delivery.payloads) - self._limit
+        while self._free_bytes <= 0 and self._slow is Slow.DROP:
+            self._drop(1)
+            over -= 1
+        if self._free_bytes <= 0:
+            over = len(delivery.payloads)
         if over > 0:
             return self._handle_overflow(delivery, over)
         return self._add(delivery)
@@ -63,7 +70,9 @@ class SubscriberQueue:
             taken.append(delivery)
             self.samples -= part
             samples -= part
-            nbytes -= sum(map(len, delivery.payloads)) + len(delivery.uri)
+            size = sum(map(len, delivery.payloads))
+            self._free_bytes += size
+            nbytes -= size + len(delivery.uri)
         return taken
 
     @property
@@ -79,6 +88,7 @@ class SubscriberQueue:
     def _add(self, delivery: Delivery) -> int:
         if delivery.payloads:
             self.samples += len(delivery.payloads)
+            self._free_bytes -= sum(map(len, delivery.payloads))
             self._waiting.append(delivery)
             self.wake()
         return len(delivery.payloads)
@@ -104,6 +114,7 @@ class SubscriberQueue:
         self.samples -= count
         while count:
             oldest = self._waiting.popleft()
+            self._free_bytes += sum(map(len, oldest.payloads[:count]))
             if len(oldest.payloads) > count:
                 self._waiting.appendleft(oldest._replace(payloads=oldest.payloads[count:]))
                 return

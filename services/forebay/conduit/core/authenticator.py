@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 MICROSECONDS = 1_000_000
 MAX_KEYS = 16
+MIN_SENDERS = 1024
+SENDERS_PER_PEER = 4
 
 
 @dataclass(frozen=True)
@@ -42,7 +44,7 @@ class Authentication:
     """Returns seconds since the epoch, like `time.time`. Timestamps protect against replay."""
     tolerance: float = 30.0
     """Maximum clock skew plus network delay, in seconds."""
-    max_senders: int = 1024
+    max_senders: int = MIN_SENDERS
     """Maximum senders tracked for replay detection. Each restart within the tolerance counts as another."""
 
     def __post_init__(self) -> None:
@@ -51,6 +53,11 @@ class Authentication:
             raise SettingError(f"tolerance is {self.tolerance}: must be greater than 0 and at most 3600 seconds")
         if not 1 <= self.max_senders <= 1 << 20:
             raise SettingError(f"max_senders is {self.max_senders}: must be between 1 and {1 << 20}")
+
+
+def max_senders(max_peers: int) -> int:
+    """Return a value for `Authentication.max_senders` with which every peer can connect and restart."""
+    return min(max(MIN_SENDERS, SENDERS_PER_PEER * max_peers), 1 << 20)
 
 
 def check_keys(keys: Mapping[int, bytes], key_id: int) -> None:

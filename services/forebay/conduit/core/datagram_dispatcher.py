@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.conduit.core.session.peer import Peer, PeerState
 from forebay.conduit.core.session.session_manager import AddressedMessage, Audience
 from forebay.conduit.core.wire.encoder import conduit_marker, encode
 
@@ -13,7 +12,7 @@ if TYPE_CHECKING:
 
     from forebay.conduit.core.authenticator import Authenticator
     from forebay.conduit.core.conduits.transmit import OutgoingDatagram
-    from forebay.conduit.core.session.peer import PeerTable
+    from forebay.conduit.core.session.peer import Peer, PeerTable
     from forebay.conduit.core.wire.messages import Acknowledgement
 
 
@@ -36,15 +35,15 @@ class DatagramDispatcher:
     def addressed(self, addressed: Iterable[AddressedMessage], now: float) -> list[AddressedDatagram]:
         """Encode session messages, one per datagram."""
         found: list[AddressedDatagram] = []
+        last, datagram = None, b""
         for message, to, receiver in addressed:
-            out = bytearray()
-            encode(out, message)
-            if to is Audience.PEERS:
-                found += self._to_all(bytes(out), now)
-            elif to is not Audience.GROUP:
-                found.append(self._to(self._peers.by_address(to), to, receiver, bytes(out), now))
+            if message is not last:
+                encode(out := bytearray(), message)
+                last, datagram = message, bytes(out)
+            if to is not Audience.GROUP:
+                found.append(self._to(self._peers.by_address(to), to, receiver, datagram, now))
             elif self._group is not None:
-                found.append(self._to_group(bytes(out), now))
+                found.append(self._to_group(datagram, now))
         return found
 
     def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
@@ -80,8 +79,3 @@ class DatagramDispatcher:
         return AddressedDatagram(
             self._group, datagram if self._authenticator is None else self._authenticator.sign(datagram, b"")
         )
-
-    def _to_all(self, datagram: bytes, now: float) -> list[AddressedDatagram]:
-        others = [peer for peer in self._peers if peer.state is PeerState.ESTABLISHED and not peer.in_group]
-        found = [self._to(peer, peer.address, peer.peer_id, datagram, now) for peer in others]
-        return found if self._group is None else [self._to_group(datagram, now), *found]

@@ -6,8 +6,9 @@ from math import inf
 from typing import TYPE_CHECKING, cast
 
 from forebay.conduit.core.session.peer import Peer, PeerState
+from forebay.conduit.core.session.problems import ProblemKind
 from forebay.conduit.core.session.session_manager import AddressedMessage
-from forebay.conduit.core.wire.authentication import WRONG_HASH, Rejection
+from forebay.conduit.core.wire.authentication import OWN, REPLAYED, WRONG_HASH, Rejection
 from forebay.conduit.core.wire.decoder import decode
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS
 from forebay.conduit.core.wire.messages import (
@@ -79,6 +80,10 @@ class DatagramReceiver:
                 return self._refuse(verified, source, now)
             datagram = verified
         peer = self._sessions.peers.by_address(source)
+        if peer and datagram == peer.keepalive and peer.connected:
+            # All that an idle fleet sends.
+            peer.hear(now)
+            return []
         # An unknown address may be a peer with long sequence numbers that has moved.
         bits = (peer.number_bits or self._number_bits) if peer and peer.peer_id else LONG_NUMBER_BITS
         messages, malformed = decode(datagram, bits, peer.long_conduit if peer else -1)
@@ -101,6 +106,9 @@ class DatagramReceiver:
 
     def _refuse(self, refused: Rejection, source: Hashable, now: float) -> list[AddressedDatagram]:
         """Scout the sender of a datagram with a bad MAC: it may not know that this node restarted with a new ID."""
+        if refused is not OWN and refused is not REPLAYED:
+            cause = f"a datagram was refused: {refused.reason}"
+            self._sessions.problems.record(ProblemKind.AUTHENTICATION, source, b"", cause)
         if refused is not WRONG_HASH or now - self._scouted_at < RESCOUT_INTERVAL:
             return []
         if self._sessions.peers.by_address(source) is not None:

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from forebay.conduit.core.conduits.receipts import DeliveryLoss
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.session.events import PeerEvent
+    from forebay.conduit.core.session.problems import PeerProblem
 
 
 class Listener:
@@ -18,6 +19,9 @@ class Listener:
 
     def peer_changed(self, event: PeerEvent) -> None:
         """Handle a peer connecting, disconnecting or reconnecting."""
+
+    def peer_problem(self, problem: PeerProblem, total: int) -> None:
+        """Handle a problem with a peer, of whose kind there have been `total`. Calls are rate-limited."""
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
         """Handle a declaration being made, withdrawn, refused or found to conflict."""

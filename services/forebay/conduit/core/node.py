@@ -29,12 +29,13 @@ if TYPE_CHECKING:
     from forebay.conduit.core.conduits.ack_holds import Hold
     from forebay.conduit.core.conduits.item_encoder import Unnumbered
     from forebay.conduit.core.conduits.publisher import Publisher, PublisherSettings, Write
-    from forebay.conduit.core.conduits.publisher_route import Receipt
+    from forebay.conduit.core.conduits.publisher_route import Receipt, Room
     from forebay.conduit.core.conduits.writer import ConduitWriter
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.listener import Listener
     from forebay.conduit.core.session.events import PeerEvent
     from forebay.conduit.core.session.peer import Peer
+    from forebay.conduit.core.session.problems import ProblemKind
     from forebay.conduit.core.settings import NodeSettings
     from forebay.conduit.core.subscribers import Guard, Handler
     from forebay.conduit.core.wire.extras import Extras
@@ -59,8 +60,8 @@ class Node:
         keys = settings.authentication
         self.authenticator = Authenticator(keys, settings.session.peer_id, random) if keys else None
         self.sessions = SessionManager(settings.offering, settings.number_bits, random, len(settings.multicast))
-        self.transmission = TransmitManager(settings, random)
-        self.reception = ReceiveManager(settings, self.declarations, self.admits)
+        self.transmission = TransmitManager(settings, random, self.report)
+        self.reception = ReceiveManager(settings, self.declarations, self.admits, self.report)
         self._listener = listener
         self._housekeeper = SessionHousekeeper(self.sessions, self)
         self._dispatch = DatagramDispatcher(self.sessions.peers, settings.group, self.authenticator)
@@ -90,7 +91,8 @@ class Node:
         """Time at which `housekeep` next has work."""
         if self._woken:
             return -inf
-        return min(self._sessions_due, self._declarations_due, self.transmission.due(), self.reception.due())
+        due = min(self._sessions_due, self._declarations_due, self.sessions.problems.due())
+        return min(due, self.transmission.due(), self.reception.due())
 
     @property
     def settled(self) -> bool:
@@ -115,7 +117,7 @@ class Node:
             peer.expire("the suspended session held up other subscribers", CloseReason.OK)
             self.wake()
         woken, self._woken = self._woken, False
-        if woken or now >= self._sessions_due:
+        if woken or now >= self._sessions_due or self.sessions.peers.changed:
             self._outbox += self._dispatch.addressed(self._housekeeper.run(now), now)
             self._sessions_due = self._housekeeper.due()
         while self.transmission.losses:
@@ -130,6 +132,8 @@ class Node:
             self._listener.sample_lost(self.reception.reassembly.losses.popleft())
         while self._offloaded:
             self._outbox.append(self._offloaded.popleft())
+        for problem in self.sessions.problems.take(now):
+            self._listener.peer_problem(problem, self.sessions.problems.counts[problem.kind])
         self._publisher_manager.notify_room()
         return self.wake_at
 
@@ -182,6 +186,10 @@ class Node:
     def check_size(self, publisher: int, samples: Sequence[bytes]) -> None:
         """Raise `SampleTooLargeError` if writing the samples would."""
         self._publisher_manager.check_size(self.publisher(publisher), samples)
+
+    def room(self, publisher: int, now: float) -> Room:
+        """Return how much a publisher can write without waiting, if nothing else happens to the node before that."""
+        return self._publisher_manager.room(publisher, now)
 
     def receipt(self, publisher: int) -> Receipt:
         """Return a receipt for everything that a publisher has written so far. Raises `UnknownPublisherError`."""
@@ -308,6 +316,10 @@ class Node:
     def emit(self, event: DeclarationEvent) -> None:
         """Report a declaration event to the listener."""
         self._listener.declaration_changed(event)
+
+    def report(self, peer: Peer, kind: ProblemKind, cause: str) -> None:
+        """Record a problem with a peer."""
+        self.sessions.problems.record(kind, peer.address, peer.peer_id, cause)
 
     def wake(self) -> None:
         """Make housekeeping due immediately."""

@@ -64,7 +64,7 @@ class Participant:
         If `rid` is None, the node chooses the ID. `unicast` allows at most one subscriber. Raises `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
-        return self._define(rid, ResourceSpec(uri, qos, unicast), now)
+        return self._define(rid, ResourceSpec(uri, qos, unicast), now, shared=True)
 
     def forget_resource(self, number: int, now: float) -> None:
         """Withdraw a resource. Raises `UnknownDeclarationError`."""
@@ -285,9 +285,9 @@ class Participant:
         check_uri(resource, self.node.settings.max_uri)
         return self._define(None, self._declarations.own.spec(resource), now)
 
-    def _define(self, rid: int | None, spec: ResourceSpec, now: float) -> Definition:
+    def _define(self, rid: int | None, spec: ResourceSpec, now: float, *, shared: bool = False) -> Definition:
         with self._declarations.lock:
-            definition = self._declarations.own.define(rid, spec, now)
+            definition = self._declarations.own.define(rid, spec, now, shared=shared)
         self._declarations.actions.run(now)
         return definition
 

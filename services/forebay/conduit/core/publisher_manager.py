@@ -8,10 +8,11 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.core.conduits.fan_out import FanOut
-from forebay.conduit.core.conduits.item_encoder import MESSAGE_ENCODER
+from forebay.conduit.core.conduits.item_encoder import MESSAGE_ENCODER, SampleEncoder
 from forebay.conduit.core.conduits.publisher import Congestion, Publisher, Write
-from forebay.conduit.core.conduits.publisher_route import MAX_HELD, HeldWrite, PublisherRoute, Receipt
+from forebay.conduit.core.conduits.publisher_route import MAX_HELD, HeldWrite, PublisherRoute, Receipt, Room
 from forebay.conduit.core.conduits.receipts import Origin
+from forebay.conduit.core.conduits.settings import HEADER_BYTES
 from forebay.conduit.core.errors import ConduitError, UnknownPublisherError, WindowFullError
 from forebay.conduit.core.loopback import Loopback
 from forebay.conduit.core.slots import Slots
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 POLL_INTERVAL = 0.002
 """Seconds between checks whether held writes can proceed."""
 SKIPPED = "the peer was unreachable before it had confirmed the resource or its history"
+REFUSED = "the peer has refused the definition of the resource"
 
 
 class PublisherManager:
@@ -113,6 +115,24 @@ class PublisherManager:
         if self._routes[publisher].held or not self._can_write(publisher, now):
             return self._hold(publisher, samples, now)
         return self._write(publisher, samples, now)
+
+    def room(self, number: int, now: float) -> Room:
+        """See `Node.room`."""
+        publisher = self._publishers.get(number)
+        if publisher is None or publisher.spilling or self._routes[publisher].held:
+            return Room()
+        fan_out = self._fan_out(publisher) if self._can_write(publisher, now) else None
+        # Without a latency budget, each write is sent at once.
+        if not fan_out or any(each.blocked or each.conduit.settings.latency_budget <= 0 for each in fan_out.writers):
+            return Room()
+        if not self.loopback.has_room(publisher):
+            return Room()
+        conduits = [each.conduit for each in fan_out.writers]
+        return Room(
+            min(each.window.free_samples for each in conduits),
+            min(each.window.free_bytes for each in conduits),
+            min(each.fragmenter.limit for each in conduits) - HEADER_BYTES,
+        )
 
     def write_uri(self, uri: str, samples: Sequence[bytes], now: float, conduit: int, *, reliable: bool) -> Write:
         """See `Node.write_uri`."""
@@ -210,11 +230,16 @@ class PublisherManager:
         if targets.catching_up:
             return False
         conduit = self._declarations.route(publisher.settings)
-        key = conduit, targets.peers, self._transmission.generation
+        key = conduit, targets.peers, targets.aliases, self._transmission.generation
         if conduit is None or key == route.key:
             return True
         writers = self._transmission.reaching(conduit, targets.peers)
-        if route.switch(FanOut(conduit, writers, Origin(publisher, targets.uri, targets.peers)), key):
+        aliases = {
+            writer: SampleEncoder(rid, reliable=publisher.settings.reliable)
+            for index, rid in targets.aliases
+            for writer in self._transmission.reaching(conduit, [index])
+        }
+        if route.switch(FanOut(conduit, writers, Origin(publisher, targets.uri, targets.peers), aliases), key):
             return True
         if route.fan_out:
             # The samples whose acknowledgement is awaited may only just have been flushed.
@@ -276,7 +301,9 @@ class PublisherManager:
         targets = self._declarations.own.targets(rid)
         for peer in targets.skipped:
             if samples and settings.reliable and (settings.conduit >= 0 or settings.conduit == -peer.index - 1):
-                self._transmission.record_loss(publisher, targets.uri, peer, len(samples), SKIPPED)
+                remote = self._declarations.remotes.get(peer.index)
+                reason = REFUSED if remote and rid in remote.refused else SKIPPED
+                self._transmission.record_loss(publisher, targets.uri, peer, len(samples), reason)
                 self._wake()
         if targets.own:
             look_up = partial(self._declarations.own.targets, rid)

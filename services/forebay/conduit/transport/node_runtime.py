@@ -112,8 +112,7 @@ class NodeRuntime:
             await asyncio.sleep(interval)
 
     async def _resolve_once(self, resolver: Resolver, interval: float) -> None:
-        self.core.seek(await resolver.resolve(interval))
-        self.advance()
+        self.engine.seek(await resolver.resolve(interval))
 
 
 def _settle(waiting: asyncio.Future[None], _write: Write) -> None:

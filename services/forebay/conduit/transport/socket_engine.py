@@ -9,13 +9,14 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.core.conduits.barrier import Barrier
+from forebay.conduit.core.session.problems import ProblemKind
 from forebay.conduit.core.wire.locators import Locator
 from forebay.conduit.transport.notifier import Notifier
 from forebay.conduit.transport.tcp import TcpStreams
 from forebay.conduit.transport.udp import UdpSocket, open_group, open_unicast
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable
+    from collections.abc import Callable, Hashable, Iterable, Sequence
 
     from forebay.conduit.core.datagram_dispatcher import AddressedDatagram
     from forebay.conduit.core.node import Node as Core
@@ -27,6 +28,8 @@ class SocketEngine:
 
     def __init__(self, settings: TransportSettings, core: Core) -> None:
         self.core = core
+        self.prepare: Callable[[], None] = lambda: None
+        """Called before a datagram, a timer or a closed connection changes the core."""
         self._settings = settings
         self._udp: UdpSocket | None = None
         self._sockets: list[UdpSocket] = []
@@ -82,13 +85,22 @@ class SocketEngine:
     def advance(self) -> None:
         """Send the core's outgoing datagrams and reschedule the timer. Call this after any call into the core."""
         self._send(self.core.outgoing())
-        due = self.core.wake_at
+        self._set_timer(self.core.wake_at)
+
+    def _set_timer(self, due: float) -> None:
         if due < self._due:
             if self._timer:
                 self._timer.cancel()
             self._due = due
             delay = max(0.0, due - time.monotonic())
             self._timer = asyncio.get_running_loop().call_later(delay, self._housekeep)
+
+    def seek(self, addresses: Sequence[Hashable]) -> None:
+        """Replace the addresses that are scouted by unicast."""
+        if self._udp and self._udp.reply_addresses:
+            self._udp.reply_addresses.dialed = frozenset(addresses)
+        self.core.seek(addresses)
+        self.advance()
 
     async def drained(self) -> None:
         """Wait until the reliable samples written so far are acknowledged or lost, or until the engine closes."""
@@ -103,18 +115,37 @@ class SocketEngine:
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
         """Pass datagrams to the core and send its replies."""
+        self.prepare()
         core, now = self.core, time.monotonic()
         for datagram, source in datagrams:
             answers = core.receive(datagram, source, now)
             if answers:
                 self._send(answers)
-        if core.wake_at <= now:
-            core.housekeep(now)
         self._acknowledged.wake()
+        due = core.wake_at
+        try:
+            if due <= now:
+                due = core.housekeep(now)
+        finally:
+            self._send(core.outgoing())
+            self._set_timer(due)
+
+    def has_session(self, address: Locator) -> bool:
+        """Return whether a TCP connection carries a session that is not suspended."""
+        peer = self.core.sessions.at(address)
+        return peer is not None and peer.connected
+
+    def stream_refused(self, address: Locator) -> None:
+        """Report a TCP connection beyond the limit."""
+        cause = (
+            f"refused because {self._settings.max_streams} TCP connections are open: raise limits.peers or max_peers"
+        )
+        self.core.sessions.problems.record(ProblemKind.PEER_LIMIT, address, b"", cause)
         self.advance()
 
     def stream_ended(self, address: Locator, reason: str) -> None:
         """Suspend or end the session of a TCP connection."""
+        self.prepare()
         self.core.connection_lost(address, f"TCP connection closed: {reason}")
         self.advance()
 
@@ -130,6 +161,7 @@ class SocketEngine:
     def _housekeep(self) -> None:
         self._timer, self._due = None, inf
         try:
+            self.prepare()
             self.core.housekeep(time.monotonic())
         finally:
             # An exception in an application handler must not stop the node.

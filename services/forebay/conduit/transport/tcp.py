@@ -19,6 +19,8 @@ MAX_WRITE_BUFFER = 1 << 20
 """Bytes buffered per connection. Further datagrams are dropped and recovered like UDP loss."""
 CONNECT_TIMEOUT = 10.0
 """Seconds."""
+OPENING_SECONDS = 10.0
+"""Time after which a connection without a session has to make way for a new one at the limit."""
 CLOSE_TIMEOUT = 2.0
 """Seconds that closing waits for buffered data to be sent. A peer that does not read is then disconnected."""
 
@@ -31,6 +33,12 @@ class StreamOwner(Protocol):
 
     def stream_ended(self, address: Locator, reason: str) -> None:
         """Handle a closed connection."""
+
+    def stream_refused(self, address: Locator) -> None:
+        """Handle a connection that was aborted because the limit is reached."""
+
+    def has_session(self, address: Locator) -> bool:
+        """Return whether a connection is in use."""
 
 
 class _Stream(asyncio.Protocol):
@@ -72,6 +80,7 @@ class TcpStreams:
         self._server: asyncio.Server | None = None
         self._closed = False
         self._open: dict[Locator, asyncio.Transport] = {}
+        self._opened_at: dict[Locator, float] = {}
         self._opening: dict[Locator, asyncio.Task[None]] = {}
 
     @property
@@ -90,16 +99,29 @@ class TcpStreams:
 
     def add(self, address: Locator, transport: asyncio.Transport) -> None:
         """Register a new connection, or abort it if the limit is reached."""
-        if self._closed or len(self._open) >= self._capacity or address in self._open:
+        if self._closed or address in self._open:
             transport.abort()
+        elif len(self._open) >= self._capacity and not self._close_unused():
+            transport.abort()
+            self.owner.stream_refused(address)
         else:
-            self._open[address] = transport
+            self._open[address], self._opened_at[address] = transport, time.monotonic()
+
+    def _close_unused(self) -> bool:
+        """Close a connection that is silent or whose peer has vanished, and return whether there was one."""
+        before = time.monotonic() - OPENING_SECONDS
+        for address, opened_at in self._opened_at.items():
+            if opened_at <= before and not self.owner.has_session(address):
+                del self._opened_at[address]
+                self._open.pop(address).abort()
+                return True
+        return False
 
     def remove(self, address: Locator, transport: asyncio.Transport) -> bool:
         """Unregister a closed connection and return whether it was registered."""
         found = self._open.get(address) is transport
         if found:
-            del self._open[address]
+            del self._open[address], self._opened_at[address]
         return found
 
     def send(self, datagram: bytes, address: Locator) -> None:

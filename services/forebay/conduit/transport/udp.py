@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import errno
 import socket
+import time
 from typing import TYPE_CHECKING, Any
+
+from forebay.conduit.transport.reply_addresses import ANCILLARY_BYTES, ReplyAddresses, request_destinations
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -22,6 +26,8 @@ class UdpSocket:
         self._socket = sock
         self.lost = 0
         """Datagrams that could not be sent."""
+        self.reply_addresses = ReplyAddresses() if request_destinations(sock) else None
+        """None if the socket has only one address."""
 
     def fileno(self) -> int:
         """Return the file descriptor."""
@@ -35,10 +41,14 @@ class UdpSocket:
     def read(self) -> list[tuple[bytes, Hashable]]:
         """Return up to `READ_BATCH` available datagrams, each with its source address."""
         found: list[tuple[bytes, Hashable]] = []
-        receive = self._socket.recvfrom
+        sock, addresses, now = self._socket, self.reply_addresses, time.monotonic()
         try:
-            while len(found) < READ_BATCH:
-                found.append(receive(MAX_DATAGRAM))
+            while addresses is None and len(found) < READ_BATCH:
+                found.append(sock.recvfrom(MAX_DATAGRAM))
+            while addresses is not None and len(found) < READ_BATCH:
+                datagram, ancillary, _, source = sock.recvmsg(MAX_DATAGRAM, ANCILLARY_BYTES)
+                addresses.record(source, ancillary, now)
+                found.append((datagram, source))
         except OSError:
             # No more data, or an ICMP error for an earlier send.
             pass
@@ -46,10 +56,17 @@ class UdpSocket:
 
     def send(self, datagram: bytes, address: Any) -> None:
         """Send a datagram, or count it as lost."""
+        addresses = self.reply_addresses
+        ancillary = addresses.get(address) if addresses else None
         try:
-            self._socket.sendto(datagram, address)
-        except OSError:
+            if ancillary:
+                self._socket.sendmsg((datagram,), ancillary, 0, address)
+            else:
+                self._socket.sendto(datagram, address)
+        except OSError as error:
             self.lost += 1
+            if addresses and error.errno in {errno.EINVAL, errno.ENETUNREACH, errno.EADDRNOTAVAIL}:
+                addresses.forget(address)
 
     def close(self) -> None:
         """Close the socket."""

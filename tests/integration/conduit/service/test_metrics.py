@@ -79,3 +79,15 @@ async def test_datagrams_that_are_not_let_in_are_counted_by_reason(make_node, ou
 
 async def several(look):
     return len(await look()) >= 2
+
+
+async def test_a_peer_beyond_the_limit_is_counted_and_degrades_the_node(make_node, outside):
+    press = make_node(limits={"peers": 1})
+    await press.start()
+    await outside(press.place)
+    await peers(press, 1)
+    await outside(press.place)
+    await eventually(lambda: metric(press, "peer_problems", "peer_limit"))
+    await eventually(press.service.degradations)
+    (degradation,) = press.service.degradations()
+    assert (degradation.reason, "limits.peers" in degradation.message) == ("PeersRefused", True)

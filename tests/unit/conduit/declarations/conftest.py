@@ -18,6 +18,7 @@ class Told:
     def __init__(self):
         self.told = []
         self.events = []
+        self.reports = []
         self.room = True
         self.acked = True
         self.agreed = ALL_AGREED
@@ -48,6 +49,9 @@ class Told:
 
     def emit(self, event):
         self.events.append(event)
+
+    def report(self, peer, kind, cause):
+        self.reports.append(cause)
 
     def wake(self):
         self.woken += 1

@@ -105,14 +105,15 @@ def test_a_client_exchanges_samples_on_conduit_0_with_its_own_number_width(zhe):
     zhe.hub.subscribe(2)
     assert zhe.send(CLIENT_SCOUT) == RESET
     assert zhe.messages[-1].mask & Role.BROKER
-    assert zhe.send(CLIENT_OPEN) == ["Accept", "Synch", "Declare"]
-    zhe.send("0f01" + "460001030201" + "6701040161")
+    assert zhe.send(CLIENT_OPEN) == ["Accept", "Synch"]
+    assert zhe.send("4600020204030201") == ["Declare"]
+    zhe.send("0f01" + "6701040161")
     assert zhe.hub.received[2] == [b"a"]
     zhe.hub.write(zhe.hub.publish(1, conduit=1), b"b")
     zhe.net.run(0.011)
     zhe.heard()
     assert {message.conduit for message in zhe.messages} == {0}
-    assert [(each.number, each.payload) for each in zhe.messages if hasattr(each, "payload")] == [(2, b"b")]
+    assert [(each.number, each.payload) for each in zhe.messages if hasattr(each, "payload")] == [(1, b"b")]
     assert zhe.hub.node.transmission.find(-1).conduit.numbers.bits == 11
 
 

@@ -208,7 +208,7 @@ def test_data_to_all_make_keepalives_superfluous(make_house):
     house.upkeep.run(0.0)
     house.sessions.peers.group_sent = 1.0
     assert keepalives(house, 2.0) == []
-    assert keepalives(house, 2.25) == [("KeepAlive", Audience.PEERS)]
+    assert keepalives(house, 2.25) == [("KeepAlive", Audience.GROUP)]
 
 
 def test_data_to_one_do_not_count_for_the_others(house):

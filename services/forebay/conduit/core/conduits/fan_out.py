@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from math import inf
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from forebay.conduit.core.conduits.publisher import MAX_BLOCKED, Congestion, Write
 from forebay.conduit.core.errors import WindowFullError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from forebay.conduit.core.conduits.item_encoder import ItemEncoder
     from forebay.conduit.core.conduits.publisher import Publisher
@@ -22,10 +22,17 @@ T = TypeVar("T")
 class FanOut:
     """The writers for one origin's samples. The slowest sets the pace, and other origins wait only for their own."""
 
-    __slots__ = ("conduit", "origin", "writers")
+    __slots__ = ("_aliases", "conduit", "origin", "writers")
 
-    def __init__(self, conduit: int, writers: Sequence[ConduitWriter], origin: Origin) -> None:
-        """`conduit` is the ID that the samples are written to."""
+    def __init__(
+        self,
+        conduit: int,
+        writers: Sequence[ConduitWriter],
+        origin: Origin,
+        aliases: Mapping[ConduitWriter, ItemEncoder[Any]] | None = None,
+    ) -> None:
+        """`conduit` is the ID that the samples are written to. `aliases` replace the encoder for some writers."""
+        self._aliases = aliases or {}
         self.conduit = conduit
         self.writers = writers
         self.origin = origin
@@ -34,7 +41,7 @@ class FanOut:
         """Return whether any item needs fragmentation. Raises `SampleTooLargeError` if one cannot be sent at all."""
         large = False
         for writer in self.writers:
-            large |= writer.check(encoder, items)
+            large |= writer.check(self._aliases.get(writer, encoder), items)
         return large
 
     def publish(
@@ -64,7 +71,10 @@ class FanOut:
             for writer in writers:
                 if writer.waiting >= MAX_BLOCKED:
                     raise WindowFullError(self.conduit, 0, len(items))
-            parts = [writer.write(encoder, items, now, deadline, self.origin, large=large) for writer in writers]
+            parts = [
+                writer.write(self._aliases.get(writer, encoder), items, now, deadline, self.origin, large=large)
+                for writer in writers
+            ]
             for part in parts:
                 if part.written < len(items):
                     self._note_full()
@@ -72,7 +82,7 @@ class FanOut:
             write = parts[0]
         else:
             for writer in writers:
-                writer.send(encoder, items, now, large=large)
+                writer.send(self._aliases.get(writer, encoder), items, now, large=large)
             write = Write.completed(items)
         if publisher:
             publisher.written += len(items)
@@ -94,21 +104,22 @@ class FanOut:
         return written + 1
 
     def _accepts(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
-        return all(writer.accepts(encoder, items) for writer in self.writers)
+        return all(writer.accepts(self._aliases.get(writer, encoder), items) for writer in self.writers)
 
     def _put(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> int:
         """Write the leading items that fit into every window, and return their number."""
         writers, written = self.writers, 0
         if len(writers) == 1:
+            encoder = self._aliases.get(writers[0], encoder)
             return 0 if writers[0].blocked else writers[0].put(encoder, items, now, self.origin, large=large)
         while rest := items[written:]:
-            rooms = [writer.room_for(encoder, rest, large=large) for writer in writers]
+            rooms = [writer.room_for(self._aliases.get(writer, encoder), rest, large=large) for writer in writers]
             if not (count := min(rooms)):
                 writers[rooms.index(0)].conduit.drain()
                 self._note_full()
                 break
             for writer in writers:
-                writer.put(encoder, rest[:count], now, self.origin, large=large)
+                writer.put(self._aliases.get(writer, encoder), rest[:count], now, self.origin, large=large)
             written += count
         return written
 

@@ -52,6 +52,11 @@ class Fragmenter:
         """Whether fragments are waiting for window space. No other message may take a sequence number before them."""
         return self._series is not None
 
+    @property
+    def limit(self) -> int:
+        """Maximum size of a message that is not fragmented."""
+        return self._limit
+
     def join(self, peer: int, largest: int) -> None:
         """Add a member that accepts fragmented samples of up to `largest` bytes, or none if that is 0."""
         self._peer_limits[peer] = largest

@@ -24,6 +24,15 @@ class HeldWrite(NamedTuple):
     samples: Sequence[bytes]
 
 
+class Room(NamedTuple):
+    """What a publisher can write without waiting. Each sample counts with `HEADER_BYTES`."""
+
+    samples: int = 0
+    nbytes: int = 0
+    largest: int = 0
+    """Maximum payload size."""
+
+
 class PublisherRoute:
     """The conduits that a publisher currently uses, and the writes held while they change.
 

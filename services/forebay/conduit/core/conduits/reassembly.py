@@ -155,11 +155,15 @@ class ReassemblyManager:
         """Losses that housekeeping has not reported yet."""
         self._settings = settings
         self._peers: dict[Peer, Reassembly] = {}
+        self._timed: dict[Peer, Reassembly] = {}
+        """Those that may have a partial unreliable sample."""
 
     def add(self, peer: Peer, fragment: Fragment, now: float) -> tuple[bool, Data | WriteData | None]:
         """Call `Reassembly.add`. Without memory, an unreliable sample is lost and a reliable one is retransmitted."""
         reassembly = self._peers.get(peer) or self._reassembly(peer)
         accepted, sample = reassembly.add(fragment, peer.bits(fragment.conduit) or self._settings.number_bits, now)
+        if not fragment.reliable:
+            self._timed[peer] = reassembly
         if not accepted and not fragment.reliable:
             self._lose(
                 SampleLoss(peer.peer_id, fragment.conduit, False, fragment.total, 0, "the reassembly buffer is full")
@@ -183,14 +187,17 @@ class ReassemblyManager:
 
     def housekeep(self, now: float) -> None:
         """Abandon the unreliable samples whose next fragment is overdue."""
-        for reassembly in list(self._peers.values()):
+        for peer, reassembly in list(self._timed.items()):
+            del self._timed[peer]
             reassembly.expire(now)
+            if reassembly.due() < inf:
+                self._timed[peer] = reassembly
 
     def due(self) -> float:
         """Return the time at which `housekeep` next has work or losses must be reported."""
         if self.losses:
             return -inf
-        return min((reassembly.due() for reassembly in list(self._peers.values())), default=inf)
+        return min(each.due() for each in timed) if (timed := list(self._timed.values())) else inf
 
     def _reassembly(self, peer: Peer) -> Reassembly:
         settings = self._settings

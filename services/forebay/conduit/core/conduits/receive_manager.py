@@ -11,6 +11,7 @@ from forebay.conduit.core.conduits.receive import ReceiveConduit
 from forebay.conduit.core.conduits.sequence_space import SequenceSpace
 from forebay.conduit.core.conduits.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_BYTES, GROWN_WINDOW_SAMPLES
 from forebay.conduit.core.session.identity import session_incarnation
+from forebay.conduit.core.session.problems import ProblemKind, Report
 from forebay.conduit.core.subscribers import Delivery, deliver, offer
 from forebay.conduit.core.wire.messages import (
     AckNack,
@@ -52,7 +53,13 @@ class MessageSink(Protocol):
 class ReceiveManager:
     """The incoming conduits, by peer and conduit number. They are created on first use."""
 
-    def __init__(self, settings: NodeSettings, declarations: MessageSink, admits: Callable[[Guard], bool]) -> None:
+    def __init__(
+        self,
+        settings: NodeSettings,
+        declarations: MessageSink,
+        admits: Callable[[Guard], bool],
+        report: Report = lambda *_: None,
+    ) -> None:
         """`admits` returns whether the writes that a guard names fit into the transmit windows."""
         self.ignored = 0
         """Messages ignored because their conduit number is too high."""
@@ -63,6 +70,7 @@ class ReceiveManager:
         self._settings = settings
         self._declarations = declarations
         self._admits = admits
+        self._report = report
         self._conduits: dict[Peer, dict[int, ReceiveConduit]] = {}
         self._earlier: dict[Hashable, dict[int, ReceiveConduit]] = {}
         """Receive state saved from ended sessions, by `_life`."""
@@ -129,7 +137,7 @@ class ReceiveManager:
 
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""
-        late = min((conduit.nack_due for conduit in list(self._late.values())), default=inf)
+        late = min(each.nack_due for each in conduits) if (conduits := list(self._late.values())) else inf
         return min(late, self.reassembly.due())
 
     def remove_peer(self, peer: Peer) -> None:
@@ -147,6 +155,10 @@ class ReceiveManager:
             conduit = conduits[number] = self._new_conduit(peer, number)
         if conduit is None:
             self.ignored += 1
+            cause = (
+                f"its conduit {number} is ignored, as the limit is {self._settings.conduits_in}: raise limits.conduits"
+            )
+            self._report(peer, ProblemKind.CONDUIT_LIMIT, cause)
         return conduit
 
     def _new_conduit(self, peer: Peer, number: int) -> ReceiveConduit:

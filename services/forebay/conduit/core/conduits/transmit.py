@@ -7,6 +7,7 @@ from math import inf
 from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 
 from forebay.conduit.core.conduits.ack_poller import AckPoller
+from forebay.conduit.core.conduits.datagram_size import DatagramSize
 from forebay.conduit.core.conduits.flight import Flight
 from forebay.conduit.core.conduits.fragmenter import Fragmenter
 from forebay.conduit.core.conduits.item_encoder import ItemEncoder, take_fitting
@@ -139,6 +140,7 @@ class TransmitConduit:
         """Whether the peer's session is suspended, so that nothing is sent."""
         self.retransmitted = 0
         """Number of retransmitted samples."""
+        self.datagram_size = DatagramSize(settings.mtu)
         self._path = link.path
         self._lock = link.lock
         self._marker = conduit_marker(conduit)
@@ -339,6 +341,9 @@ class TransmitConduit:
                 return self._inform(peer, now)
             if number < acked:
                 return []
+            if self.peer is not None:
+                paused = isinstance(message, SelectiveAck) and message.paused
+                self.datagram_size.answered(now, stuck=number == acked and not paused)
             if self.members.acknowledge(peer, number):
                 self._release()
                 self._polls.progressed(now)
@@ -385,7 +390,11 @@ class TransmitConduit:
         window = self.window
         if not window.waiting or self._paused:
             return False
-        return window.waiting + len(self._marker) > self.settings.mtu or self._flushed > window.sent or window.drains()
+        return (
+            window.waiting + len(self._marker) > self.datagram_size.limit
+            or self._flushed > window.sent
+            or window.drains()
+        )
 
     def _send_at(self) -> float:
         """Return when congestion control allows a new datagram. Other conduits cannot withhold the first in flight."""
@@ -395,7 +404,7 @@ class TransmitConduit:
     def _transmit(self, now: float) -> list[OutgoingDatagram]:
         window, found = self.window, []
         while now >= self._send_at() and self._ready():
-            first, stop = window.sent, window.fitting(self.settings.mtu - len(self._marker))
+            first, stop = window.sent, window.fitting(self.datagram_size.limit - len(self._marker))
             if first < self.fragmenter.end < stop:
                 # A peer without fragment support may join behind the last fragment.
                 stop = self.fragmenter.end
@@ -418,10 +427,17 @@ class TransmitConduit:
         found: list[OutgoingDatagram] = []
         while (lost := self._flight.next_lost(now)) is not None:
             first, stop = max(lost[0], self.window.base), lost[1]
-            copies = self._datagram(first, stop, ask=True)
-            self._flight.sent(*lost, len(copies[0].datagram), now)
+            sizes, start = [], first
+            while start < stop:
+                # In several datagrams if the path has turned out to drop large ones.
+                end = min(stop, self.window.fitting(self.datagram_size.limit - len(self._marker), start))
+                found += self._datagram(start, end, ask=end == stop)
+                sizes.append(len(found[-1].datagram))
+                start = end
+            self._flight.sent(*lost, sum(sizes), now)
+            if first == self.window.base:
+                self.datagram_size.resent(max(sizes), now)
             self.retransmitted += stop - first
-            found += copies
         return found
 
     def _datagram(self, first: int, stop: int, *, ask: bool) -> list[OutgoingDatagram]:

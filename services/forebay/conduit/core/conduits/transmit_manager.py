@@ -12,6 +12,7 @@ from forebay.conduit.core.conduits.receipts import DeliveryLoss
 from forebay.conduit.core.conduits.transmit import Link, TransmitConduit
 from forebay.conduit.core.conduits.writer import ConduitWriter
 from forebay.conduit.core.errors import UnknownPeerError
+from forebay.conduit.core.session.problems import ProblemKind, Report
 from forebay.conduit.core.wire.authentication import OVERHEAD
 from forebay.congestion import CongestionController
 
@@ -36,7 +37,7 @@ class TransmitManager:
     has the number after the last multicast conduit. A zhe client has a single conduit, number 0, for everything.
     """
 
-    def __init__(self, settings: NodeSettings, random: Random) -> None:
+    def __init__(self, settings: NodeSettings, random: Random, report: Report = lambda *_: None) -> None:
         self.unicast_number = len(settings.multicast)
         """Wire number of the unicast conduits."""
         self.generation = 0
@@ -47,6 +48,7 @@ class TransmitManager:
         """Losses that housekeeping has not reported yet."""
         self._settings = settings
         self._random = random
+        self._report = report
         self._lock = RLock()
         self._multicast = [
             self._new_writer(number, each, Link(CongestionController(each.mtu), self._lock))
@@ -56,7 +58,8 @@ class TransmitManager:
         """The writers that reach each peer, by slot index and then by wire number."""
         self._positions: dict[bytes, list[int]] = {}
         """Where the multicast conduits of ended sessions stopped, by peer ID. Receivers expect them to continue."""
-        self._suspended: set[Peer] = set()
+        self._suspended: dict[int, Peer] = {}
+        """By slot index."""
         self._retransmitted = 0
         """Retransmissions of conduits that no longer exist."""
         self._busy: dict[ConduitWriter, float] = {}
@@ -156,7 +159,7 @@ class TransmitManager:
         if writers is None:
             return
         self.generation += 1
-        self._suspended.discard(peer)
+        self._suspended.pop(peer.index, None)
         self._remember(peer, writers)
         # Samples that wait for this peer's unicast conduit have no other destination, so their writer gets an error.
         if not peer.client:
@@ -182,20 +185,26 @@ class TransmitManager:
 
     def suspend(self, peer: Peer) -> None:
         """Stop sending to a peer whose session is suspended."""
-        self._suspended.add(peer)
+        self._suspended[peer.index] = peer
         for each in self.to(peer):
             each.conduit.suspended = each.conduit.peer is not None
 
     def resume(self, peer: Peer) -> None:
         """Continue sending to a peer."""
-        self._suspended.discard(peer)
+        self._suspended.pop(peer.index, None)
         peer.path.restart()
         for each in self.to(peer):
             each.conduit.resume()
 
     def obstructing(self) -> list[Peer]:
         """Return the suspended peers that hold up connected ones, although their windows have grown to the limit."""
-        return [peer for peer in self._suspended if any(self._obstructs(peer, w) for w in self._writers[peer.index])]
+        found: dict[Peer, None] = {}
+        for writer in list(self._busy) if self._suspended else ():
+            # Of a fleet that is cut off, few peers have samples waiting.
+            for index in writer.conduit.members:
+                if (peer := self._suspended.get(index)) and peer not in found and self._obstructs(peer, writer):
+                    found[peer] = None
+        return list(found)
 
     def acknowledge(self, peer: Peer, message: Acknowledgement, now: float) -> list[OutgoingDatagram]:
         """Process an acknowledgement and return the datagrams to send. One for an unknown conduit is ignored."""
@@ -205,6 +214,9 @@ class TransmitManager:
         writer = writers[message.conduit]
         answer = writer.conduit.acknowledge(peer.index, message, now)
         self._touch_siblings(writer)
+        if size := writer.conduit.datagram_size.dropped:
+            writer.conduit.datagram_size.dropped = 0
+            self._report(peer, ProblemKind.LARGE_DATAGRAMS, self._describe_drop(peer, size))
         return answer
 
     def housekeep(self, now: float) -> list[OutgoingDatagram]:
@@ -232,6 +244,12 @@ class TransmitManager:
             else:
                 self._forget(writer)
         return min(list(self._busy.values()), default=inf)
+
+    def _describe_drop(self, peer: Peer, size: int) -> str:
+        size += OVERHEAD if self._settings.authentication else 0
+        cause = f"the path passes small datagrams but drops those of {size} bytes: lower packetSize (mtu)"
+        # A cumulative acknowledgement does not say why a sample is missing.
+        return cause if peer.selective else f"{cause}, unless the peer's subscriber is refusing samples"
 
     def _obstructs(self, peer: Peer, writer: ConduitWriter) -> bool:
         """Return whether a suspended peer holds up others on this conduit. First try to stretch its window."""

@@ -92,9 +92,9 @@ class TransmitWindow:
         self.waiting += offsets[-1] - start
         self.next += len(samples)
 
-    def fitting(self, nbytes: int) -> int:
-        """Return the sequence number after the waiting samples that fit into `nbytes`, which are at least one."""
-        at = self.sent - self.base
+    def fitting(self, nbytes: int, first: int | None = None) -> int:
+        """Return the end of the samples from `first`, by default the waiting ones, that fit `nbytes`: at least one."""
+        at = (self.sent if first is None else first) - self.base
         return self.base + max(bisect_right(self._offsets, self._offsets[at] + nbytes, at) - 1, at + 1)
 
     def mark_sent(self, stop: int) -> None:

@@ -9,6 +9,7 @@ from forebay.conduit.core.declarations.declared_qos import merge_qos, qos_confli
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind, ResourceSpec
 from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations, RemoteSubscription
 from forebay.conduit.core.declarations.resources import QosUser
+from forebay.conduit.core.session.problems import ProblemKind
 from forebay.conduit.core.uri.syntax import uri_error
 from forebay.conduit.core.wire.extras import is_unicast, read_history
 from forebay.conduit.core.wire.messages import (
@@ -53,6 +54,12 @@ DECLARING = (
 )
 Forget: TypeAlias = ForgetResource | ForgetPublisher | ForgetSubscriber | ForgetSelection | ForgetToken
 _MODES = frozenset(SubscriptionMode)
+_CAUSES = {
+    ResultStatus.NO_SPACE: "it has too many declarations; raise limits.declarations",
+    ResultStatus.TRANSACTION_SIZE: "the transaction is too large; raise limits.pendingDeclarations",
+    ResultStatus.INVALID: "it is invalid, or its URI is longer than limits.uriLength",
+    ResultStatus.CONFLICT: "the ID has another definition; choose another",
+}
 
 
 class DeclarationReceiver:
@@ -75,6 +82,8 @@ class DeclarationReceiver:
         self._histories = histories
         self._actions = actions
         self._unicast_slots = unicast_slots
+        self.on_change: Callable[[PeerDeclarations, int], None] = lambda *_: None
+        """Called with the ID of a resource or publisher that a peer has declared or withdrawn."""
 
     def apply(self, remote: PeerDeclarations, declaration: Declaration, now: float, *, committed: bool) -> ResultStatus:
         """Apply one declaration and return its status. `committed` means that it is not part of a transaction."""
@@ -82,7 +91,10 @@ class DeclarationReceiver:
             return ResultStatus.NO_SPACE
         match declaration:
             case ResourceDeclaration():
-                return self._resource(remote, declaration, now, committed=committed)
+                # A client cannot choose another ID, and shares no conduit on which its IDs could be mistaken.
+                status = self._resource(remote, declaration, now, committed=committed or remote.peer.client)
+                self.on_change(remote, declaration.rid)
+                return status
             case PublisherDeclaration():
                 return self._publisher(remote, declaration)
             case SubscriberDeclaration():
@@ -104,8 +116,10 @@ class DeclarationReceiver:
         match declaration:
             case ForgetResource(rid=rid):
                 self._forget_resource(remote, rid)
+                self.on_change(remote, rid)
             case ForgetPublisher(rid=rid):
                 self._forget_publisher(remote, rid)
+                self.on_change(remote, rid)
             case ForgetSubscriber(rid=rid):
                 self._forget_subscriber(remote, rid)
             case ForgetSelection(sid=sid):
@@ -153,7 +167,7 @@ class DeclarationReceiver:
         if known is not None and not known.agrees(spec):
             if known.tentative(now) and not committed:
                 return ResultStatus.AGAIN
-            if used is None:
+            if used is None and not remote.peer.client:
                 self._conflict(remote, rid, known.spec, spec)
             if not committed:
                 return ResultStatus.CONFLICT
@@ -165,9 +179,10 @@ class DeclarationReceiver:
     def _bind_peer_local(self, remote: PeerDeclarations, rid: int, uri: str) -> ResultStatus:
         """Let an ID that two nodes defined differently before they met keep its meaning per peer.
 
-        zhe does not support this. If this node has declared the ID to a zhe peer, the conflict ends the session.
+        zhe does not support this in peer mode. If this node has defined the ID too, the conflict ends the session.
         """
-        if not self._actions.knows_selections(remote.peer) and self._routing.is_settled(rid):
+        peer = remote.peer
+        if not (peer.client or self._actions.knows_selections(peer)) and self._routing.is_settled(rid):
             return ResultStatus.CONFLICT
         if rid not in remote.ids:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, remote, rid, uri)
@@ -196,6 +211,7 @@ class DeclarationReceiver:
         if rid not in remote.publishers:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.PUBLISHER, remote, rid, uri)
         remote.publishers[rid] = qos
+        self.on_change(remote, rid)
         return ResultStatus.OK
 
     def _subscriber(
@@ -355,6 +371,8 @@ class TransactionReceiver:
         if status is ResultStatus.CONFLICT:
             reason = f"the peer has a conflicting definition of resource {_declaration_id(declaration)}"
             remote.peer.expire(reason, CloseReason.INCOMPATIBLE_DECLARATION)
+        else:
+            self._report(remote, status, _declaration_id(declaration))
 
     def _commit(self, remote: PeerDeclarations, commit_id: int, now: float) -> None:
         pending, remote.pending = remote.pending, []
@@ -368,6 +386,13 @@ class TransactionReceiver:
         else:
             result = self._apply_all(remote, commit_id, pending, now)
         self._actions.declare(remote.peer, [result])
+        self._report(remote, ResultStatus(result.status), result.rid)
+
+    def _report(self, remote: PeerDeclarations, status: ResultStatus, rid: int | None) -> None:
+        # A Forebay node resolves a conflict by choosing another ID.
+        if status in _CAUSES and (remote.peer.zhe or status is not ResultStatus.CONFLICT):
+            cause = f"its declaration of ID {rid} was refused: {_CAUSES[status]}"
+            self._actions.report(remote.peer, ProblemKind.DECLARATION_REFUSED, cause)
 
     def _apply_all(self, remote: PeerDeclarations, commit_id: int, pending: list[Declaration], now: float) -> Result:
         done: list[Forget] = []

@@ -10,10 +10,12 @@ from forebay.conduit.core.declarations.deferred_actions import DeclarationHost, 
 from forebay.conduit.core.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind
 from forebay.conduit.core.declarations.history_manager import HistoryManager
 from forebay.conduit.core.declarations.implicit_resources import ImplicitResources
+from forebay.conduit.core.declarations.offers import Offers
 from forebay.conduit.core.declarations.own_declarations import OwnDeclarations
 from forebay.conduit.core.declarations.peer_declarations import (
     BARRIER,
     LATE_COMMIT,
+    OFFER_COMMIT,
     SUBSCRIPTION_COMMITS,
     PeerDeclarations,
 )
@@ -23,6 +25,7 @@ from forebay.conduit.core.declarations.retiring_resources import RetiringResourc
 from forebay.conduit.core.declarations.routing_table import RoutingTable
 from forebay.conduit.core.declarations.sample_buffer import SampleBuffer
 from forebay.conduit.core.declarations.unicast_subscriber_slots import UnicastSubscriberSlots
+from forebay.conduit.core.declarations.zhe_subscriptions import ZheSubscriptions
 from forebay.conduit.core.wire.extras import Extra
 from forebay.conduit.core.wire.messages import Commit, Data, Declare, Pull, Query, Reply, ResultStatus
 
@@ -68,6 +71,10 @@ class DeclarationRegistry:
         )
         self._transactions = TransactionReceiver(settings, self._receiver, self.actions, self.sender, self._answered)
         self.sender.on_caught_up = lambda remote: self._receiver.hide_tokens(remote, hidden=False)
+        self._offers = Offers(settings.answer_timeout, self.routing, self.own, self.actions)
+        self._zhe = ZheSubscriptions(self.routing, self.own, self._offers)
+        self.routing.on_subscription = self._offers.subscribed
+        self._receiver.on_change = self._peer_declared
         self.lock = self.routing.lock
         """Held for every change."""
 
@@ -77,6 +84,7 @@ class DeclarationRegistry:
             remote = self._remote_state(peer)
             self.sender.add_peer(remote)
             self.definer.add_peer(peer, now)
+            self._zhe.add_peer(remote)
         self.actions.run(now)
 
     def suspend_peer(self, peer: Peer, now: float) -> None:
@@ -106,6 +114,9 @@ class DeclarationRegistry:
                 return
             self._receiver.remove_peer(remote)
             del self.remotes[peer.index]
+            self.routing.complete.pop(peer.index, None)
+            self.routing.selective.pop(peer.index, None)
+            self._zhe.remove_peer(remote)
             self.sender.remove_peer(remote)
             self.definer.remove_peer(peer)
             self.queries.remove_peer(peer)
@@ -114,6 +125,7 @@ class DeclarationRegistry:
         """Register a local publisher."""
         with self.lock:
             self.own.publish(settings)
+            self._offers.defined(settings.rid)
             self.histories.publish(settings)
             self.unicast_slots.open(settings.rid, now)
         self.actions.run(now)
@@ -132,6 +144,7 @@ class DeclarationRegistry:
         """Register a local subscription. Raises `SettingError`."""
         with self.lock:
             self.own.subscribe(subscription)
+            self._zhe.subscribed(subscription.rid)
         self.actions.run(now)
 
     def expect(self, subscription: Subscription, uri: str) -> None:
@@ -145,6 +158,7 @@ class DeclarationRegistry:
         with self.lock:
             self.cancel_expected(expected)
             self.own.subscribe(subscription)
+            self._zhe.subscribed(subscription.rid)
         self.actions.run(now)
 
     def cancel_expected(self, subscription: Subscription) -> None:
@@ -194,6 +208,7 @@ class DeclarationRegistry:
         """Run the timers that are due and the deferred actions."""
         with self.lock:
             self.definer.housekeep(now)
+            self._offers.housekeep(now)
             self.sample_buffer.housekeep(now)
             self.queries.housekeep(now)
             self.sender.advance(now)
@@ -207,6 +222,7 @@ class DeclarationRegistry:
         with self.lock:
             return min(
                 self.definer.due(),
+                self._offers.due(),
                 self.sample_buffer.due(now),
                 self.queries.due(),
                 self.sender.due(now),
@@ -272,6 +288,8 @@ class DeclarationRegistry:
                 remote = self.remotes[peer.index] = PeerDeclarations(
                     peer, gives_history=Extra.HISTORY in self._host.agreement(peer).offered
                 )
+                if not peer.zhe:
+                    (self.routing.complete if peer.wants_all else self.routing.selective)[peer.index] = remote
         return remote
 
     def _pulled(self, remote: PeerDeclarations, rid: int, limit: int | None, now: float, *, final: bool) -> None:
@@ -284,12 +302,27 @@ class DeclarationRegistry:
 
     def _settled(self, definition: Definition) -> None:
         self.own.settled(definition)
-        for remote in self.remotes.values():
+        if not definition.status:
+            self._offers.defined(definition.rid)
+            self._resolved(definition.rid)
+        for remote in self.definer.audience(definition):
             if definition.rid in remote.unconfirmed:
                 self.sender.add_peer(remote)
         self.actions.defer(lambda now: self.unicast_slots.settle([definition.rid], now))
 
+    def _peer_declared(self, remote: PeerDeclarations, rid: int) -> None:
+        self._zhe.declared(remote, rid)
+        if rid in remote.resources:
+            self._resolved(rid)
+
+    def _resolved(self, rid: int) -> None:
+        """Handle a definition, which may also give a local subscription its URI."""
+        (self._zhe.subscribed if rid in self.own.subscribed else self._zhe.defined)(rid)
+
     def _answered(self, remote: PeerDeclarations, result: Result, now: float) -> None:
+        if result.commit_id == OFFER_COMMIT:
+            self._offers.answered(remote, result)
+            return
         if result.commit_id < SUBSCRIPTION_COMMITS:
             self.definer.result(remote.peer, result.commit_id, result.status, now)
             return

@@ -1,6 +1,9 @@
 """Sends this node's declarations to its peers, in order. A late joiner gets the existing ones before any new ones.
 
 Liveliness tokens are the exception. They follow the subscriptions, so a peer that sees a token can reach its owner.
+
+A node that wants only what concerns it is sent the common log, which lacks publishers and their resources. zhe
+programs are sent neither log. Both get the rest through `offers`.
 """
 
 from __future__ import annotations
@@ -12,14 +15,23 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.conduit.core.declarations.peer_declarations import BARRIER
 from forebay.conduit.core.wire.extras import needed_for
-from forebay.conduit.core.wire.messages import Commit, Declare, SubscriberDeclaration, TokenDeclaration
+from forebay.conduit.core.wire.messages import (
+    BindingDeclaration,
+    Commit,
+    Declare,
+    ForgetResource,
+    ResourceDeclaration,
+    SubscriberDeclaration,
+    TokenDeclaration,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from forebay.conduit.core.conduits.barrier import Barrier
     from forebay.conduit.core.declarations.deferred_actions import DeclarationHost, DeferredActions
     from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations
+    from forebay.conduit.core.declarations.resource_definer import Definition
     from forebay.conduit.core.declarations.routing_table import RoutingTable
     from forebay.conduit.core.declarations.settings import DeclarationSettings
     from forebay.conduit.core.wire.messages import Declaration
@@ -51,9 +63,12 @@ class DeclarationLog:
     def __len__(self) -> int:
         return len(self._entries)
 
-    def add(self, declaration: Declaration) -> int:
-        """Append a declaration and return its serial."""
-        self.last += 1
+    def __contains__(self, serial: int) -> bool:
+        return serial in self._entries
+
+    def add(self, declaration: Declaration, serial: int = 0) -> int:
+        """Append a declaration and return its serial, by default the next."""
+        self.last = serial or self.last + 1
         self._entries[self.last] = declaration
         self._order.append(self.last)
         return self.last
@@ -78,6 +93,12 @@ class DeclarationSender:
         self, settings: DeclarationSettings, routing: RoutingTable, host: DeclarationHost, actions: DeferredActions
     ) -> None:
         self.log = DeclarationLog()
+        self.definition: Callable[[int], Definition | None] = lambda _: None
+        """Returns the settled local definition of an ID."""
+        self._common = DeclarationLog()
+        """The entries of `log` that concern every Forebay node, with the same serials."""
+        self._told: dict[int, set[int]] = {}
+        """For each local resource, the peers that were sent it although they do not get `log`."""
         self.on_caught_up: Callable[[PeerDeclarations], None] = lambda _: None
         """Called when a peer has acknowledged the log after `add_peer`."""
         self._settings = settings
@@ -92,11 +113,18 @@ class DeclarationSender:
         self._expected: dict[int, int] = {}
         """For each local subscription that waits for its resource ID, the last serial when it was made."""
 
-    def add(self, declaration: Declaration) -> int:
-        """Send a declaration to all current and future peers, and return its serial."""
+    def add(self, declaration: Declaration, *, common: bool = True) -> int:
+        """Send a declaration to current and future peers, and return its serial. `common` ones concern all nodes."""
         serial = self.log.add(declaration)
-        self._resume()
+        if common:
+            self._common.add(declaration, serial)
+        self._resume(self._audience(common=common))
         return serial
+
+    def record_told(self, remote: PeerDeclarations, rid: int) -> None:
+        """Record that a peer was sent a resource outside of `log`, so that it learns of its withdrawal."""
+        remote.told.add(rid)
+        self._told.setdefault(rid, set()).add(remote.peer.index)
 
     def expect(self, subscription: int) -> None:
         """Withhold later tokens until a subscription is declared or cancelled."""
@@ -105,25 +133,32 @@ class DeclarationSender:
     def stop_expecting(self, subscription: int) -> None:
         """Undo `expect`."""
         del self._expected[subscription]
-        self._resume()
+        self._resume(self._audience(common=True))
 
     def send_last(self, remote: PeerDeclarations, declaration: Declaration) -> None:
         """Send a declaration to one peer after all others, including the pending subscriptions."""
         if earlier := remote.withheld.pop(BARRIER, None):
             self._actions.declare(remote.peer, [earlier])
         remote.withheld[BARRIER] = declaration
-        self._resume()
+        self._resume([remote])
 
     def remove(self, serial: int, forget: Declaration) -> None:
         """Remove a declaration, and send `forget` to the peers that have received it."""
-        self.log.remove(serial)
-        for remote in self._remotes.values():
+        common = serial in self._common
+        self.replace(serial)
+        if isinstance(forget, ForgetResource):
+            common = False
+            for index in self._told.pop(forget.rid, ()):
+                self._withdraw(self._remotes[index], forget)
+        for remote in self._audience(common=common):
             if remote.withheld.pop(serial, None) is None and remote.cursor >= serial:
                 self._actions.declare(remote.peer, [forget])
 
     def replace(self, serial: int) -> None:
         """Remove a declaration silently, because another one supersedes it."""
         self.log.remove(serial)
+        if serial in self._common:
+            self._common.remove(serial)
 
     def add_peer(self, remote: PeerDeclarations) -> None:
         """Send the log to a peer that is new or has missed a definition, and wait for its acknowledgement."""
@@ -135,6 +170,8 @@ class DeclarationSender:
         """Stop sending to a peer."""
         self._behind.pop(remote.peer.index, None)
         self._catching_up.pop(remote.peer.index, None)
+        for rid in remote.told:
+            self._told[rid].discard(remote.peer.index)
 
     def due(self, now: float) -> float:
         """Return the time of the next check."""
@@ -146,8 +183,24 @@ class DeclarationSender:
         with self._routing.lock:
             self._advance(now)
 
-    def _resume(self) -> None:
-        self._behind.update((index, None) for index, remote in self._remotes.items() if remote.peer.announced)
+    def _audience(self, *, common: bool) -> list[PeerDeclarations]:
+        return [*self._routing.complete.values(), *(self._routing.selective.values() if common else ())]
+
+    def _withdraw(self, remote: PeerDeclarations, forget: ForgetResource) -> None:
+        rid = forget.rid
+        remote.told.discard(rid)
+        if not remote.peer.zhe:
+            self._actions.declare(remote.peer, [forget])
+        elif rid not in remote.refused:
+            # zhe keeps the definition, so the ID must not get another meaning.
+            return
+        remote.defined.pop(rid, None)
+        remote.awaited.pop(rid, None)
+        remote.refused.discard(rid)
+        self._routing.changed()
+
+    def _resume(self, remotes: Iterable[PeerDeclarations]) -> None:
+        self._behind.update((remote.peer.index, None) for remote in remotes if remote.peer.announced)
         self._actions.defer(self.advance)
 
     def _advance(self, now: float) -> None:
@@ -167,8 +220,9 @@ class DeclarationSender:
 
     def _send(self, remote: PeerDeclarations, now: float) -> bool:
         """Send as much of the log as fits, and return whether the peer has been sent all of it."""
+        log = self.log if remote.peer.wants_all else self._common
         while self._host.has_room(remote.peer):
-            entries = self.log.after(remote.cursor, self._settings.batch)
+            entries = [] if remote.peer.zhe else log.after(remote.cursor, self._settings.batch)
             if not entries:
                 remote.cursor = self.log.last
                 self._send_withheld(remote, now)
@@ -186,8 +240,22 @@ class DeclarationSender:
     def _transmit(self, remote: PeerDeclarations, declarations: Sequence[Declaration], now: float) -> None:
         if declarations:
             offered = self._host.agreement(remote.peer).offered
-            messages = [self._message(remote, each) for each in declarations]
+            needed = declarations if remote.peer.wants_all else self._with_definitions(remote, declarations)
+            messages = [self._message(remote, each) for each in needed]
             self._host.send(remote.peer, [message for message in messages if not needed_for(message) & ~offered], now)
+
+    def _with_definitions(self, remote: PeerDeclarations, declarations: Sequence[Declaration]) -> Iterator[Declaration]:
+        """Put the definitions that a peer lacks before the declarations that refer to them."""
+        for each in declarations:
+            if isinstance(each, ResourceDeclaration):
+                self.record_told(remote, each.rid)
+            elif isinstance(each, (SubscriberDeclaration, BindingDeclaration)):
+                rid = each.old if isinstance(each, BindingDeclaration) else each.rid
+                # An offer of it may still be queued, so it does not count.
+                if (rid not in remote.told or rid in remote.awaited) and (definition := self.definition(rid)):
+                    self.record_told(remote, rid)
+                    yield definition.declaration()
+            yield each
 
     def _message(self, remote: PeerDeclarations, declaration: Declaration) -> Declare:
         if isinstance(declaration, SubscriberDeclaration) and self._may_be_refused(declaration.rid):

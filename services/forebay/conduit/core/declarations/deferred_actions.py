@@ -16,13 +16,14 @@ if TYPE_CHECKING:
     from forebay.conduit.core.conduits.item_encoder import Unnumbered
     from forebay.conduit.core.declarations.events import DeclarationEvent
     from forebay.conduit.core.session.peer import Peer
+    from forebay.conduit.core.session.problems import ProblemKind
     from forebay.conduit.core.subscribers import Guard
     from forebay.conduit.core.wire.extras import Extras
     from forebay.conduit.core.wire.messages import Declaration, Message
 
 
 class DeclarationHost(Protocol):
-    """The node, as the declaration layer uses it. Only `agreement` and `wake` may be called from any thread."""
+    """The node, as the declaration layer uses it. Any thread may call `agreement`, `report` and `wake`."""
 
     def send(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
         """Send messages on a peer's unicast conduit, in order after all earlier ones."""
@@ -54,6 +55,10 @@ class DeclarationHost(Protocol):
 
     def emit(self, event: DeclarationEvent) -> None:
         """Report an event to the node's owner."""
+        ...
+
+    def report(self, peer: Peer, kind: ProblemKind, cause: str) -> None:
+        """Record a problem with a peer."""
         ...
 
     def wake(self) -> None:
@@ -92,6 +97,10 @@ class DeferredActions:
     def check(self, peer: Peer, message: Unnumbered) -> None:
         """Raise `SampleTooLargeError` if the message is too large for the peer."""
         self._host.check(peer, message)
+
+    def report(self, peer: Peer, kind: ProblemKind, cause: str) -> None:
+        """Record a problem with a peer."""
+        self._host.report(peer, kind, cause)
 
     def emit(self, event: DeclarationEvent) -> None:
         """Queue an event for the node's owner."""

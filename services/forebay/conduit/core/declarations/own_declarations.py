@@ -56,7 +56,8 @@ class OwnDeclarations:
         self.waiting: dict[Definition, list[Callable[[float], None]]] = {}
         """Actions to run once a definition is settled."""
         self._routing = routing
-        self._sender = sender
+        self.sender = sender
+        sender.definition = self.definition
         self._actions = actions
         self._numbers = count()
         self.tokens: dict[int, str] = {}
@@ -68,19 +69,21 @@ class OwnDeclarations:
         """Number of publishers per resource."""
         self._qualities: Counter[tuple[int, bool]] = Counter()
         self._published_at: dict[int, int] = {}
-        self._subscribed: dict[int, list[Subscription]] = {}
+        self.subscribed: dict[int, list[Subscription]] = {}
+        """The subscriptions by ID."""
         self._subscribed_at: dict[int, int] = {}
         self._by_uri: dict[str, Definition] = {}
         self._settled: dict[int, list[Definition]] = {}
         """Successful definitions by ID. Compatible ones, such as with and without a durability, share an ID."""
 
-    def define(self, rid: int | None, spec: ResourceSpec, now: float) -> Definition:
-        """Define a resource, or add a reference to an identical existing definition."""
+    def define(self, rid: int | None, spec: ResourceSpec, now: float, *, shared: bool = False) -> Definition:
+        """Define a resource, or add a reference to an identical existing definition. See `Definition.shared`."""
         known = self._by_uri.get(spec.uri)
-        if known is not None and known.status in (None, 0) and known.spec == spec and rid in (None, known.rid):
+        usable = known is not None and known.status in (None, 0) and (known.shared or not shared)
+        if known is not None and usable and known.spec == spec and rid in (None, known.rid):
             known.users += 1
             return known
-        definition = Definition(next(self._numbers), rid, spec)
+        definition = Definition(next(self._numbers), rid, spec, shared=shared)
         definition.users = 1
         self.definitions[definition.number] = definition
         self._by_uri[spec.uri] = definition
@@ -128,7 +131,8 @@ class OwnDeclarations:
     def settled(self, definition: Definition) -> None:
         """Publish a definition that succeeded, and in any case run the actions waiting for it."""
         if not definition.status:
-            definition.serial = self._sender.add(definition.declaration())
+            common = definition.shared or definition.rid in self.subscribed
+            definition.serial = self.sender.add(definition.declaration(), common=common)
             self._settled.setdefault(definition.rid, []).append(definition)
             self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, definition.rid, definition.uri)
         for each in self.waiting.pop(definition, ()):
@@ -154,7 +158,7 @@ class OwnDeclarations:
         """Withdraw a selection. Raises `UnknownDeclarationError`."""
         if sid not in self._selections:
             raise UnknownDeclarationError(f"selection {sid} is not declared")
-        self._sender.remove(self._selections.pop(sid), ForgetSelection(sid))
+        self.sender.remove(self._selections.pop(sid), ForgetSelection(sid))
         if sid in self._globals:
             self._globals.discard(sid)
             self._routing.names.unshare(sid, self.ids[sid])
@@ -165,7 +169,7 @@ class OwnDeclarations:
         """Declare a liveliness token and return its number."""
         token = next(self._numbers)
         self.tokens[token] = uri
-        self._tokens_at[token] = self._sender.add(TokenDeclaration(token, uri))
+        self._tokens_at[token] = self.sender.add(TokenDeclaration(token, uri))
         self._emit(DeclarationChange.DECLARED, DeclarationKind.LIVELINESS, token, uri)
         return token
 
@@ -173,7 +177,7 @@ class OwnDeclarations:
         """Withdraw a liveliness token. Raises `UnknownDeclarationError`."""
         if token not in self.tokens:
             raise UnknownDeclarationError(f"token {token} is not declared")
-        self._sender.remove(self._tokens_at.pop(token), ForgetToken(token))
+        self.sender.remove(self._tokens_at.pop(token), ForgetToken(token))
         self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.LIVELINESS, token, self.tokens.pop(token))
 
     def publish(self, settings: PublisherSettings) -> None:
@@ -184,7 +188,8 @@ class OwnDeclarations:
         self.published[rid] += 1
         if self.published[rid] == 1:
             qos = UNSPECIFIED_QOS if settings.reliable else DeclaredQos(reliable=False)
-            self._published_at[rid] = self._sender.add(PublisherDeclaration(rid, declared_qos_properties(qos)))
+            declaration = PublisherDeclaration(rid, declared_qos_properties(qos))
+            self._published_at[rid] = self.sender.add(declaration, common=False)
             self._emit(DeclarationChange.DECLARED, DeclarationKind.PUBLISHER, rid, self.uri(rid))
 
     def unpublish(self, settings: PublisherSettings) -> None:
@@ -197,12 +202,12 @@ class OwnDeclarations:
             self._routing.uses.remove(rid, _use(settings))
         if not self.published[rid]:
             del self.published[rid]
-            self._sender.remove(self._published_at.pop(rid), ForgetPublisher(rid))
+            self.sender.remove(self._published_at.pop(rid), ForgetPublisher(rid))
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.PUBLISHER, rid, self.uri(rid))
 
     def check_mode(self, rid: int, mode: SubscriptionMode, period: Period | None) -> None:
         """Raise `SettingError` if the resource is already subscribed to in another mode. Peers track only one."""
-        for other in self._subscribed.get(rid, ()):
+        for other in self.subscribed.get(rid, ()):
             if (other.mode, other.period) != (mode, period):
                 raise SettingError(
                     f"mode is {mode.name}, but the node already subscribes to resource {rid} in mode "
@@ -215,7 +220,7 @@ class OwnDeclarations:
         self.check_mode(rid, subscription.mode, subscription.period)
         self.subscriptions[subscription.number] = subscription
         self._routing.add_own(subscription, self.uri(rid))
-        others = self._subscribed.setdefault(rid, [])
+        others = self.subscribed.setdefault(rid, [])
         others.append(subscription)
         if len(others) == 1:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
@@ -226,13 +231,13 @@ class OwnDeclarations:
         rid = subscription.rid
         del self.subscriptions[subscription.number]
         self._routing.remove_own(subscription)
-        rest = self._subscribed[rid]
+        rest = self.subscribed[rid]
         before = list(rest)
         rest.remove(subscription)
         if rest:
             self._announce(rid, rest, before)
         else:
-            del self._subscribed[rid]
+            del self.subscribed[rid]
             self._routing.close(rid)
             self.withdraw(rid)
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
@@ -259,7 +264,7 @@ class OwnDeclarations:
         """Withdraw the subscription to `rid` from peers, and return whether it had been declared to them."""
         serial = self._subscribed_at.pop(rid, None)
         if serial is not None:
-            self._sender.remove(serial, ForgetSubscriber(rid))
+            self.sender.remove(serial, ForgetSubscriber(rid))
         return serial is not None
 
     def _unsettle(self, definition: Definition) -> None:
@@ -267,11 +272,11 @@ class OwnDeclarations:
         rid = definition.rid
         self._settled[rid].remove(definition)
         if self._settled[rid]:
-            self._sender.replace(definition.serial)
+            self.sender.replace(definition.serial)
             return
         del self._settled[rid]
         self._routing.release(OWN, rid)
-        self._sender.remove(definition.serial, ForgetResource(rid))
+        self.sender.remove(definition.serial, ForgetResource(rid))
         self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.RESOURCE, rid, definition.uri)
 
     def _free_id(self) -> int:
@@ -285,7 +290,7 @@ class OwnDeclarations:
         if globally:
             self._globals.add(sid)
             self._routing.names.share(sid, query)
-        self._selections[sid] = self._sender.add(declaration)
+        self._selections[sid] = self.sender.add(declaration)
         self._routing.changed()
         self._emit(DeclarationChange.DECLARED, DeclarationKind.SELECTION, sid, query)
 
@@ -296,8 +301,8 @@ class OwnDeclarations:
             return
         if rid in self._subscribed_at:
             # The new declaration supersedes the old one at peers that already have it.
-            self._sender.replace(self._subscribed_at[rid])
-        self._subscribed_at[rid] = self._sender.add(declaration)
+            self.sender.replace(self._subscribed_at[rid])
+        self._subscribed_at[rid] = self.sender.add(declaration)
 
     def _emit(self, change: DeclarationChange, kind: DeclarationKind, rid: int, uri: str) -> None:
         self._actions.emit(DeclarationEvent(change, kind, b"", rid, uri))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from forebay.conduit.core.wire.messages import PERIODIC, Period, SubscriptionMode
@@ -10,7 +11,7 @@ from forebay.conduit.core.wire.messages import PERIODIC, Period, SubscriptionMod
 if TYPE_CHECKING:
     from forebay.conduit.core.declarations.declared_qos import DeclaredQos
     from forebay.conduit.core.session.peer import Peer
-    from forebay.conduit.core.wire.messages import Declaration
+    from forebay.conduit.core.wire.messages import Declaration, ResourceDeclaration, SubscriberDeclaration
 
 PUSHING = frozenset({SubscriptionMode.PUSH, SubscriptionMode.PUSH_AND_PULL})
 """Modes in which samples are sent as they are written."""
@@ -21,8 +22,20 @@ SUBSCRIPTION_COMMITS = 128
 """First commit ID used for subscriptions. Lower IDs are used for resource definitions."""
 LATE_COMMIT = 2 * SUBSCRIPTION_COMMITS - 1
 """Reserved commit ID for a result that revokes an accepted subscription, identified by the result's resource."""
+OFFER_COMMIT = LATE_COMMIT - 1
+"""Commit ID of all offers. Their replies are matched by order."""
 BARRIER = 0
 """Stands in for the resource ID or serial of an empty transaction, which has neither."""
+
+
+@dataclass(slots=True, eq=False)
+class Offer:
+    """A declaration that was sent to one peer because it concerns that peer."""
+
+    declaration: ResourceDeclaration | SubscriberDeclaration
+    answered: bool = False
+    overdue: bool = False
+    """Whether publishers have stopped waiting for the reply."""
 
 
 class RemoteSubscription:
@@ -90,23 +103,30 @@ class PeerDeclarations:
 
     __slots__ = (
         "_commits",
+        "awaited",
         "caught_up",
         "commits",
         "cursor",
+        "defined",
         "gives_history",
         "globals",
         "ids",
+        "offers",
         "opened",
         "overflowed",
         "peer",
         "pending",
         "publishers",
+        "refused",
         "resources",
+        "subscribed",
         "subscriptions",
         "synchronized",
         "tokens",
         "tokens_hidden",
+        "told",
         "unconfirmed",
+        "unwanted",
         "withheld",
     )
 
@@ -143,6 +163,20 @@ class PeerDeclarations:
         """Whether the peer has answered this node's barrier; None if none was sent."""
         self.commits: dict[int, int] = {}
         """Resource IDs of the subscription transactions awaiting the peer's reply, by commit ID."""
+        self.offers: deque[Offer] = deque()
+        """Offers that the peer has not answered, in order."""
+        self.defined: dict[int, str] = {}
+        """URIs of the resources that were offered."""
+        self.awaited: dict[int, Offer] = {}
+        """The unanswered offers of resources, by ID. The peer cannot resolve them yet."""
+        self.refused: set[int] = set()
+        """IDs of the offered resources that the peer has refused."""
+        self.told: set[int] = set()
+        """IDs of all local resources that were sent to a peer that does not get every declaration."""
+        self.subscribed: set[int] = set()
+        """IDs that this node has subscribed to at a zhe program."""
+        self.unwanted: dict[int, str] = {}
+        """URIs of the IDs that a zhe program may publish, and that this node does not subscribe to."""
         self._commits = 0
 
     def holds_back(self, rid: int, history: int) -> bool:
@@ -154,7 +188,7 @@ class PeerDeclarations:
 
     def commit(self, rid: int) -> int:
         """Allocate a commit ID for a subscription transaction, cycling through the upper half of the range."""
-        commit_id = SUBSCRIPTION_COMMITS + self._commits % (SUBSCRIPTION_COMMITS - 1)
+        commit_id = SUBSCRIPTION_COMMITS + self._commits % (OFFER_COMMIT - SUBSCRIPTION_COMMITS)
         self._commits += 1
         self.commits[commit_id] = rid
         return commit_id

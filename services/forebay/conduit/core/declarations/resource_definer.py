@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from forebay.conduit.core.declarations.deferred_actions import DeferredActions
+    from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations
     from forebay.conduit.core.declarations.routing_table import RoutingTable
     from forebay.conduit.core.declarations.settings import DeclarationSettings
     from forebay.conduit.core.session.peer import Peer
@@ -50,14 +51,17 @@ class Definition:
         "retry_at",
         "rid",
         "serial",
+        "shared",
         "spec",
         "status",
         "tries",
         "users",
     )
 
-    def __init__(self, number: int, rid: int | None, spec: ResourceSpec) -> None:
+    def __init__(self, number: int, rid: int | None, spec: ResourceSpec, *, shared: bool = True) -> None:
         self.number = number
+        self.shared = shared
+        """Whether every Forebay peer is to know it, rather than those whose subscriptions it concerns."""
         self.rid = 0 if rid is None else rid
         """The resource ID. If chosen automatically, it may change until the definition is settled."""
         self.chosen = rid is None
@@ -148,6 +152,11 @@ class ResourceDefiner:
         self._trying[definition] = None
         self._attempt(definition, now)
 
+    def audience(self, definition: Definition) -> list[PeerDeclarations]:
+        """Return the peers that have to agree. Others get the definition once it concerns them, and cannot veto it."""
+        routing = self._routing
+        return [*routing.complete.values(), *(routing.selective.values() if definition.shared else ())]
+
     def give_up(self, definition: Definition) -> None:
         """Cancel a definition that is no longer needed."""
         self._withdraw(definition)
@@ -186,7 +195,7 @@ class ResourceDefiner:
         for definition in list(self._asking.values()):
             if peer.index in definition.asked:
                 definition.awaited.add(peer.index)
-            else:
+            elif peer.wants_all or (definition.shared and not peer.zhe):
                 self._ask(definition, peer)
 
     def suspend_peer(self, peer: Peer) -> None:
@@ -255,7 +264,7 @@ class ResourceDefiner:
         definition.deadline = now + self._settings.answer_timeout
         self._schedule(definition)
         self._asking[definition.commit_id] = definition
-        for remote in self._routing.remotes.values():
+        for remote in self.audience(definition):
             if remote.peer.suspended:
                 self._skip(definition, remote.peer)
             elif remote.peer.announced:
@@ -350,7 +359,7 @@ class ResourceDefiner:
         uri, remotes = definition.uri, self._routing.remotes.values()
         while True:
             rid = self._routing.names.resources.choose(uri, definition.rejected)
-            if all(remote.ids.get(rid, uri) == uri for remote in remotes):
+            if all(remote.ids.get(rid, uri) == uri == remote.defined.get(rid, uri) for remote in remotes):
                 return rid
             definition.rejected.add(rid)
 

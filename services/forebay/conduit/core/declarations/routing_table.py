@@ -15,7 +15,7 @@ from forebay.conduit.core.wire.messages import Data, SubscriptionMode
 from forebay.conduit.core.wire.properties import Durability
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from forebay.conduit.core.declarations.events import ResourceSpec
     from forebay.conduit.core.declarations.peer_declarations import PeerDeclarations, RemoteSubscription
@@ -108,6 +108,8 @@ class SampleTargets(NamedTuple):
     durability: Durability
     skipped: tuple[Peer, ...] = ()
     """Peers with push subscriptions that get no samples, because an outage interrupted a definition or replay."""
+    aliases: tuple[tuple[int, int], ...] = ()
+    """Slot index and subscribed ID of each zhe client that subscribes by another ID. It matches no URIs itself."""
 
     @property
     def matched(self) -> bool:
@@ -127,6 +129,12 @@ class RoutingTable:
         self.names = IdResolver()
         self.uses = QosUsage()
         self.remotes = remotes
+        self.complete: dict[int, PeerDeclarations] = {}
+        """The peers that are sent all declarations."""
+        self.selective: dict[int, PeerDeclarations] = {}
+        """The Forebay nodes that are sent only what concerns them. zhe programs are in neither group."""
+        self.on_subscription: Callable[[RemoteSubscription, str], None] = lambda *_: None
+        """Called with a peer's subscription and its URI, when it is added and when it gets a URI."""
         self.unicast_slots: dict[int, int] = {}
         """Slot index of the chosen subscriber, for each unicast resource that this node publishes."""
         self._remote: MatchIndex[RemoteSubscription] = MatchIndex()
@@ -145,6 +153,8 @@ class RoutingTable:
         if new:
             self._remote.defined(rid, spec.uri)
             self._own.defined(rid, spec.uri)
+            for subscription in self._remote.for_id(rid):
+                self.on_subscription(subscription, spec.uri)
         if new or spec.qos.durability is not None:
             self.changed()
         return new
@@ -166,6 +176,7 @@ class RoutingTable:
     def add_remote(self, subscription: RemoteSubscription, uri: str) -> None:
         """Add a peer's subscription."""
         self._remote.add(subscription, uri, peer_local=subscription.peer_local)
+        self.on_subscription(subscription, uri)
         self.changed()
 
     def remove_remote(self, subscription: RemoteSubscription) -> None:
@@ -186,6 +197,10 @@ class RoutingTable:
     def subscriptions(self, rid: int, uri: str) -> list[RemoteSubscription]:
         """Return the matching subscriptions of peers."""
         return self._remote.find(rid, uri)
+
+    def is_wanted(self, remote: PeerDeclarations, rid: int) -> bool:
+        """Return whether a local push subscription matches a peer's samples with this ID."""
+        return bool(_pushed(self._own.find(-1 if rid in remote.ids else rid, self.names.uri(rid, remote.ids))))
 
     def targets(self, rid: int, ids: Mapping[int, str]) -> SampleTargets:
         """Return the destinations of local samples of a resource. `ids` are this node's selections."""
@@ -237,7 +252,7 @@ class RoutingTable:
             found = [each for each in found if _knows(self.remotes[each.peer.index], each, rid)]
         # A replay that an outage has interrupted must not hold up the other subscribers.
         found = [each for each in found if not (each.catching_up and each.peer.suspended)]
-        joining = bool(subscribed) and not found
+        joining = not found and any(rid not in self.remotes[each.peer.index].refused for each in subscribed)
         for holder in [
             self.unicast_slots[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.unicast_slots
         ][:1]:
@@ -245,13 +260,14 @@ class RoutingTable:
             subscribed = [each for each in subscribed if each.peer.index == holder]
         peers = dict.fromkeys(each.peer.index for each in found if each.pushed)
         buffered = tuple(each for each in found if each.keeps)
-        catching_up = joining or any(each.catching_up for each in found)
+        unaware = (self.remotes[each.peer.index] for each in subscribed if each.peer.index not in peers)
+        catching_up = joining or any(each.catching_up for each in found) or any(_learns(each, rid) for each in unaware)
         durability = self.names.resources.durability(uri) if uri else Durability.VOLATILE
         left_out = [each for each in subscribed if each.pushed and each.peer.index not in peers]
-        missing = (each.peer for each in left_out if each.replayed or rid in self.remotes[each.peer.index].unconfirmed)
+        missing = (each.peer for each in left_out if each.replayed or _misses(self.remotes[each.peer.index], rid))
         skipped = tuple(dict.fromkeys(missing))
         own = _pushed(self._own.find(rid, uri))
-        return SampleTargets(tuple(peers), buffered, catching_up, own, uri, durability, skipped)
+        return SampleTargets(tuple(peers), buffered, catching_up, own, uri, durability, skipped, _aliases(found, rid))
 
     def _look_up(self, remote: PeerDeclarations, sample: Data | WriteData) -> Recipients:
         if not isinstance(sample, Data):
@@ -273,8 +289,30 @@ def _pushed(subscriptions: list[Subscription]) -> tuple[Subscription, ...]:
 
 def _knows(remote: PeerDeclarations, subscription: RemoteSubscription, rid: int) -> bool:
     """Return whether a peer can resolve one of this node's IDs."""
-    confirmed = remote.caught_up and rid not in remote.unconfirmed
-    return confirmed or (subscription.rid == rid and not subscription.peer_local)
+    same = subscription.rid == rid and not subscription.peer_local
+    if rid in remote.awaited or rid in remote.refused:
+        return same and (remote.peer.zhe or rid in remote.resources)
+    return same or remote.peer.client or (remote.caught_up and rid not in remote.unconfirmed)
+
+
+def _learns(remote: PeerDeclarations, rid: int) -> bool:
+    """Return whether a peer is about to confirm a resource, so that its samples must wait."""
+    offer = remote.awaited.get(rid)
+    return offer is not None and remote.caught_up and not (offer.overdue or remote.peer.suspended)
+
+
+def _misses(remote: PeerDeclarations, rid: int) -> bool:
+    """Return whether a resource's samples count as lost for a peer that cannot resolve its ID."""
+    return rid in remote.unconfirmed or rid in remote.refused or (remote.caught_up and rid in remote.awaited)
+
+
+def _aliases(subscriptions: Sequence[RemoteSubscription], rid: int) -> tuple[tuple[int, int], ...]:
+    chosen: dict[int, int] = {}
+    for each in subscriptions:
+        if each.peer.client:
+            # The subscriptions to the ID itself come first.
+            chosen.setdefault(each.peer.index, each.rid)
+    return tuple((index, alias) for index, alias in chosen.items() if alias != rid)
 
 
 def _gets_kept(remote: PeerDeclarations, subscription: Subscription) -> bool:

@@ -24,6 +24,8 @@ RESUME = 39
 """Property of ACCEPT: the challenge, followed by the opener's number for the session to continue."""
 GROUP = 41
 """Property of OPEN and ACCEPT: the name of the sender's multicast group."""
+RELEVANT_ONLY = 43
+"""Property of OPEN and ACCEPT, without a value: the sender needs only the declarations that concern it."""
 CHALLENGE_BYTES = 8
 SESSION_BYTES = 8
 INCARNATION_BITS = 32

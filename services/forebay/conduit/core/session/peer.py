@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from enum import Enum
 from math import inf
 from threading import Lock
@@ -12,7 +13,7 @@ from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, NO_EXTRAS, Extra
 from forebay.congestion import CongestionController
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator
+    from collections.abc import Callable, Hashable, Iterator
 
     from forebay.conduit.core.wire.extras import Extras
 
@@ -38,6 +39,7 @@ class Peer:
 
     __slots__ = (
         "_active",
+        "_changed",
         "_lock",
         "address",
         "announced",
@@ -51,6 +53,7 @@ class Peer:
         "in_group",
         "index",
         "interruption",
+        "keepalive",
         "lease",
         "long_conduit",
         "next_open",
@@ -69,9 +72,14 @@ class Peer:
         "suspended",
         "suspended_at",
         "tries",
+        "wants_all",
+        "zhe",
     )
 
-    def __init__(self, index: int, address: Hashable, session: int) -> None:  # noqa: PLR0915 (one per field)
+    def __init__(  # noqa: PLR0915 (one per field)
+        self, index: int, address: Hashable, session: int, changed: Callable[[Peer], None] = lambda _: None
+    ) -> None:
+        """`changed` is called when housekeeping has work for the peer before its next timer."""
         self.index = index
         """Slot index. The ID of the peer's unicast conduit is -index - 1."""
         self.address = address
@@ -93,6 +101,12 @@ class Peer:
         """While OPENING, what a peer must echo to continue an existing session at this address."""
         self.greeted = False
         """While OPENING, whether the peer has sent a HELLO."""
+        self.zhe = False
+        """Whether the peer is a zhe program, with fixed tables from which nothing can be withdrawn."""
+        self.wants_all = True
+        """Whether the peer is sent all declarations, rather than those that concern it."""
+        self.keepalive = b""
+        """The peer's KEEPALIVE as a datagram; empty until the session is established."""
         self.client = False
         """Whether the peer is a zhe program in client mode."""
         self.in_group = False
@@ -128,6 +142,7 @@ class Peer:
         self.announced = False
         """Whether the session has been reported to the `SessionListener`."""
         self._active = 0
+        self._changed = changed
         self._lock = Lock()
 
     @property
@@ -163,6 +178,13 @@ class Peer:
     def hear(self, now: float) -> None:
         """Renew the lease."""
         self.heard, self.interruption = now, ""
+        if self.suspended:
+            self._changed(self)
+
+    def interrupt(self, reason: str) -> None:
+        """End the lease early."""
+        self.interruption = reason
+        self._changed(self)
 
     def agree(self, extras: Extras) -> None:
         """Store the negotiated extensions. Call this after setting `in_group`, before the session is established."""
@@ -193,6 +215,8 @@ class Peer:
         """Finish processing a datagram."""
         with self._lock:
             self._active -= 1
+            if self.state is PeerState.EXPIRED:
+                self._changed(self)
 
     def establish(self) -> bool:
         """Mark the session as established, or return False if it has expired in the meantime."""
@@ -200,6 +224,7 @@ class Peer:
             if self.state not in {PeerState.UNKNOWN, PeerState.OPENING}:
                 return False
             self.state = PeerState.ESTABLISHED
+            self._changed(self)
             return True
 
     def expire(self, reason: str, close_reason: int | None = None) -> None:
@@ -209,6 +234,7 @@ class Peer:
                 self.state = PeerState.EXPIRED
                 self.reason = reason
                 self.close_reason = close_reason
+                self._changed(self)
 
 
 class PeerTable:
@@ -217,6 +243,8 @@ class PeerTable:
     def __init__(self, size: int) -> None:
         self.group_sent = 0.0
         """Time of the last multicast datagram."""
+        self.changed: deque[Peer] = deque()
+        """Peers that housekeeping has to look at, possibly more than once."""
         self._size = size
         self._slots: Slots[Peer] = Slots()
         self._by_id: dict[bytes, Peer] = {}
@@ -248,7 +276,9 @@ class PeerTable:
         """Add a peer, taking over the address from any other peer. Return None if all slots are used."""
         if len(self._slots) >= self._size:
             return None
-        peer = self._by_address[address] = self._slots.add(lambda index: Peer(index, address, session))
+        peer = self._slots.add(lambda index: Peer(index, address, session, self.changed.append))
+        self._by_address[address] = peer
+        self.changed.append(peer)
         return peer
 
     def name(self, peer: Peer, peer_id: bytes) -> None:

@@ -14,6 +14,7 @@ from forebay.conduit.core.session.identity import (
     GROUP,
     MASK,
     PEER_ID,
+    RELEVANT_ONLY,
     RESUME,
     is_later,
     read_peer_id,
@@ -24,7 +25,9 @@ from forebay.conduit.core.session.identity import (
 )
 from forebay.conduit.core.session.peer import Peer, PeerState, PeerTable
 from forebay.conduit.core.session.plain_resets import PlainResets
+from forebay.conduit.core.session.problems import PeerProblems, ProblemKind, describe_close
 from forebay.conduit.core.session.settings import lease_seconds
+from forebay.conduit.core.wire.encoder import encode
 from forebay.conduit.core.wire.extras import LONG_NUMBER_BITS, NO_EXTRAS, Extra, agreed, extras_property, read_extras
 from forebay.conduit.core.wire.locators import Locator
 from forebay.conduit.core.wire.messages import VERSION, Accept, Close, CloseReason, Hello, KeepAlive, Open, Role, Scout
@@ -59,8 +62,6 @@ class Audience(Enum):
 
     GROUP = "group"
     """The multicast group."""
-    PEERS = "peers"
-    """Every peer with a session: by multicast if available, otherwise one copy each."""
 
 
 class AddressedMessage(NamedTuple):
@@ -90,6 +91,7 @@ class SessionManager:
         """Newly established peers that housekeeping has not processed yet."""
         self.refused = 0
         """Peers refused because no slot was free or their protocol parameters differ."""
+        self.problems = PeerProblems()
         self.resumed = 0
         """Sessions that continued after an outage."""
         self.moved = 0
@@ -111,6 +113,8 @@ class SessionManager:
             self._properties += (extras_property(self.extras),)
         if settings.group and Extra.SELECTIVE_ACKS in self.extras.offered:
             self._properties += ((GROUP, settings.group.encode()),)
+        if not settings.all_declarations:
+            self._properties += ((RELEVANT_ONLY, b""),)
 
     def scout_message(self) -> Scout:
         """Build a SCOUT."""
@@ -137,7 +141,7 @@ class SessionManager:
     def interrupt(self, address: Hashable, reason: str) -> None:
         """Suspend or end the session at an address, if any, because its connection is lost."""
         if (peer := self.at(address)) and peer.resumable:
-            peer.interruption = reason
+            peer.interrupt(reason)
         elif peer:
             peer.expire(reason, CloseReason.OK)
 
@@ -176,6 +180,7 @@ class SessionManager:
                 # It answers with HELLO if it has restarted.
                 return [AddressedMessage(self.scout_message(), source)]
             peer.expire("the client has lost its session")
+            self.problems.record(ProblemKind.RECONNECTED, source, peer.peer_id, peer.reason)
             self.peers.detach(peer)
         if (opening := self.peers.by_address(source)) and opening.greeted and opening.state is PeerState.OPENING:
             return self._resend_open(opening, now)
@@ -234,14 +239,15 @@ class SessionManager:
         if self._is_own(message.peer_id, source):
             return []
         if message.version != VERSION:
-            return self._refuse(CloseReason.PROTOCOL, source, message.peer_id)
+            cause = f"refused because its protocol version is {message.version}, not {VERSION}"
+            return self._refuse(CloseReason.PROTOCOL, source, message.peer_id, cause)
         session, bits = read_session(message.properties), _number_bits(message.properties)
         client = session is None and self._resets.is_client(source, now)
         known = self._established(message.peer_id)
         if known and self._is_duplicate(known, session, source, now):
             return self._accept_again(known, session, source)
         if bits != self._number_bits and not (client and bits in CLIENT_NUMBER_BITS):
-            return self._refuse(CloseReason.NUMBER_LENGTH, source, message.peer_id)
+            return self._refuse_width(bits, source, message.peer_id)
         challenge = property_value(message.properties, CHALLENGE)
         if known and challenge and known.resumable and _same_incarnation(known, session):
             # The peer may only have failed to recognise this node's address.
@@ -271,7 +277,7 @@ class SessionManager:
             return self._on_resume(peer, message.accepter, session, proof, now)
         if _number_bits(message.properties) != self._number_bits and not peer.client:
             peer.expire("the peer uses a different sequence number width")
-            return self._refuse(CloseReason.NUMBER_LENGTH, source, message.accepter)
+            return self._refuse_width(_number_bits(message.properties), source, message.accepter)
         if peer.state is PeerState.ESTABLISHED:
             same = peer.peer_id == message.accepter and not self._is_new(peer, session, now)
             return [] if same else self._reopen(peer, now)
@@ -306,7 +312,9 @@ class SessionManager:
             at = self.peers.by_address(source)
             peer = at if at and at.state is PeerState.OPENING else None
         if peer:
-            peer.expire(f"closed by the peer with reason {message.reason}")
+            peer.expire(describe_close(message.reason))
+            if message.reason != CloseReason.OK:
+                self.problems.record(ProblemKind.CLOSED_BY_PEER, source, message.peer_id, peer.reason)
         return []
 
     def on_keepalive(self, message: KeepAlive, source: Hashable, now: float) -> list[AddressedMessage]:
@@ -346,9 +354,14 @@ class SessionManager:
         peer = self.peers.by_id(peer_id)
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
-    def _refuse(self, reason: CloseReason, source: Hashable, peer_id: bytes) -> list[AddressedMessage]:
+    def _refuse(self, reason: CloseReason, source: Hashable, peer_id: bytes, cause: str) -> list[AddressedMessage]:
         self.refused += 1
+        self.problems.record(ProblemKind.INCOMPATIBLE, source, peer_id, cause)
         return [AddressedMessage(self.close_message(reason), source, peer_id)]
+
+    def _refuse_width(self, bits: int, source: Hashable, peer_id: bytes) -> list[AddressedMessage]:
+        cause = f"refused because its sequence numbers have {bits} bits, not {self._number_bits}: use one width"
+        return self._refuse(CloseReason.NUMBER_LENGTH, source, peer_id, cause)
 
     def _is_new(self, peer: Peer, session: int | None, now: float) -> bool:
         if session is None or peer.remote_session is None:
@@ -395,6 +408,8 @@ class SessionManager:
         peer = self.peers.add(source, self._session)
         if peer is None:
             self.refused += 1
+            cause = f"refused because all {self.settings.max_peers} slots are in use: raise limits.peers or max_peers"
+            self.problems.record(ProblemKind.PEER_LIMIT, source, b"", cause)
             if suspended := [each for each in self.peers if each.suspended]:
                 # The slot is free when the new peer tries again.
                 min(suspended, key=lambda each: each.suspended_at).expire("its slot is needed", CloseReason.OK)
@@ -406,6 +421,9 @@ class SessionManager:
 
     def _replace(self, peer: Peer) -> bytes | None:
         """End a session in favour of a new one. Return the peer's ID if it still counts as connected."""
+        if peer.state is PeerState.ESTABLISHED:
+            cause = "the peer has restarted or lost its session"
+            self.problems.record(ProblemKind.RECONNECTED, peer.address, peer.peer_id, cause)
         peer.replaced = True
         peer.expire("replaced by a new session")
         self.peers.detach(peer)
@@ -430,6 +448,12 @@ class SessionManager:
         named = Extra.SELECTIVE_ACKS not in extras.offered or property_value(properties, GROUP) == group.encode()
         peer.in_group = bool(group) and named and not peer.client and not isinstance(peer.address, Locator)
         peer.agree(extras)
+        peer.zhe = peer.client or (self.settings.extended and peer.remote_session is None and extras == NO_EXTRAS)
+        # A member of the group receives every sample, and needs every definition so as not to mistake an ID.
+        can_choose = Extra.QUERIES in extras.offered and not peer.in_group
+        peer.wants_all = not (peer.zhe or (can_choose and property_value(properties, RELEVANT_ONLY) is not None))
+        encode(keepalive := bytearray(), KeepAlive(peer_id))
+        peer.keepalive = bytes(keepalive)
         peer.heard = peer.sent = peer.established_at = now
         if peer.establish():
             self.fresh.append(peer)

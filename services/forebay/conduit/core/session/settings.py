@@ -56,6 +56,8 @@ class SessionSettings:
     """Time after the lease during which a session with a Forebay node can resume; 0 disables resumption."""
     group: str = ""
     """Name of this node's multicast group, or empty."""
+    all_declarations: bool = True
+    """Whether peers are to send all their declarations, rather than those that concern this node."""
 
     def __post_init__(self) -> None:
         if not 1 <= len(self.peer_id) <= MAX_PEER_ID:

@@ -1,0 +1,52 @@
+"""Reports problems with peers in the log and in the node's status."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import structlog
+
+from forebay.conduit.addresses import address_text
+from forebay.conduit.core.session.problems import ProblemKind
+from forebay.runtime.service import Degradation
+
+if TYPE_CHECKING:
+    from forebay.conduit.core.session.problems import PeerProblem
+    from forebay.runtime.clock import Clock
+
+DEGRADATIONS = {
+    ProblemKind.PEER_LIMIT: ("PeersRefused", 60.0),
+    ProblemKind.INCOMPATIBLE: ("PeersRefused", 60.0),
+    ProblemKind.LARGE_DATAGRAMS: ("LargeDatagramsDropped", 900.0),
+}
+"""The problems that only an administrator can remedy: their reason, and the seconds for which they are shown."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class PeerProblemReport:
+    """The latest problem of each kind. The core limits their rate."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._shown: dict[str, tuple[float, str]] = {}
+
+    def record(self, problem: PeerProblem, total: int) -> None:
+        """Log a problem, of whose kind there have been `total`."""
+        address, peer = address_text(problem.address), problem.peer_id.hex()
+        log.warning(
+            "problem with a peer",
+            reason=problem.kind.value,
+            cause=problem.cause,
+            address=address,
+            peer=peer,
+            total=total,
+        )
+        if problem.kind in DEGRADATIONS:
+            reason, seconds = DEGRADATIONS[problem.kind]
+            self._shown[reason] = self._clock.monotonic() + seconds, f"peer at {address}: {problem.cause}"
+
+    def degradations(self) -> list[Degradation]:
+        """Return a degradation for each recent problem that needs an administrator."""
+        now = self._clock.monotonic()
+        return [Degradation(reason, message) for reason, (until, message) in self._shown.items() if now < until]
