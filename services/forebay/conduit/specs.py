@@ -138,6 +138,7 @@ def client_settings(spec: ConduitNodeSpec) -> ClientSettings:
         publishers=limits.publishers,
         subscribers=limits.subscribers,
         queued_samples=limits.queued_samples,
+        queued_bytes=limits.queued_size,
         spill_buffer_bytes=limits.aside,
         durable_subscriptions=limits.durable_subscriptions,
         discovery_timeout=spec.scouting.timeout.total_seconds(),

@@ -39,6 +39,7 @@ EVERY_FIELD = {
     "limits": {
         "peers": 16, "conduits": 3, "declarations": 100, "pendingDeclarations": 10, "resources": 10, "publishers": 10,
         "subscribers": 10, "queries": 10, "uriLength": 100, "queuedSamples": 10, "pulledSamples": 10, "history": "1KB",
+        "queuedSize": "1KB",
         "retainedSamples": 5, "retained": "2MiB", "durableSubscriptions": 2, "aside": "64KiB", "socketBuffer": "64KiB",
     },
     "offloadReplies": True, "memory": "256MiB", "tls": {"secretRef": {"name": "certificate"}},

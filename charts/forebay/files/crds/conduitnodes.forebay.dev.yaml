@@ -2066,6 +2066,19 @@ spec:
                     minimum: 1
                     maximum: 1000000
                     default: 16384
+                  queuedSize:
+                    description: Total size of the samples queued for one gRPC subscriber at which its `slow` option applies.
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    x-kubernetes-int-or-string: true
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 17179869184 : self.matches("^[0-9]{1,15}(B|[KMGT]B|[KMGT]iB)$")
+                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
+                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''17179869184''))'
+                      message: expected 1KB to 16GiB, as a number with a unit, e.g. 10MB or 16MiB
+                    default: 64MiB
                   pulledSamples:
                     description: Maximum number of samples buffered for each pull or periodic subscriber. Older samples are
                       dropped.
@@ -2154,6 +2167,7 @@ spec:
                   queries: 1024
                   uriLength: 256
                   queuedSamples: 16384
+                  queuedSize: 64MiB
                   pulledSamples: 64
                   history: 1MiB
                   retainedSamples: 100

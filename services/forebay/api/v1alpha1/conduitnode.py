@@ -197,6 +197,8 @@ class ConduitLimits(Model):
     Beyond it the subscriber's `slow` option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the
     oldest samples, and `SLOW_HOLD` applies backpressure to the senders.
     """
+    queued_size: Annotated[int, Size("1KB", "16GiB")] = 64 * MEBIBYTE
+    """Total size of the samples queued for one gRPC subscriber at which its `slow` option applies."""
     pulled_samples: Annotated[int, Integer(1, 100_000, "samples")] = 64
     """Maximum number of samples buffered for each pull or periodic subscriber. Older samples are dropped."""
     history: Annotated[int, Size("1KB", "1GiB")] = MEBIBYTE
