@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from forebay.announcer.forwarding.outcome import FailureCause
+from forebay.conduit import peer_problems
 from forebay.runtime.refusals import DEGRADATIONS
 from forebay.store.mirroring import minimum_replicas
 from forebay.store.servicemetrics import KINDS
@@ -36,7 +37,8 @@ def test_each_reason_is_explained():
     table = (DOCS / "reference" / "conditions.md").read_text().split("| Reason |")[1].split("\n\n")[0]
     told = re.findall(r"^\| ([A-Z][A-Za-z]+) \|", table, re.MULTILINE)
     assert told == sorted(told, key=str.lower)
-    assert set(told) == reasons_in_code() | KUBERNETES_OWN | ALARMS | CAUSES | set(DEGRADATIONS.values())
+    conduit = {reason for reason, _ in peer_problems.DEGRADATIONS.values()}
+    assert set(told) == reasons_in_code() | conduit | KUBERNETES_OWN | ALARMS | CAUSES | set(DEGRADATIONS.values())
 
 
 def test_each_alert_is_listed():
