@@ -170,6 +170,10 @@ bench-pipeline: venv ## Measure archive and replay against commit f5426c90 (SCAL
 bench-links: venv ## Measure router and conduit through emulated slow and lossy links
 	$(BENCH) bench.link_bench $(ARGS)
 
+.PHONY: bench-bursts
+bench-bursts: venv ## Measure the bytes sent per byte delivered in bursts over slow links (root)
+	$(BENCH) bench.burst_bench $(ARGS)
+
 .PHONY: bench-cli
 bench-cli: venv ## Measure the CPU time of client commands against commit 84a5cdb
 	$(BENCH) bench.cli_bench $(ARGS)
