@@ -2,13 +2,13 @@
 
 from collections import deque
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from forebay.outfeed.peering.peerqueue import pop
+from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.peering.flow import FlowSettings
+from forebay.outfeed.peering.peerqueue import PeerQueue, pop
 from forebay.outfeed.token import Token, read_token
-
-if TYPE_CHECKING:
-    from forebay.outfeed.peering.peerfeed import Peerfeed
+from forebay.spill import Kind
 
 OVER_LIMIT = "limit-article-bytes"
 DISK_FULL = "disk-full"
@@ -18,10 +18,34 @@ MAX_LOG_BATCHES = 20
 """Reads of the feed log in one call, which blocks the event loop."""
 
 
+class TrimmedFeed(Protocol):
+    """The peerfeed, as seen by its trimmer."""
+
+    queue: PeerQueue
+    backlog: Backlog
+
+    @property
+    def flow(self) -> FlowSettings:
+        """The settings, which include the size limit."""
+
+    @property
+    def article_bytes(self) -> int:
+        """Size of the articles that count towards the limit."""
+
+    def undispatched(self, limit: int) -> list[Token]:
+        """Return up to `limit` of the first articles that wait only in the feed log."""
+
+    def discard(self, tokens: list[Token], reason: str) -> None:
+        """Drop articles that were taken from the memory queue, or that wait only in the feed log."""
+
+    def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+        """Drop articles whose entries were removed from a stream of this kind."""
+
+
 class BacklogTrimmer:
     """Trims one peer's backlog. Articles in flight and dead letters are never dropped."""
 
-    def __init__(self, feed: "Peerfeed") -> None:
+    def __init__(self, feed: TrimmedFeed) -> None:
         self.cutoff = 0
         """Set to a feed log position to have the next trim drop the articles before it."""
         self._feed = feed
