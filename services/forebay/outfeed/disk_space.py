@@ -60,6 +60,10 @@ class DropPacer:
         self._wait = 0
         self._garbage = 0
 
+    def postpone(self) -> None:
+        """Restart the wait, because the last drop is still in progress."""
+        self._wait = SETTLE_POLLS
+
     def poll(self, free: int, live: int, garbage: int) -> int:
         """Return the bytes of articles to drop now, given the free space and the store's contents."""
         is_reclaiming, self._garbage = garbage < self._garbage, garbage

@@ -141,6 +141,7 @@ class PeerManager:
             if peer is None:
                 peer = Peer(option, numbers[option.data_id], self._shared, self._spill, self._clock)
                 self._peers[option.name] = peer
+                self._cutoff = 0  # a reattached peer may need articles before it
                 peer.start(self._tasks)
                 log.info("peer added", peer=option.name, number=peer.number, owed=peer.feed.counters.owed)
             elif peer.options != option:
@@ -163,8 +164,15 @@ class PeerManager:
     async def make_room(self) -> None:
         """Drop the oldest articles of all peers if the disk is nearly full. Call once per second, after a flush."""
         storage = self._storeroom
+        feeds = [peer.feed for peer in self._peers.values()]
+        # Until the last cutoff is applied, which needs Redis, another would make up the same shortfall again.
+        if any(feed.trimmer.cutoff for feed in feeds):
+            self._pacer.postpone()
+            return
         stats = storage.store.stats
-        size = self._pacer.poll(storage.disk_free, stats.live_bytes, stats.garbage_bytes)
+        # Dead letters and detached peers' articles cannot be dropped, so they count like other files on the volume.
+        droppable = min(stats.live_bytes, sum(feed.article_bytes for feed in feeds))
+        size = self._pacer.poll(storage.disk_free, droppable, stats.garbage_bytes)
         # While deletion is held, dropping would free nothing.
         if not size or stats.holds:
             return

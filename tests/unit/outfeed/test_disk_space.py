@@ -1,6 +1,8 @@
 """Reporting a full disk, and dropping the oldest articles to prevent one."""
 
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.disk_space import REFUSAL_SECONDS, RESERVE, DiskFullTracker, DropPacer, shortfall
+from forebay.spill import Change
 
 GIB = 1 << 30
 
@@ -54,3 +56,54 @@ async def test_the_oldest_articles_of_all_peers_make_room_but_new_ones_are_spare
         await house.second()
         assert [list(house.storage.feedlog.owed(peer.number)) for peer in house.peers] == [left, left]
     assert [peer.feed.counters.dropped for peer in house.peers] == [{"disk-full": 4}] * 2
+
+
+async def make_room(house, monkeypatch, size):
+    monkeypatch.setattr(DropPacer, "poll", lambda *_: size)
+    await house.peers.make_room()
+    await house.second()
+
+
+def owed(house, name):
+    return list(house.storage.feedlog.owed(house.peers[name].number))
+
+
+async def test_a_redis_outage_does_not_add_up_drops_that_cannot_be_applied(house, monkeypatch):
+    await house.add("east")
+    await house.offer("a", "b", "c", "d")
+    for _ in range(3):
+        await house.second()
+    house.redis.away = True
+    for _ in range(4):
+        await make_room(house, monkeypatch, 1)
+    house.redis.away = False
+    house.spill.tell(Change.AVAILABLE)
+    await house.second()
+    assert owed(house, "east") == [1, 2, 3]
+
+
+async def test_a_reattached_peer_loses_only_as_much_as_is_needed(house, monkeypatch):
+    await house.add("east", "west")
+    await house.offer("a", "b", "c", "d")
+    await house.add("east")
+    await house.second()
+    await house.second()
+    await make_room(house, monkeypatch, GIB)
+    await house.add("east", "west")
+    await make_room(house, monkeypatch, 1)
+    assert owed(house, "west") == [1, 2, 3]
+
+
+async def test_the_headroom_excludes_the_space_of_detached_peers(house, monkeypatch):
+    await house.add("west")
+    await house.offer(*map(str, range(100)))
+    await house.add("east")
+    await house.offer("new")
+    for _ in range(3):
+        await house.second()
+    free = RESERVE + house.storage.store.stats.live_bytes // 10
+    monkeypatch.setattr(ArticleStorage, "disk_free", free)
+    for _ in range(20):
+        await house.peers.make_room()
+        await house.second()
+    assert owed(house, "east") == [100]
