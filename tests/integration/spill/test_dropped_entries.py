@@ -55,6 +55,14 @@ async def told(spool: Spool, count: int = 100) -> list[Dropped]:
     return found
 
 
+async def test_trim_finds_the_oldest_entries_after_an_unnoticed_compaction(valkey, compacted):
+    async with connect(valkey.url, lease_ttl=600) as spill:
+        spool = await filled(spill)
+        compacted()
+        dropped = await spool.trim(lambda entries: int(entries[0] == b"b"))
+        assert dropped == Dropped("limit-bytes", [b"b"], Kind.BACKLOG)
+
+
 async def test_a_spool_notices_a_compaction_by_itself(valkey, compacted):
     async with connect(valkey.url, lease_ttl=0.6) as spill:
         with overridden(spill, lease_ttl=60):

@@ -59,7 +59,12 @@ class LimitEnforcer:
                 if chosen := choose([fields[1] for _, fields in reply]):
                     break
             else:
-                return None
+                # A compaction that has not been noticed yet makes the streams that it replaced look empty.
+                (generation,) = await context.run(("HGET", context.keys.meta, "generation"))
+                if int(generation or 0) == context.metadata.generation:
+                    return None
+                await context.reload()
+                continue
             if dropped := await self._drop("limit-bytes", head, b"+", chosen, ""):
                 context.metrics.dropped_bytes += len(dropped.entries)
                 return dropped
