@@ -8,7 +8,7 @@ MAX_DISCONNECTED = 256
 """Feeders without a connection whose statistics are kept."""
 MAX_REJECTED_IDS = 50_000
 REJECTED_SECONDS = 3600.0
-"""Time for which a rejection is remembered. Other feeders offer the same article within minutes."""
+"""Time for which a rejection is remembered."""
 OUTCOME_CODES = {
     "accepted": (b"239", b"235"),
     "refused": (b"438", b"435"),
@@ -59,8 +59,12 @@ class FeederTable:
     def leave(self, stats: FeederStats) -> None:
         """Count the end of a connection."""
         stats.connections -= 1
-        if not stats.connections:
-            self._disconnected[stats.name] = self._connected.pop(stats.name)
+        if stats.connections:
+            return
+        del self._connected[stats.name]
+        # Each port scan, probe or login would otherwise leave metrics behind, and displace a real feeder's.
+        if stats.refused_connections or any(stats.outcomes.values()):
+            self._disconnected[stats.name] = stats
             if len(self._disconnected) > MAX_DISCONNECTED:
                 self._disconnected.popitem(last=False)
 
@@ -68,26 +72,23 @@ class FeederTable:
 class RejectedIds:
     """Recently rejected message IDs, so that their articles are not transferred again. Times are in seconds.
 
-    One feeder's damaged copy must not keep out another's intact one. An ID is therefore refused to the feeder whose
-    copy was rejected, and to all once a second feeder's copy was rejected too.
+    An ID is refused only to a feeder whose own copy was rejected: damaged copies must not keep out an intact one.
     """
 
     def __init__(self) -> None:
-        self._rejected: OrderedDict[bytes, tuple[str | None, float]] = OrderedDict()
-        """The feeder, or None for all, and the expiry time."""
+        self._expiries: OrderedDict[tuple[bytes, str], float] = OrderedDict()
 
     def add(self, message_id: bytes, feeder: str, now: float) -> None:
         """Record that a feeder's copy was rejected."""
-        earlier, expires = self._rejected.pop(message_id, (feeder, now))
-        self._rejected[message_id] = feeder if earlier == feeder or expires <= now else None, now + REJECTED_SECONDS
-        if len(self._rejected) > MAX_REJECTED_IDS:
-            self._rejected.popitem(last=False)
+        self._expiries[message_id, feeder] = now + REJECTED_SECONDS
+        self._expiries.move_to_end((message_id, feeder))
+        if len(self._expiries) > MAX_REJECTED_IDS:
+            self._expiries.popitem(last=False)
 
     def refuses(self, message_id: bytes, feeder: str, now: float) -> bool:
         """Return whether the feeder should not send the article."""
-        found = self._rejected.get(message_id)
-        return found is not None and found[0] in (None, feeder) and found[1] > now
+        return self._expiries.get((message_id, feeder), now) > now
 
     def clear(self) -> None:
         """Forget all rejections, because the limits may have changed."""
-        self._rejected.clear()
+        self._expiries.clear()

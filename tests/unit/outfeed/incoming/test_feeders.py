@@ -8,16 +8,26 @@ def test_only_the_last_disconnected_feeders_are_kept():
     table = FeederTable()
     table.join("connected", 1)
     for number in range(MAX_DISCONNECTED + 1):
-        table.leave(table.join(str(number), 1))
+        stats = table.join(str(number), 1)
+        stats.answers[b"239"] += 1
+        table.leave(stats)
     assert {stats.name for stats in table} == {"connected", *map(str, range(1, MAX_DISCONNECTED + 1))}
 
 
-def test_an_id_is_refused_to_all_feeders_only_after_a_second_rejection():
+def test_an_address_that_offered_nothing_is_not_kept():
+    table = FeederTable()
+    stats = table.join("192.0.2.1", 1)
+    stats.answers[b"480"] += 1
+    table.leave(stats)
+    assert not list(table)
+
+
+def test_an_id_is_refused_only_to_the_feeders_whose_copies_were_rejected():
     rejected = RejectedIds()
-    rejected.add(b"<a@b>", "east", 0)
-    assert [rejected.refuses(b"<a@b>", feeder, 1) for feeder in ("east", "west")] == [True, False]
-    rejected.add(b"<a@b>", "west", 1)
-    assert [rejected.refuses(b"<a@b>", "north", now) for now in (2, 1 + REJECTED_SECONDS)] == [True, False]
+    for feeder in ("east", "west"):
+        rejected.add(b"<a@b>", feeder, 0)
+    assert [rejected.refuses(b"<a@b>", feeder, 1) for feeder in ("east", "west", "north")] == [True, True, False]
+    assert not rejected.refuses(b"<a@b>", "east", REJECTED_SECONDS)
 
 
 def test_the_oldest_rejection_is_forgotten_at_the_limit(monkeypatch):
