@@ -13,7 +13,7 @@ groups:
             A service is ready once it has read its own disk, regardless of Redis and its peers. Check `kubectl logs` of
             the pod, and the resource's conditions with `kubectl describe`.
       - alert: ForebayServiceDegraded
-        expr: forebay_degraded{reason!~"SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|ReplicasAlarm|DiskStalled|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered"} == 1
+        expr: forebay_degraded{reason!~"ArticlesDropped|SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|ReplicasAlarm|DiskStalled|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered"} == 1
         for: 15m
         labels:
           severity: warning
@@ -88,7 +88,7 @@ groups:
           summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} will be full within a day."
           runbook: >-
             Articles stay on disk for a peer that is down or slow, so check the backlogs. Restore the peer, set
-            spec.backlog.maxAge or maxBytes on its Peerfeed, or raise spec.storage.size.
+            spec.backlog.maxArticleBytes on its Peerfeed, or raise spec.storage.size.
       - alert: ForebayDiskFull
         expr: forebay_degraded{reason="DiskFull"} == 1
         for: 1m
@@ -98,8 +98,8 @@ groups:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} accepts no articles: its disk is full."
           runbook: >-
             Raise spec.storage.size (the storage class must allow expansion). Sending continues and frees space. A peer
-            that has been down for long usually holds most of it: restore the peer, or set spec.backlog.maxAge or
-            maxBytes.
+            that has been down for long usually holds most of it: restore the peer, or set its
+            spec.backlog.maxArticleBytes or the Outfeed's spec.storage.whenFull.
       - alert: ForebayCertificateExpires
         expr: forebay_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         for: 1h
@@ -204,8 +204,8 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} articles for {{ $labels.peer }} were dropped: {{ $labels.reason }}."
           runbook: >-
-            A spec.backlog limit was exceeded, or an article's body is missing. Raise the limit, or restore the peer
-            sooner.
+            A spec.backlog limit was exceeded, the volume was nearly full under spec.storage.whenFull: drop-oldest, or an
+            article's body is missing. Raise the limit or spec.storage.size, or restore the peer sooner.
   - name: forebay-stores
     rules:
       - alert: ForebayStoreBlocked
@@ -228,7 +228,7 @@ groups:
           summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} has stopped completing syncs."
           runbook: >-
             Check the volume, its storage backend and the node's kernel log. A Store continues on its other pods if one
-            of them has a working disk; otherwise it confirms nothing until the disk answers.
+            of them has a working disk; otherwise it, like an Outfeed, confirms nothing until the disk answers.
       - alert: ForebayStoreDiskFills
         expr: predict_linear(forebay_store_disk_free_bytes[6h], 24 * 3600) < forebay_store_disk_limit_bytes
         for: 1h
