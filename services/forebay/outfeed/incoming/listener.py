@@ -6,6 +6,7 @@ import time
 from collections import Counter, deque
 from dataclasses import dataclass, field
 from functools import partial
+from operator import attrgetter
 from typing import Any, cast
 
 import structlog
@@ -23,6 +24,10 @@ MAX_PENDING_BYTES = 4 << 20
 """Bytes of articles awaiting verdicts at which a connection stops reading."""
 MAX_PENDING_BATCHES = 64
 """Batches awaiting verdicts at which a connection stops reading."""
+MAX_TOTAL_PENDING_BYTES = 64 << 20
+"""Bytes awaiting verdicts on all connections at which those that contribute to them stop reading."""
+MAX_BUFFERED_BYTES = 384 << 20
+"""Bytes of articles in memory, complete or not, above which connections with an incomplete one are closed."""
 GATHER_SECONDS = 0.001
 """Time for which a streaming feeder's input is gathered, so that its whole window shares one commit."""
 GATHER_BYTES = 128 << 10
@@ -88,6 +93,10 @@ class ListenerContext:
     rejected: RejectedIds = field(default_factory=RejectedIds)
     last_refusal: tuple[float, str] = (float("-inf"), "")
     """When a limit last refused a connection, and a description."""
+    pending_bytes: int = 0
+    """Bytes of articles awaiting verdicts."""
+    partial_bytes: int = 0
+    """Bytes of incomplete articles."""
     takes: set[asyncio.Task[list[IntakeResult]]] = field(default_factory=set)
     """Batches being stored. They run to completion even if their connection closes."""
     denials: ThrottledLog = field(default_factory=lambda: ThrottledLog("feeder denied"))
@@ -121,6 +130,7 @@ class FeederConnection(asyncio.Protocol):
         """Decrypted input that arrived before the handshake task could switch the transport."""
         self._batches: deque[ReplyBatch] = deque()
         self._pending_bytes = 0
+        self._partial_bytes = 0
         self._closing = False
         self._reading = True
         self._writable = True
@@ -211,7 +221,31 @@ class FeederConnection(asyncio.Protocol):
             self._closing = self._closing or batch.closing
             if batch.articles:
                 self._take(batch)
+        self._count_partial()
         self._flush()
+        self._limit_memory()
+
+    def _count_partial(self) -> None:
+        size = self.reader.partial_bytes
+        self._context.partial_bytes += size - self._partial_bytes
+        self._partial_bytes = size
+
+    def _limit_memory(self) -> None:
+        """Give up the incomplete articles that have stalled longest. Pausing instead could leave none able to end."""
+        context = self._context
+        while context.partial_bytes and context.partial_bytes + context.pending_bytes > MAX_BUFFERED_BYTES:
+            holders = [feeder for feeder in context.feeders if feeder._partial_bytes]
+            min(holders, key=attrgetter("_active")).abandon_article()
+
+    def abandon_article(self) -> None:
+        """Free the incomplete article and close with 400, so that the feeder offers it again."""
+        remedy = "lower spec.listeners.nntp.maxConnections or spec.articles.maxSize"
+        reason = f"incoming articles take over {MAX_BUFFERED_BYTES >> 20} MiB of memory: {remedy}"
+        self._context.last_refusal = time.monotonic(), reason
+        self._log_denial(reason)
+        self.reader.discard()
+        self._count_partial()
+        self._finish(ReplyBatch.ending("too many articles are arriving at once, try again later"))
 
     def eof_received(self) -> bool:
         """Answer the commands of a sender that has closed its side. The event loops cannot do so over TLS."""
@@ -243,6 +277,8 @@ class FeederConnection(asyncio.Protocol):
             self._server.disconnected()
             within_article = self.reader.within_article
             log.info("feeder disconnected", peer=self._peer, within_article=within_article, error=exc and str(exc))
+        self.reader.discard()
+        self._count_partial()
         self.closed.set()
 
     def apply(self, settings: ListenerSettings) -> None:
@@ -316,6 +352,7 @@ class FeederConnection(asyncio.Protocol):
     def _take(self, batch: ReplyBatch) -> None:
         size = sum(map(len, batch.articles))
         self._pending_bytes += size
+        self._context.pending_bytes += size
         task = self._loop.create_task(self._context.intake.take(batch.articles))
         self._context.takes.add(task)
         task.add_done_callback(partial(self._taken, batch, size))
@@ -323,6 +360,7 @@ class FeederConnection(asyncio.Protocol):
     def _taken(self, batch: ReplyBatch, size: int, task: "asyncio.Task[list[IntakeResult]]") -> None:
         self._context.takes.discard(task)
         self._pending_bytes -= size
+        self._context.pending_bytes -= size
         if task.cancelled():
             batch.refuse("shutting down")
         elif (error := task.exception()) is None:
@@ -365,9 +403,9 @@ class FeederConnection(asyncio.Protocol):
     def _apply_backpressure(self) -> None:
         if self._securing or self._transport.is_closing():
             return
-        can_read = (
-            self._writable and self._pending_bytes < MAX_PENDING_BYTES and len(self._batches) < MAX_PENDING_BATCHES
-        )
+        # A connection waits only for its own verdicts, whose arrival resumes it.
+        limit = MAX_PENDING_BYTES if self._context.pending_bytes < MAX_TOTAL_PENDING_BYTES else 1
+        can_read = self._writable and self._pending_bytes < limit and len(self._batches) < MAX_PENDING_BATCHES
         if can_read and not self._reading:
             self._transport.resume_reading()
         elif self._reading and not can_read:

@@ -52,6 +52,11 @@ class CommandReader:
         """Whether an article is expected or partly received."""
         return self._sending is not None
 
+    @property
+    def partial_bytes(self) -> int:
+        """Size of the buffered part of an incomplete article."""
+        return self._size if self._chunks else 0
+
     def feed(self, data: bytes) -> list[Command]:
         """Return the commands completed by `data`.
 
@@ -73,6 +78,7 @@ class CommandReader:
     def discard(self) -> None:
         """Drop the input that is not yet part of a complete command."""
         self._rest, self._rest_at, self._sending = b"", 0, None
+        self._chunks = []
 
     def expect_article(self, command: Command) -> None:
         """Treat the next input as the article of `command`."""
@@ -133,10 +139,10 @@ class CommandReader:
 
     def _finished(self) -> Command:
         verb, argument, _, error = self._sending or Command(b"", b"")
-        self._sending = None
+        chunks, self._chunks, self._sending = self._chunks, [], None
         if self._size > self.max_article_bytes:
             error = error or f"article of {self._size} bytes is over the limit of {self.max_article_bytes}"
-        return Command(verb, argument, b"" if error else b"".join(self._chunks), error)
+        return Command(verb, argument, b"" if error else b"".join(chunks), error)
 
 
 def _split(line: bytes) -> tuple[bytes, bytes]:

@@ -102,6 +102,48 @@ async def test_articles_that_arrive_during_a_commit_share_the_next_one():
     assert intake.batches == [1, 5]
 
 
+async def test_a_stalled_article_gives_way_when_the_memory_limit_is_reached(monkeypatch):
+    monkeypatch.setattr(module, "MAX_BUFFERED_BYTES", 15_000)
+    first, second = articles(2, 10_000)
+    async with serving() as listener, NntpSender(listener.port) as stalled, NntpSender(listener.port) as active:
+        stalled.writer.write(takethis([first])[:-5])
+        await eventually(lambda: listener.counts.bytes_read == len(takethis([first])) - 5)
+        await asyncio.sleep(0.01)  # the event loop's clock counts milliseconds
+        active.writer.write(takethis([second])[:-5])
+        await eventually(lambda: listener.refusal)
+        assert (await stalled.line()).startswith(b"400")
+        active.writer.write(takethis([second])[-5:])
+        assert await active.line() == b"239 " + second.message_id
+        assert await active.take_this([first]) == [b"239 " + first.message_id]
+
+
+async def test_a_closed_connection_returns_its_share_of_the_memory_limit(monkeypatch):
+    monkeypatch.setattr(module, "MAX_BUFFERED_BYTES", 15_000)
+    partial = takethis(articles(1, 10_000))[:-5]
+    async with serving() as listener:
+        for _ in range(2):
+            async with NntpSender(listener.port) as sender:
+                sender.writer.write(partial)
+            await eventually(lambda: not listener.connected)
+        assert (listener.counts.bytes_read, listener.refusal) == (2 * len(partial), "")
+
+
+async def test_reading_pauses_while_all_connections_together_await_too_many_verdicts(monkeypatch):
+    monkeypatch.setattr(module, "MAX_TOTAL_PENDING_BYTES", 1)
+    intake, offered = RecordingIntake(), articles(2)
+    intake.open.clear()
+    async with serving(intake) as listener, NntpSender(listener.port) as sender:
+        sender.writer.write(takethis(offered[:1]))
+        await eventually(lambda: intake.batches)
+        sender.writer.write(takethis(offered[1:]))
+        async with NntpSender(listener.port) as other:
+            await other.command(b"DATE")
+        bytes_read = listener.counts.bytes_read
+        intake.open.set()
+        assert [await sender.line() for _ in offered] == [b"239 " + article.message_id for article in offered]
+    assert bytes_read == len(takethis(offered[:1]) + b"DATE\r\n")
+
+
 async def test_a_feeder_that_reads_no_replies_does_not_block_a_shutdown(monkeypatch):
     monkeypatch.setattr(module, "CLOSE_SECONDS", 0.05)
     monkeypatch.setattr("forebay.outfeed.incoming.nntpserver.HELP", b"x" * (16 << 20))
