@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, cast
 
 import structlog
 
@@ -93,6 +93,8 @@ class BaseService(ResourceService, Generic[R, S]):
 
     kind: str
     """Kind of the resource that configures the service."""
+    rule_fields: tuple[str, ...] = ()
+    """Further fields of the spec that can revoke something, and so apply even if other fields are invalid."""
 
     def __init__(self, identity: NamespacedName, directory: Path, clock: Clock | None = None) -> None:
         self.resource = self.kind, *identity
@@ -118,7 +120,9 @@ class BaseService(ResourceService, Generic[R, S]):
             self._access = selection.resource.spec.access
         elif rules := _stated_access(document, self.resource):
             self._access = rules
-        resource = selection.resource or self._applied
+        resource = selection.resource
+        if resource is None and self._applied is not None:
+            resource = _with_stated_rules(self._applied, document, self.resource, self.rule_fields)
         subject = {self.kind.lower(): "/".join(self._identity)}
         if resource is None or not self._can_run(selection):
             log.error("cannot start: the resource or a dependency is missing or invalid", **subject)
@@ -160,6 +164,20 @@ def _stated_access(document: ConfigDocument, resource: tuple[str, str, str]) -> 
             with suppress(KeyError, TypeError, ValueError):
                 return [AccessRule.model_validate(rule) for rule in manifest["spec"]["access"][:MAX_ACCESS_RULES]]
     return []
+
+
+def _with_stated_rules(
+    previous: R, document: ConfigDocument, resource: tuple[str, str, str], fields: Iterable[str]
+) -> R:
+    """Return a resource with those fields of an invalid manifest's spec that are set, and valid by themselves."""
+    spec, stated = previous.spec, {}
+    for manifest in document.manifests:
+        if identify(manifest).identity == resource:
+            for name in fields:
+                with suppress(KeyError, TypeError, ValueError):
+                    if value := manifest["spec"][name]:
+                        stated[name] = getattr(type(spec).model_validate({name: value}), name)
+    return cast("R", previous.model_copy(update={"spec": spec.model_copy(update=stated)})) if stated else previous
 
 
 def result_of(reading: ParsedManifest, faults: Sequence[FieldViolation]) -> ResourceResult:

@@ -14,7 +14,7 @@ from forebay.runtime.certificates import CertificateDirectory
 from forebay.runtime.errors import ClientError, ClosedError
 from forebay.runtime.grpclimits import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
 from forebay.runtime.process_checks import check_native_threads, check_not_forked
-from forebay.runtime.tls import channel_credentials
+from forebay.runtime.tls import SocketTls, channel_credentials
 
 MAX_DNS_CACHE_SECONDS = 30.0
 """Upper bound on the interval between DNS lookups; equal to gRPC's default."""
@@ -87,6 +87,10 @@ class ClientChannel:
         """Why calls currently make no progress, as far as the channel's users know."""
         self._directory = folder
         self._settings = settings or ChannelSettings()
+        self.server_name = self._settings.server_name
+        """The name to verify in the server's certificate, if it is not the target's host."""
+        self.socket_tls = SocketTls(folder, server=False) if folder else None
+        """The same certificates, for plain sockets to the same service."""
         self._interceptors = list(interceptors)
         self._retiring: dict[asyncio.Task[None], grpc.aio.Channel] = {}
         self._certificates = folder.current if folder else None

@@ -39,6 +39,7 @@ from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.service import ResourceService, Service
 from forebay.runtime.signals import Reload, Signals
+from forebay.runtime.socket_context import GrpcServerInfo
 from forebay.runtime.state import Phase, ServiceState
 from forebay.runtime.stream_monitor import StreamMonitor
 from forebay.runtime.tasks import Supervisor
@@ -106,7 +107,7 @@ class Host:
         limit = self.settings.grpc.concurrent_calls
         self._calls = OpenCalls(limit, self._stream_limit, connection_limit(), service.watched)
         self._refusals = Refusals(SystemClock())
-        guard = self._guard()
+        guard = self._call_guard = self._guard()
         self._monitor = StreamMonitor(guard, service.memory_limit)
         self.state.runtime_degradations = lambda: [*self._refusals.degradations(), *self._monitor.degradations()]
         route = service.route if isinstance(service, ResourceService) else None
@@ -176,6 +177,7 @@ class Host:
             reflection.enable_server_reflection(shown, self._server)
         await self._health.register(names)
         self.grpc_port = bind(self._server, self.settings.grpc, self.state.folder)
+        self.service.listening(GrpcServerInfo(self.settings.grpc, self.grpc_port, self._call_guard))
         await self._server.start()
         return names
 

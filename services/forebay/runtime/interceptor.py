@@ -1,10 +1,12 @@
 """The server interceptor: adds request ids, metrics, tracing, authorization, deadlines and error mapping to calls."""
 
 import asyncio
+import math
 import re
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import ExitStack, asynccontextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
 
@@ -34,6 +36,8 @@ REQUEST_ID_FORM = re.compile(r"[A-Za-z0-9._:-]{1,64}")
 LOOPBACK_PEERS = ("unix:", "ipv4:127.", "ipv6:[::1]", "ipv6:%5B::1%5D")
 
 Route = Callable[[grpc.HandlerCallDetails, Handler], Awaitable[Handler]]
+
+_deadline: ContextVar[float] = ContextVar("deadline", default=math.inf)
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -119,6 +123,7 @@ class CallGuard:
     async def _within_deadline(self, context: Context) -> AsyncIterator[None]:
         """Enforce the server-side deadline."""
         seconds = self.deadline_seconds(context)
+        _deadline.set(asyncio.get_running_loop().time() + seconds)
         try:
             async with asyncio.timeout(seconds) as scope:
                 yield
@@ -133,6 +138,11 @@ class CallGuard:
         """Return the time allowed for a call."""
         given: float | None = context.time_remaining()
         return self.deadlines.default if given is None else min(given, self.deadlines.longest)
+
+
+def time_remaining() -> float:
+    """Return the seconds until the current unary call ends at its own deadline or the server's."""
+    return max(0.0, _deadline.get() - asyncio.get_running_loop().time())
 
 
 def to_service_error(error: Exception) -> ServiceError:

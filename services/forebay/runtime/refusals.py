@@ -1,7 +1,7 @@
 """Makes the calls that a service refuses or ends visible: in a metric, a rate-limited log line and a degradation."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
@@ -21,7 +21,9 @@ log = structlog.stdlib.get_logger(__name__)
 class Refusals:
     """Counts refusals by reason."""
 
-    def __init__(self, clock: Clock) -> None:
+    def __init__(self, clock: Clock, degradations: Mapping[str, str] = DEGRADATIONS) -> None:
+        """`degradations` has the reasons that are reported as a degradation, each with the name of that."""
+        self._degradations = degradations
         self._clock = clock
         self._counts: Counter[str] = Counter()
         self._log_at: dict[str, float] = {}
@@ -40,12 +42,17 @@ class Refusals:
         """Return a degradation for each limit that has recently refused a call."""
         since = self._clock.monotonic() - LASTING_SECONDS
         recent = ((reason, problem) for reason, (time, problem) in self._latest.items() if time > since)
-        return [Degradation(DEGRADATIONS[reason], problem) for reason, problem in recent if reason in DEGRADATIONS]
+        names = self._degradations
+        return [Degradation(names[reason], problem) for reason, problem in recent if reason in names]
 
     def collect(self) -> Iterable[Metric]:
         """Yield the counts."""
         documentation = "Calls that were refused or ended because of a limit, an access rule or a certificate."
-        counts = CounterMetricFamily("forebay_grpc_refusals", documentation, labels=["reason"])
-        for reason in sorted({*self._counts, *DEGRADATIONS}):
+        yield self.metric("forebay_grpc_refusals", documentation)
+
+    def metric(self, name: str, documentation: str) -> Metric:
+        """Return the counts as a counter with the label `reason`."""
+        counts = CounterMetricFamily(name, documentation, labels=["reason"])
+        for reason in sorted({*self._counts, *self._degradations}):
             counts.add_metric([reason], self._counts[reason])
-        yield counts
+        return counts
