@@ -3,6 +3,11 @@
 from dataclasses import dataclass
 from enum import StrEnum
 
+ANNOUNCER_ID_BYTES = 4
+MAX_HOPS = 8
+"""An announce that has passed this many announcers is taken for a loop."""
+MAX_VIA_BYTES = MAX_HOPS * ANNOUNCER_ID_BYTES
+
 
 class Event(StrEnum):
     """The change in a client's download since its last announce (BEP 3, 21)."""
@@ -47,3 +52,5 @@ class Announce:
     """Whether to return peers in compact form (BEP 23) instead of as dictionaries."""
     no_peer_id: bool = False
     """Whether to omit peer ids from peer dictionaries."""
+    via: bytes = b""
+    """The IDs of the announcers that have forwarded it, in order."""

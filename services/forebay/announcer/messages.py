@@ -106,6 +106,7 @@ def forwarder(status: ForwarderStatus, wall: float) -> pb.Forwarder:
         errors=status.errors,
         isolated=status.is_isolated,
         held=status.held,
+        warning=status.warning,
     )
 
 

@@ -36,6 +36,7 @@ class AnnouncerService(BaseService[Announcer, Selection]):
     name = "announcer"
     kind = "Announcer"
     watched = (f"{SERVICE}/ListForwarders", f"{SERVICE}/GetQueue")
+    rule_fields = ("torrents",)
 
     def __init__(
         self, identity: NamespacedName, directory: Path, environment: AnnouncerEnvironment, clock: Clock | None = None
@@ -93,6 +94,10 @@ class AnnouncerService(BaseService[Announcer, Selection]):
             await self._spill.spill.close()
         await super().drain()
 
+    def memory_limit(self) -> int:
+        """Return the memory limit, near which new clients are refused."""
+        return self._applied.spec.memory if self._applied else 0
+
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
         return service_metrics(self._tracker) if self._tracker else ()
@@ -129,6 +134,7 @@ def degradations(tracker: Tracker, announcer: Announcer) -> list[Degradation]:
         Degradation("NotListening", f"{problem} (retrying automatically)")
         for problem in tracker.listeners.problems.values()
     ]
+    found += tracker.refusals.degradations()
     spill = announcer.spec.spill_ref
     if spill and tracker.jobs is None:
         problem = "the Redis URL cannot be resolved: fix the Spill's errors; a restart would lose pending jobs"

@@ -36,6 +36,10 @@ _COUNTERS = {
 def service_metrics(tracker: Tracker) -> Iterable[Metric]:
     """Yield a consistent snapshot of all metrics."""
     yield from _requests(tracker)
+    yield tracker.refusals.metric(f"{PREFIX}_refusals", "Announces refused for a cause that needs an administrator.")
+    yield CounterMetricFamily(
+        f"{PREFIX}_loops", "Announces that came back through other announcers.", value=tracker.handler.returned
+    )
     yield _gauge("peers", "Peers in all swarms.", tracker.table.peers)
     yield _gauge("swarms", "Number of swarms.", len(tracker.table))
     yield _gauge("http_connections", "Open HTTP connections.", tracker.listeners.connections)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from dataclasses import replace
+from ipaddress import ip_address
 from random import Random, SystemRandom
 from typing import TYPE_CHECKING
 
 import structlog
 
 from forebay.announcer.forwarding.dispatcher import Dispatcher
+from forebay.announcer.forwarding.echo_filter import sole_echo, without_echoes
 from forebay.announcer.forwarding.forwarder_log import ForwarderLog
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.outcome import UpstreamResponse
@@ -35,8 +38,11 @@ from forebay.announcer.swarms.largest import LargestSwarms
 from forebay.announcer.swarms.swarmtable import SwarmTable
 from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from forebay.announcer.upstream.upstreams import UpstreamClient
+from forebay.announcer.wire.addresses import packed
 from forebay.api.v1alpha1 import QueueOverflow
 from forebay.runtime import Address
+from forebay.runtime.memory import PROCESS, Pressure
+from forebay.runtime.refusals import Refusals
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -80,7 +86,7 @@ class Tracker:
         self.table = SwarmTable(swarm_limits(spec.swarms), Random().random)  # noqa: S311
         self.dispatcher = Dispatcher(forwarding_settings(spec), random, clock.monotonic())
         self.upstreams = UpstreamClient(clock)
-        self.pool = WorkerPool(self.dispatcher, self.upstreams.announce, self._record_outcome, clock)
+        self.pool = WorkerPool(self.dispatcher, self._forward, self._record_outcome, clock)
         self.upstream_wait = UpstreamWait(self.dispatcher)
         self.handler = AnnounceHandler(
             self.table,
@@ -89,6 +95,8 @@ class Tracker:
             self.dispatcher.handle_announce,
             self.upstream_wait,
         )
+        self.refusals = Refusals(clock, {"TRACKER_FULL": "TrackerFull"})
+        self.handler.is_due, self.handler.on_refusal = self.dispatcher.is_due, self._record_refusal
         self.listeners = Listeners(self.handler, {PATH: StatsPage(self.status, clock)}, clock)
         self.grpc_handler = GrpcHandler(self.handler)
         self.largest = LargestSwarms(self.table)
@@ -129,6 +137,7 @@ class Tracker:
         settings = announce_settings(spec.announces)
         if settings != self.handler.settings:
             self.handler.settings = settings
+        self.listeners.connection_ids.lifetime = round(spec.announces.connection_id_lifetime.total_seconds())
         self.swarms.interval = spec.swarms.snapshot_interval.total_seconds()
         self.dispatcher.configure(forwarding_settings(spec), forwarders, self._clock.monotonic(), paused)
         if self.jobs:
@@ -208,11 +217,32 @@ class Tracker:
     def _overflow_enabled(self) -> bool:
         return self.spec.forwarding.overflow is QueueOverflow.SPILL
 
+    def _record_refusal(self, reason: str, problem: str, address: bytes) -> None:
+        self.refusals.record(reason, problem, str(ip_address(address)))
+
+    async def _forward(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
+        return await self.upstreams.announce(spec, replace(announce, via=announce.via + self.handler.id))
+
     def _record_outcome(self, announce: Announce, forwarder: str, outcome: Outcome) -> None:
         if isinstance(outcome, UpstreamResponse):
-            generation = CacheGeneration(outcome.peers, outcome.peers6, outcome.complete or 0, outcome.incomplete or 0)
+            peers, peers6 = self._real_peers(announce, forwarder, outcome)
+            generation = CacheGeneration(peers, peers6, outcome.complete or 0, outcome.incomplete or 0)
             self.table.add_upstream_peers(announce.info_hash, generation, self._clock.monotonic())
         self.upstream_wait.request_ended(announce.info_hash)
+
+    def _real_peers(self, announce: Announce, name: str, response: UpstreamResponse) -> tuple[bytes, bytes]:
+        """Return the IPv4 and IPv6 peers of a response that are not echoes of our own clients."""
+        addresses, swarm = set(response.own_addresses), self.table.get_or_empty(announce.info_hash)
+        if forwarder := self.dispatcher.forwarders.get(name):
+            forwarder.seen_as = sole_echo(announce, response) or forwarder.seen_as
+            addresses |= {forwarder.seen_as, packed(forwarder.spec.ip) if forwarder.spec.ip else b""}
+
+        def is_ours(port: int) -> bool:
+            return port == announce.port or swarm.has_port(port)
+
+        return without_echoes(response.peers, 6, addresses, is_ours), without_echoes(
+            response.peers6, 18, addresses, is_ours
+        )
 
     async def _log_forwarders(self) -> None:
         forwarder_log = ForwarderLog()
@@ -234,6 +264,7 @@ class Tracker:
         while True:
             await self._clock.sleep(EXPIRY_INTERVAL)
             self.table.expire(self._clock.monotonic())
+            self.table.is_out_of_memory = PROCESS.pressure() is Pressure.CRITICAL
             self.largest.scan()
 
 

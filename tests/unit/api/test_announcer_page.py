@@ -75,7 +75,7 @@ async def test_every_metric_is_there(tmp_path):
     shown = {
         family.name.removeprefix(f"{PREFIX}_") + ("_total" if family.type == "counter" else "") for family in families
     }
-    assert told - {"protocol", "forwarder", "status"} == shown
+    assert told - {"protocol", "forwarder", "status", "reason"} == shown
 
 
 @pytest.mark.parametrize(

@@ -1206,7 +1206,8 @@ spec:
                 default:
                   size: 1GiB
               memory:
-                description: Memory limit of the container in Kubernetes.
+                description: Memory limit of the container in Kubernetes. Near it, an Announcer with its own process refuses
+                  new clients.
                 anyOf:
                 - type: integer
                 - type: string
@@ -1279,6 +1280,19 @@ spec:
                     - rule: self.matches("^[!-~]*$")
                       message: expected printable ASCII without spaces
                     default: ''
+                  connectionIdLifetime:
+                    description: Time for which a UDP connection ID is accepted. Raise it for clients that keep theirs for
+                      longer.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 60000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 43200000
+                      message: expected 1m to 12h, as a number with a unit, e.g. 500ms, 5m or 10d
+                    default: 2m
                   maxConnections:
                     description: Maximum number of concurrent HTTP connections. Further connections are closed immediately.
                     type: integer
@@ -1314,6 +1328,7 @@ spec:
                   numwant: 50
                   maxNumwant: 200
                   trackerId: ''
+                  connectionIdLifetime: 2m
                   maxConnections: 20000
               swarms:
                 description: Retention and size limits of the swarm table, which lists the peers of each torrent.

@@ -132,6 +132,12 @@ class Dispatcher:
             return Refusal(RefusalReason.RATE_LIMITED, self.settings.retry_period)
         return self._enqueue(announce, eligible, initial, now)
 
+    def is_due(self, info_hash: bytes, now: float) -> bool:
+        """Return whether `handle_announce` may have work to do for an announce without an event."""
+        if self.jobs.detached.forwarders:
+            return True
+        return bool(self._unpaused and self.eligibility.due(info_hash, self._unpaused, now).forwarders)
+
     def _supersede(self, announce: Announce, pending: Iterable[str]) -> None:
         for name in pending:
             key = (announce.info_hash, name, announce.peer_id)
@@ -329,6 +335,7 @@ class Dispatcher:
     def _succeeded(self, in_flight: InFlightJob, response: UpstreamResponse, now: float) -> None:
         forwarder, announce = in_flight.forwarder, in_flight.job.announce
         forwarder.record_response()
+        forwarder.warning = response.warning
         forwarder.times.add(now - in_flight.started, response.interval, now)
         if announce.event is Event.STOPPED:
             self.eligibility.stopped(announce.info_hash, announce.peer_id, forwarder, now)

@@ -25,6 +25,8 @@ class _Logged:
     condition: ForwarderCondition = ForwarderCondition.ENABLED
     errors: int = 0
     at: float = float("-inf")
+    warning: str = ""
+    warned_at: float = float("-inf")
 
 
 class ForwarderLog:
@@ -37,6 +39,9 @@ class ForwarderLog:
         """Log what has changed since the last call."""
         self._logged = {forwarder: self._logged.get(forwarder) or _Logged() for forwarder in forwarders}
         for forwarder, logged in self._logged.items():
+            if forwarder.warning not in ("", logged.warning) and now - logged.warned_at >= ERROR_INTERVAL:
+                log.warning("forwarder sent a warning", forwarder=forwarder.name, warning=forwarder.warning)
+                logged.warning, logged.warned_at = forwarder.warning, now
             condition = forwarder.condition(now)
             if condition is not logged.condition:
                 _log_condition(forwarder, condition, now)

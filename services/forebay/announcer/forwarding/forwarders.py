@@ -152,6 +152,10 @@ class ForwarderState:
         self.errors = 0
         """Attempts that failed or were refused, in total."""
         self.last_error: LastError | None = None
+        self.warning = ""
+        """The `warning message` of the last response."""
+        self.seen_as = b""
+        """Our packed address as the tracker sees it, if a response has revealed it."""
         self.breaker = CircuitBreaker()
         self.timer = RequestTimer(pace_changed)
         self.times = ResponseTimes()

@@ -1,6 +1,6 @@
 """The result of a request to an upstream tracker: a response or a failure."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 
@@ -49,6 +49,10 @@ class UpstreamResponse:
     """Number of seeders, if reported."""
     incomplete: int | None = None
     """Number of leechers, if reported."""
+    warning: str = ""
+    """The tracker's `warning message`, if any."""
+    own_addresses: tuple[bytes, ...] = field(default=(), compare=False)
+    """The packed addresses under which the tracker may have seen the request."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,6 +81,8 @@ class ForwarderStatus:
     is_isolated: bool = False
     held: int = 0
     """Jobs that wait for this forwarder outside the queue."""
+    warning: str = ""
+    """The `warning message` of the last response."""
 
 
 def queue_status(dispatcher: Dispatcher, workers: int, now: float) -> QueueStatus:
@@ -131,4 +133,5 @@ def _forwarder(dispatcher: Dispatcher, state: ForwarderState, now: float) -> For
         errors=state.errors,
         is_isolated=not state.disabled and dispatcher.forwarders.isolation.applies_to(state.timer),
         held=dispatcher.jobs.held.count(state.name),
+        warning=state.warning,
     )

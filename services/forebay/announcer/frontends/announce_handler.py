@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from secrets import token_bytes
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from forebay.announcer.announce import STARTED, STOPPED
-from forebay.announcer.errors import RefusedError
+from forebay.announcer.announce import ANNOUNCER_ID_BYTES, MAX_VIA_BYTES, STARTED, STOPPED
+from forebay.announcer.errors import RefusedError, TableFullError
 from forebay.announcer.swarms.swarm_stats import EMPTY_STATS
 
 if TYPE_CHECKING:
@@ -26,6 +27,8 @@ BOTH_FAMILIES = 4 + 16
 DEFAULT_MIN_INTERVAL = 900
 FIRST_INTERVAL = 60
 """Seconds after which a new client is asked to return if the forwarders have supplied no peers yet."""
+LOOP_RETRY_SECONDS = 3600.0
+"""Time for which a forwarder that leads back to this announcer is not sent the same torrent again."""
 
 _Response = TypeVar("_Response")
 
@@ -92,6 +95,14 @@ class AnnounceHandler:
         self.table = table
         self.access = access
         self.settings = settings
+        self.id = token_bytes(ANNOUNCER_ID_BYTES)
+        """Marks the announces that this announcer forwards."""
+        self.returned = 0
+        """Number of announces that came back through other announcers."""
+        self.is_due: Callable[[bytes, float], bool] = lambda *_: forward is not None
+        """Returns whether a known client's announce of a torrent, without an event, has to pass `forward`."""
+        self.on_refusal: Callable[[str, str, bytes], None] = lambda *_: None
+        """Called with the reason, the problem and the client's address, for refusals that need an administrator."""
         self._forward = forward
         self._upstream_wait = upstream_wait
         self.forwarders = upstream_wait.forwarders if upstream_wait else ()
@@ -104,11 +115,34 @@ class AnnounceHandler:
 
         Raises `RefusedError`.
         """
+        if announce.via and self._is_loop(announce.via):
+            return respond(announce, self._looped(announce), -1, self.settings)
         wait = self._upstream_wait
         if wait is None or not self.forwarders or not self._needs_upstream_peers(announce):
             swarm, index = self.register(announce, now)
             return respond(announce, swarm, index, self.settings)
         return self._handle_first(announce, now, respond, wait)
+
+    def _is_loop(self, via: bytes) -> bool:
+        hops = range(0, len(via), ANNOUNCER_ID_BYTES)
+        return len(via) >= MAX_VIA_BYTES or any(via.startswith(self.id, at) for at in hops)
+
+    def _looped(self, announce: Announce) -> Swarm:
+        """Return the swarm for an announce that has come back, and must be neither registered nor forwarded.
+
+        Another announcer still gets our peers, as it would for one of its own clients. Raises `RefusedError`.
+        """
+        self._check_access(announce)
+        if announce.via == self.id:
+            problem = "forwarding loop: the URL leads back to this announcer; remove the Forwarder"
+            self.on_refusal("FORWARDING_LOOP", problem, announce.address)
+            raise RefusedError(problem, LOOP_RETRY_SECONDS)
+        self.returned += 1
+        return self.table.get_or_empty(announce.info_hash)
+
+    def _check_access(self, announce: Announce) -> None:
+        if not self.access.permits(announce.info_hash):
+            raise RefusedError("this torrent is not tracked here")
 
     def _handle_first(
         self, announce: Announce, now: float, respond: Respond[_Response], wait: UpstreamWait
@@ -135,14 +169,19 @@ class AnnounceHandler:
 
         Raises `RefusedError`.
         """
-        if not self.access.permits(announce.info_hash):
-            raise RefusedError("this torrent is not tracked here")
-        if self._forward is not None:
-            refusal = self._forward(announce, self.table.knows, now)
-            if refusal is not None:
+        self._check_access(announce)
+        try:
+            if self.forwarders:
+                self.table.check_capacity(announce)  # a refused announce must not be forwarded
+            if self._forward is not None and (refusal := self._forward(announce, self.table.knows, now)) is not None:
                 # Do not register the client, so that its retry counts as a first announce again.
                 raise RefusedError("the tracker is busy", refusal.retry_after)
-        return self.table.announce(announce, now)
+            return self.table.announce(announce, now)
+        except TableFullError:
+            limit = "spec.memory" if self.table.is_out_of_memory else "spec.swarms.maxPeers or maxSwarms"
+            problem = f"new clients are refused: raise {limit}, or lower spec.swarms.peerAge"
+            self.on_refusal("TRACKER_FULL", problem, announce.address)
+            raise
 
     def numwant(self, announce: Announce) -> int:
         """Return the maximum number of peers for this announce."""

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from socket import socket
 
     from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
+    from forebay.announcer.frontends.proxies import TrustedProxies
     from forebay.runtime import Clock
 
 READ_BYTES = 64 * 1024
@@ -45,6 +46,10 @@ class HttpConnection:
         self._clock = clock
         sock.setblocking(False)
         connections.add(self)
+
+    def trust(self, proxies: TrustedProxies) -> None:
+        """Replace the trusted proxies."""
+        self._protocol.trust(proxies)
 
     def read(self) -> None:
         """Answer the requests that have arrived."""

@@ -50,12 +50,16 @@ class HttpServerProtocol:
         self.deferred: asyncio.Future[bytes] | None = None
         """The body of a response that waits for upstream peers. Call `resume` when it is done."""
         self._handler = handler
-        self._proxies = proxies if proxies.trusts(source) else None
         self._source = source
-        self._address = source
-        self._cached_lines = b" "
+        self.trust(proxies)
         self._headers = read_headers(b"")
         self._buffer = b""
+
+    def trust(self, proxies: TrustedProxies) -> None:
+        """Set the proxies whose X-Forwarded-For counts, from the next request on."""
+        self._proxies = proxies if proxies.trusts(self._source) else None
+        self._address = self._source
+        self._cached_lines = b" "
 
     def receive(self, data: bytes, now: float) -> bytes:
         """Consume data, and return the responses to all requests that it completes."""

@@ -54,7 +54,8 @@ class Listeners:
     def __init__(self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]], clock: Clock) -> None:
         """`pages` maps additional HTTP paths to functions that take the query string."""
         self.http_handler = HttpHandler(handler, pages)
-        self.udp_handler = UdpHandler(handler, ConnectionIds(token_bytes(SECRET_BYTES)))
+        self.connection_ids = ConnectionIds(token_bytes(SECRET_BYTES))
+        self.udp_handler = UdpHandler(handler, self.connection_ids)
         self.http_port: int | None = None
         """None while HTTP is not served."""
         self.udp_port: int | None = None
@@ -76,10 +77,7 @@ class Listeners:
         return len(self._http.connections) if self._http else 0
 
     async def listen(self, addresses: ListenAddresses, proxies: TrustedProxies, limits: HttpLimits) -> dict[str, str]:
-        """Apply a listener configuration, and return bind errors by protocol.
-
-        Existing connections keep the trusted proxies that they started with.
-        """
+        """Apply a listener configuration, and return bind errors by protocol."""
         async with self._lock:
             self._config = _ListenConfig(addresses, proxies, limits)
             self._backoff.reset()
@@ -116,6 +114,8 @@ class Listeners:
         addresses, proxies, limits = config
         if self._http and addresses.http == self._addresses.http:
             self._http.proxies, self._http.limits = proxies, limits
+            for connection in self._http.connections:
+                connection.trust(proxies)
             return
         if self._http:
             await self._http.stop()

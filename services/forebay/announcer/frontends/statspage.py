@@ -111,6 +111,7 @@ def _forwarders(stats: Json) -> Table:
         ">last success, s ago",
         "last error",
         ">last error, s ago",
+        "warning",
         ">held jobs",
     )
     rows = [
@@ -125,6 +126,7 @@ def _forwarders(stats: Json) -> Table:
             _or_blank(each["seconds_since_last_announce"]),
             each["last_error"],
             _or_blank(each["seconds_since_last_error"]),
+            each["warning"],
             each["held_jobs"],
         ]
         for each in stats["forwarders"]
@@ -282,6 +284,7 @@ def _forwarder(status: ForwarderStatus) -> Json:
         "sample_count": status.samples,
         "seconds_since_last_announce": None if status.since_last_answer is None else round(status.since_last_answer, 1),
         "has_stats": status.samples > 0,
+        "warning": status.warning,
         "last_error": status.last_error,
         "last_error_cause": status.last_error_cause or "",
         "seconds_since_last_error": None if status.since_last_error is None else round(status.since_last_error, 1),

@@ -13,11 +13,14 @@ from forebay.announcer.errors import RefusedError, RequestError
 from forebay.announcer.frontends.announce_handler import RequestCounters
 from forebay.announcer.wire.udppacket import (
     ANNOUNCE,
+    ANNOUNCED,
     CONNECT,
     MAGIC,
     MAX_PEERS,
     MIN_ANNOUNCE_BYTES,
     MIN_SCRAPE_BYTES,
+    NO_KEY,
+    REFRESH,
     REQUEST,
     SCRAPE,
     announce_response,
@@ -25,11 +28,13 @@ from forebay.announcer.wire.udppacket import (
     error_response,
     read_announce,
     read_scrape,
+    read_via,
     scrape_response,
 )
 
 if TYPE_CHECKING:
     import asyncio
+    from collections.abc import Iterable
 
     from forebay.announcer.announce import Announce
     from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings
@@ -38,6 +43,7 @@ if TYPE_CHECKING:
 
 _HEADER_BYTES = REQUEST.size
 _MIN_BYTES = {ANNOUNCE: MIN_ANNOUNCE_BYTES, SCRAPE: MIN_SCRAPE_BYTES}
+_FEWEST_MAX_PEERS = min(MAX_PEERS.values())
 
 
 class UdpHandler:
@@ -47,6 +53,52 @@ class UdpHandler:
         self.counters = RequestCounters()
         self._handler = handler
         self._ids = ids
+
+    def handle_refreshes(self, packets: Iterable[tuple[bytes, bytes]], now: float) -> list[bytes | None]:
+        """Answer those of a batch of packets and addresses that only repeat an announce. The rest need `handle`.
+
+        The responses equal those of `handle`. This is one flat loop, because calls and objects would cost more than
+        the work itself. The packets of one torrent keep their order.
+        """
+        handler, is_valid, verified = self._handler, self._ids.is_valid, self._ids.verified(now).get
+        get_swarm, permits, is_due, random = (
+            handler.table.get,
+            handler.access.permits,
+            handler.is_due,
+            handler.table.random,
+        )
+        interval, default, most = handler.settings.interval, handler.settings.numwant, handler.settings.max_numwant
+        unpack, pack = REFRESH.unpack_from, ANNOUNCED.pack
+        responses: list[bytes | None] = []
+        append = responses.append
+        changing: set[bytes] = set()
+        for packet, address in packets:
+            size = len(packet)
+            if size < MIN_ANNOUNCE_BYTES:
+                append(None)
+                continue
+            connection_id, action, transaction, info_hash, peer_id, left, event, key, count, port = unpack(packet)
+            if (
+                action == ANNOUNCE
+                and not event
+                and (verified(connection_id) == address or is_valid(connection_id, address, now))
+                and (swarm := get_swarm(info_hash)) is not None
+                and info_hash not in changing
+                and permits(info_hash)
+                and not is_due(info_hash, now)
+                and (size == MIN_ANNOUNCE_BYTES or _is_from_client(packet))
+            ):
+                count = default if count < 0 else count if count < most else most
+                if count > _FEWEST_MAX_PEERS:
+                    count = min(count, MAX_PEERS[len(address)])
+                client = peer_id if key == NO_KEY else peer_id + key
+                if found := swarm.refresh(address + port, client, not left, count, now, random):
+                    append(pack(ANNOUNCE, transaction, interval, found[1], found[0]) + found[2])
+                    continue
+            changing.add(info_hash)
+            append(None)
+        self.counters.announces += len(responses) - responses.count(None)
+        return responses
 
     def handle(self, packet: bytes, address: bytes, now: float) -> bytes | asyncio.Future[bytes] | None:
         """Return the response to a packet, a future if it is deferred, or None if it is not a tracker request."""
@@ -72,7 +124,7 @@ class UdpHandler:
         handler = self._handler
         try:
             announce = read_announce(packet, address)
-            if handler.forwarders:
+            if handler.forwarders or announce.via:
                 response = handler.handle(announce, now, partial(self._respond, transaction))
             else:  # the same, without the cost of `partial`
                 swarm, index = handler.register(announce, now)
@@ -96,3 +148,11 @@ class UdpHandler:
         peers = swarm.compact(family, index, announce.left == 0, count, handler.table.random)
         complete, incomplete = swarm.sizes()
         return announce_response(transaction, settings.interval, complete, incomplete, peers)
+
+
+def _is_from_client(packet: bytes) -> bool:
+    """Return whether an announce has valid options, and was not forwarded."""
+    try:
+        return not read_via(packet)
+    except RequestError:
+        return False

@@ -49,21 +49,28 @@ class UdpServer:
 
     def _read(self, batch: DatagramBatch) -> None:
         """Answer a batch of received packets."""
-        handle, now = self.handler.handle, self._clock.monotonic()
-        responses: list[bytes | None] = []
-        for packet, address in batch.receive():
-            try:
-                response = handle(packet, address, now)
-            except Exception:  # a bug triggered by one packet must not stop the server
-                log.exception("unexpected error while handling a UDP packet")
-                response = None
-            if isinstance(response, bytes) or response is None:
-                responses.append(response)
-            else:
-                response.add_done_callback(partial(self._send_deferred, batch, batch.return_path(len(responses))))
-                responses.append(None)
+        packets, now = batch.receive(), self._clock.monotonic()
+        try:
+            responses = self.handler.handle_refreshes(packets, now)
+        except Exception:  # a bug triggered by one packet must not cost the others their responses
+            log.exception("unexpected error while handling UDP packets")
+            responses = [None] * len(packets)
+        if None in responses:
+            for index, (packet, address) in enumerate(packets):
+                responses[index] = responses[index] or self._handle(batch, index, packet, address, now)
         # UDP clients must tolerate lost responses.
         self.handler.counters.ignored += batch.respond(responses)
+
+    def _handle(self, batch: DatagramBatch, index: int, packet: bytes, address: bytes, now: float) -> bytes | None:
+        try:
+            response = self.handler.handle(packet, address, now)
+        except Exception:  # a bug triggered by one packet must not stop the server
+            log.exception("unexpected error while handling a UDP packet")
+            return None
+        if isinstance(response, bytes) or response is None:
+            return response
+        response.add_done_callback(partial(self._send_deferred, batch, batch.return_path(index)))
+        return None
 
     def _send_deferred(self, batch: DatagramBatch, return_path: bytes, response: asyncio.Future[bytes]) -> None:
         self.handler.counters.ignored += batch.respond_later(return_path, response.result())

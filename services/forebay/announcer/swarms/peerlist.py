@@ -127,6 +127,35 @@ class PeerList:
             self._pause(endpoint, paused)
         return index if (index < self.seeders) == seeder else self._toggle_seeder(index)
 
+    def refresh(
+        self, endpoint: bytes, client: bytes, seeder: bool, count: int, now: float, random: Random
+    ) -> bytes | None:
+        """Do `put` and `compact` for a peer that has not changed. For any other, do nothing and return None.
+
+        Most announces are of this kind, and most swarms are small enough to need no random selection.
+        """
+        index, seeders, clients = self._indexes.get(endpoint), self.seeders, self._clients
+        if index is None or clients[index] != client or (index < seeders) != seeder:
+            return None
+        if self._paused and endpoint in self._paused:
+            return None
+        self._seen[index] = now
+        packed, width = self._endpoints, self._width
+        if seeder:
+            if self.leechers <= count:
+                return bytes(packed[seeders * width :])
+        elif len(clients) <= count + 1:
+            return bytes(packed[(index + 1) * width :] + packed[: index * width])
+        return self.compact(count, index, seeder, random)
+
+    def has_port(self, port: int) -> bool:
+        """Return whether any peer has this port."""
+        packed, width, wanted = self._endpoints, self._width, port.to_bytes(PORT)
+        at = packed.find(wanted)
+        while at >= 0 and at % width != width - PORT:
+            at = packed.find(wanted, at + 1)
+        return at >= 0
+
     def remove(self, index: int) -> None:
         """Remove a peer, moving the last one into the gap."""
         if index < self.seeders:

@@ -93,6 +93,23 @@ class Swarm:
             self._dual_stack.update(displaced)
         return index
 
+    def refresh(
+        self, endpoint: bytes, client: bytes, seeder: bool, count: int, now: float, random: Random
+    ) -> tuple[int, int, bytes] | None:
+        """Do `put`, `sizes` and `compact` for a client that has not changed. For any other, return None."""
+        peers = self._v4 if len(endpoint) == V4 + PORT else self._v6
+        if peers is None or (packed := peers.refresh(endpoint, client, seeder, count, now, random)) is None:
+            return None
+        if self._upstream is not None:
+            packed += self._upstream.draw(len(endpoint), count - len(packed) // len(endpoint), random)
+        elif self._dual_stack is None:
+            return peers.seeders, peers.leechers, packed
+        return *self.sizes(), packed
+
+    def has_port(self, port: int) -> bool:
+        """Return whether any local client has this port."""
+        return any(peers is not None and peers.has_port(port) for peers in (self._v4, self._v6))
+
     def remove(self, announce: Announce) -> None:
         """Remove a stopped client, if present. Its port need not match."""
         peers = self._family(len(announce.address))

@@ -15,7 +15,7 @@ from forebay.announcer.swarms.swarm import Swarm
 from forebay.announcer.swarms.swarm_stats import SwarmStats
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from forebay.announcer.announce import Announce
     from forebay.announcer.swarms.sampling import Random
@@ -45,8 +45,12 @@ class SwarmTable:
     def __init__(self, limits: SwarmLimits, random: Random) -> None:
         self.limits = limits
         self.random = random
+        self.is_out_of_memory = False
+        """While this is set, the table is full whatever its limits."""
         self._counter = PeerCounter()
         self._swarms: dict[bytes, Swarm] = {}
+        self.get: Callable[[bytes], Swarm | None] = self._swarms.get
+        """Returns a torrent's swarm, or None if it is unknown."""
         self._completed: OrderedDict[bytes, int] = OrderedDict()
         """Completed downloads of the last `max_swarms` torrents that lost their peers, oldest first."""
         self._unscanned: list[bytes] = []
@@ -71,9 +75,13 @@ class SwarmTable:
         """Return the info hashes for which `record` has data: those of all swarms, then those with only a count."""
         return [*self._swarms, *self._completed]
 
-    def get(self, info_hash: bytes) -> Swarm | None:
-        """Return a torrent's swarm, or None if it is unknown."""
-        return self._swarms.get(info_hash)
+    def get_or_empty(self, info_hash: bytes) -> Swarm:
+        """Return a torrent's swarm, or an empty one that is not added to the table."""
+        swarm = self._swarms.get(info_hash)
+        if swarm is None:
+            swarm = Swarm(self._counter)
+            swarm.downloaded = self._completed.get(info_hash, 0)
+        return swarm
 
     def record(self, info_hash: bytes) -> SwarmRecord | None:
         """Return a copy of a swarm, or None if it is unknown."""
@@ -109,9 +117,9 @@ class SwarmTable:
         """
         swarm = self._swarms.get(announce.info_hash)
         if announce.event is STOPPED:
-            return self._stop(swarm, announce), -1
-        if self._counter.peers >= self.limits.max_peers:
-            self._check_capacity(swarm, announce)
+            return self._stop(announce), -1
+        if self._counter.peers >= self.limits.max_peers or self.is_out_of_memory:
+            self.check_capacity(announce)
         if swarm is None:
             swarm = self._create(announce.info_hash)
         return swarm, swarm.put(announce, now)
@@ -156,15 +164,18 @@ class SwarmTable:
         while len(self._completed) > self.limits.max_swarms:
             self._completed.popitem(last=False)
 
-    def _stop(self, swarm: Swarm | None, announce: Announce) -> Swarm:
-        if swarm is None:
-            swarm = Swarm(self._counter)
-            swarm.downloaded = self._completed.get(announce.info_hash, 0)
+    def _stop(self, announce: Announce) -> Swarm:
+        swarm = self.get_or_empty(announce.info_hash)
         swarm.remove(announce)
         return swarm
 
-    def _check_capacity(self, swarm: Swarm | None, announce: Announce) -> None:
-        if swarm is None or not swarm.knows(announce):
+    def check_capacity(self, announce: Announce) -> None:
+        """Raise the `TableFullError` that `announce` would raise, without changing anything."""
+        if self._counter.peers >= self.limits.max_peers or self.is_out_of_memory:
+            fits = self.knows(announce)
+        else:
+            fits = len(self._swarms) < self.limits.max_swarms or announce.info_hash in self._swarms
+        if not (fits or announce.event is STOPPED):
             raise TableFullError("the tracker is full", self.limits.peer_age / 10)
 
     def _create(self, info_hash: bytes) -> Swarm:

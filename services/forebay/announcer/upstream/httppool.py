@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 from forebay.announcer.errors import HttpError
 from forebay.announcer.upstream.dns_cache import DnsCache
 from forebay.announcer.upstream.httpreply import HttpReply, ReplyReader, TooLongError
+from forebay.announcer.wire.addresses import packed
 from forebay.runtime.connecting import connect_any, demote
 
 if TYPE_CHECKING:
@@ -74,7 +75,7 @@ class HttpPool:
             raise
         if connection.usable:
             self._release(origin, connection)
-        return reply
+        return reply._replace(local_address=connection.local_address)
 
     async def _connect(self, origin: Origin) -> HttpConnection:
         sock = await connect_any(await self._dns.addresses(origin.host, origin.port))
@@ -82,6 +83,7 @@ class HttpPool:
         self._open.add(connection)
         try:
             connection.peer = sock.getpeername()
+            connection.local_address = packed(sock.getsockname()[0])
             await asyncio.get_running_loop().create_connection(
                 lambda: connection,
                 sock=sock,
@@ -152,6 +154,7 @@ class HttpConnection(asyncio.Protocol):
         """Event loop time at which the last request ended."""
         self.peer: tuple[str, int] | None = None
         """Socket address of the tracker."""
+        self.local_address = b""
 
     @property
     def usable(self) -> bool:

@@ -1,13 +1,17 @@
-"""Parses HTTP/1.1 replies incrementally with httptools, and decompresses their bodies within size limits."""
+"""Parses HTTP replies incrementally, and decompresses their bodies within size limits.
+
+Trackers are tested against BitTorrent clients, so this is as lenient as libtorrent, and more so than any HTTP library.
+A connection whose reply was ambiguous is not used again.
+"""
 
 from __future__ import annotations
 
+import re
 import zlib
 from typing import NamedTuple
 
-import httptools
-
 from forebay.announcer.errors import HttpError
+from forebay.announcer.wire.bencode import decode
 
 MAX_HEAD_BYTES = 1 << 16
 """Limit on the status line and headers."""
@@ -16,7 +20,12 @@ MAX_BODY_BYTES = 1 << 20
 MAX_REPLY_BYTES = 8 * MAX_BODY_BYTES
 """Limit on the whole reply. Small chunks can make it several times the size of the body."""
 _WANTED = frozenset({b"content-encoding", b"content-length", b"location", b"retry-after", b"transfer-encoding"})
-_FINAL = 200
+_PROTOCOL = b"HTTP/"
+_STATUS_LINE = re.compile(rb"HTTP/(\S*) +([0-9]{3})(?![0-9]) ?(.*)")
+_LENGTH = re.compile(r"\+?([0-9]{1,18})")
+_CHUNK_SIZE = re.compile(rb"\s*(?:0[xX])?([0-9A-Fa-f]{1,16})")
+_SWITCHING, _FINAL = 101, 200
+_WITHOUT_BODY = (204, 304)
 _GZIP_MAGIC = b"\x1f\x8b"
 _ANY_HEADER = zlib.MAX_WBITS | 32
 
@@ -30,13 +39,14 @@ class HttpReply(NamedTuple):
     """The relevant headers, by lowercase name."""
     body: bytes
     """Not yet decompressed."""
+    local_address: bytes = b""
+    """The packed address of our end of the connection."""
 
 
 class ReplyReader:
     """Parses consecutive replies. Call `begin` before each."""
 
     def __init__(self) -> None:
-        self._parser = httptools.HttpResponseParser(self)
         self.begin()
 
     def begin(self) -> None:
@@ -45,68 +55,117 @@ class ReplyReader:
         """Bytes of the current reply received so far."""
         self.keep_alive = False
         """Whether the connection can be reused. Set when the reply is complete."""
-        self._finished: HttpReply | None = None
-        self._start()
-
-    def _start(self) -> None:
-        self._has_head = False
-        self._reason = b""
-        self._headers: dict[bytes, bytes] = {}
+        self._unread = bytearray()
+        self._searched = 0
+        """Bytes of `_unread` that are known to have no line feed."""
+        self._on_line = self._status_line
+        self._remaining = 0
+        """Bytes of the body that precede the next line."""
+        self._status, self._reason = 0, ""
+        self._headers: dict[str, str] = {}
         self._body = bytearray()
+        self._has_head = self._is_delimited = self._is_chunked = self._is_complete = self._is_reusable = False
 
     def feed(self, data: bytes) -> HttpReply | None:
         """Consume data, and return the reply once it is complete. Raises `HttpError` or `TooLongError`."""
         self.received += len(data)
-        try:
-            self._parser.feed_data(data)
-        except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:
-            raise HttpError(f"invalid HTTP response: {error}") from error
+        self._unread += data
+        while self._unread and not self._is_complete and (self._read_body() if self._remaining else self._read_line()):
+            pass
         if not self._has_head and self.received > MAX_HEAD_BYTES:
             raise HttpError(f"the response headers exceed {MAX_HEAD_BYTES} bytes")
+        if not (self._status or _PROTOCOL.startswith(self._unread.lstrip(b"\r\n")[: len(_PROTOCOL)])):
+            raise HttpError("invalid HTTP response: it does not start with HTTP/")
         if len(self._body) > MAX_BODY_BYTES or self.received > MAX_REPLY_BYTES:
             raise TooLongError(f"the response exceeds {MAX_BODY_BYTES} bytes")
-        return self._finished
+        self.keep_alive = self._is_complete and self._is_reusable and not self._unread
+        return self._reply() if self._is_complete else None
 
     def end(self) -> HttpReply:
         """Return a reply that is delimited by the end of the connection. Raises `HttpError` if it is truncated."""
-        if not self._has_head or not self._headers.keys().isdisjoint((b"content-length", b"transfer-encoding")):
+        if not self._has_head or (self._is_delimited and not self._is_complete and not self._has_whole_value()):
             raise HttpError(f"the connection was closed {'during the' if self.received else 'without a'} response")
         return self._reply()
 
+    def _has_whole_value(self) -> bool:
+        """Return whether the body is usable although it is shorter than announced."""
+        try:
+            decode(decompress(bytes(self._body), self._headers.get("content-encoding", ""), MAX_BODY_BYTES))
+        except ValueError:
+            return False
+        return True
+
     def _reply(self) -> HttpReply:
-        headers = {name.decode(): value.decode("latin-1") for name, value in self._headers.items()}
-        return HttpReply(self._parser.get_status_code(), self._reason.decode("latin-1"), headers, bytes(self._body))
+        return HttpReply(self._status, self._reason, self._headers, bytes(self._body))
 
-    # httptools callbacks.
+    def _read_body(self) -> bool:
+        part = self._unread[: self._remaining]
+        del self._unread[: len(part)]
+        self._body += part
+        self._remaining -= len(part)
+        self._is_complete = not (self._remaining or self._is_chunked)
+        return True
 
-    def on_message_begin(self) -> None:
-        """Start a reply. An unsolicited one makes the connection unusable."""
-        self.keep_alive = False
-        self._start()
+    def _read_line(self) -> bool:
+        if (end := self._unread.find(b"\n", self._searched)) < 0:
+            self._searched = len(self._unread)
+            return False
+        line = bytes(self._unread[:end]).rstrip(b"\r")
+        del self._unread[: end + 1]
+        self._searched = 0
+        self._on_line(line)
+        return True
 
-    def on_status(self, reason: bytes) -> None:
-        """Append part of the reason phrase."""
-        self._reason += reason
+    def _status_line(self, line: bytes) -> None:
+        if not line:
+            return
+        if (found := _STATUS_LINE.match(line)) is None or int(found[2]) == _SWITCHING:
+            raise HttpError("invalid HTTP response: unexpected status line")
+        self._status, self._reason = int(found[2]), found[3].decode("latin-1")
+        self._headers, self._is_reusable, self._on_line = {}, found[1] == b"1.1", self._header_line
 
-    def on_header(self, name: bytes, value: bytes) -> None:
-        """Store a relevant header. Trailers are ignored."""
-        name = name.lower()
-        if name in _WANTED and not self._has_head:
-            self._headers[name] = value
+    def _header_line(self, line: bytes) -> None:
+        name, colon, value = line.partition(b":")
+        if line.startswith((b" ", b"\t")) and line.strip():
+            return  # the continuation of a folded header
+        if not colon:
+            self._end_of_head()
+        elif (name := name.strip().lower()) in _WANTED:
+            key, text = name.decode(), value.strip().decode("latin-1")
+            self._is_reusable &= self._headers.get(key, text) == text
+            self._headers[key] = text
+        elif name == b"connection" and b"close" in value.lower():
+            self._is_reusable = False
 
-    def on_headers_complete(self) -> None:
-        """Mark the head as complete, unless this is an interim (1xx) reply."""
-        self._has_head = self._parser.get_status_code() >= _FINAL
+    def _end_of_head(self) -> None:
+        if self._status < _FINAL:
+            self._on_line = self._status_line
+            return
+        self._has_head = self._is_delimited = True
+        length = self._headers.get("content-length")
+        if self._status in _WITHOUT_BODY:
+            self._is_complete = True
+        elif "chunked" in self._headers.get("transfer-encoding", "").lower():
+            self._is_chunked, self._on_line = True, self._chunk_line
+            self._is_reusable &= length is None
+        elif length is not None and (found := _LENGTH.match(length)):
+            self._remaining = int(found[1])
+            self._is_complete = not self._remaining
+            self._is_reusable &= length.isdigit()
+        else:
+            self._remaining, self._is_delimited = MAX_REPLY_BYTES + 1, False
 
-    def on_body(self, data: bytes) -> None:
-        """Append part of the body."""
-        self._body += data
+    def _chunk_line(self, line: bytes) -> None:
+        if not line:
+            return  # the end of the previous chunk
+        if (found := _CHUNK_SIZE.match(line)) is None:
+            raise HttpError("invalid HTTP response: a chunk has no size")
+        self._remaining = int(found[1], 16)
+        if not self._remaining:
+            self._on_line = self._trailer_line
 
-    def on_message_complete(self) -> None:
-        """Finish the reply."""
-        if self._has_head and self._finished is None:
-            self._finished = self._reply()
-            self.keep_alive = self._parser.should_keep_alive()
+    def _trailer_line(self, line: bytes) -> None:
+        self._is_complete = b":" not in line
 
 
 class TooLongError(ValueError):

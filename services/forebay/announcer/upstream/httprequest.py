@@ -82,6 +82,8 @@ def announce_query(spec: ForwarderSpec, announce: Announce, tracker_id: bytes = 
         query += f"&event={announce.event}"
     if tracker_id:
         query += f"&trackerid={_quoted(tracker_id)}"
+    if announce.via:
+        query += f"&forebay_via={announce.via.hex()}"
     return query + _addresses(spec.ip) if spec.ip else query
 
 

@@ -33,7 +33,7 @@ MAX_RETRY_AFTER_LENGTH = 64
 """Characters of a Retry-After header that are parsed. An HTTP date has 29."""
 URL_CACHE_SIZE = 4096
 """Number of parsed tracker URLs to cache."""
-_REDIRECTS = frozenset({301, 302, 303, 307, 308})
+_REDIRECTS = range(300, 400)
 _REJECTIONS = frozenset({400, 403, 404})
 _TOO_MANY_REQUESTS = 429
 _Key = tuple[str, bytes]
@@ -84,7 +84,7 @@ class HttpUpstream:
     def _outcome(self, spec: ForwarderSpec, announce: Announce, reply: HttpReply) -> Outcome:
         if reply.status != HTTPStatus.OK:
             return _refusal(reply) or self._http_failure(reply)
-        outcome, tracker_id = parse_response(_body(reply))
+        outcome, tracker_id = parse_response(_body(reply), reply.local_address)
         self._tracker_ids.put(spec.url, announce.info_hash, tracker_id)
         return outcome
 

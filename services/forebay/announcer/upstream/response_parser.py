@@ -1,4 +1,4 @@
-"""Parses the bencoded announce response of an HTTP tracker (BEP 3, 7, 23, 31)."""
+"""Parses the bencoded announce response of an HTTP tracker (BEP 3, 7, 23, 24, 31)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from forebay.announcer.errors import BencodeError
 from forebay.announcer.forwarding.interval import NEVER, announce_interval, retry_wait
 from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.compact_peers import CompactPeers, from_compact, from_dictionaries
+from forebay.announcer.wire.addresses import unmapped
 from forebay.announcer.wire.bencode import decode
 
 MAX_REASON_LENGTH = 200
@@ -25,8 +26,8 @@ class ParsedResponse(NamedTuple):
     """Value to send back with the next request, if the tracker gave one."""
 
 
-def parse_response(body: bytes) -> ParsedResponse:
-    """Parse a response body. Invalid input is returned as a failure."""
+def parse_response(body: bytes, local_address: bytes = b"") -> ParsedResponse:
+    """Parse a response body that arrived at a packed address. Invalid input is returned as a failure."""
     try:
         fields = decode(body)
     except BencodeError as error:
@@ -36,12 +37,15 @@ def parse_response(body: bytes) -> ParsedResponse:
     if b"failure reason" in fields:
         return ParsedResponse(_failure(fields))
     peers, peers6 = _peers(fields)
+    warning, external = fields.get(b"warning message"), fields.get(b"external ip")
     response = UpstreamResponse(
         interval=announce_interval(fields.get(b"interval"), fields.get(b"min interval")),
         peers=peers,
         peers6=peers6,
         complete=_count(fields.get(b"complete")),
         incomplete=_count(fields.get(b"incomplete")),
+        warning=printable(warning) if isinstance(warning, bytes) else "",
+        own_addresses=(local_address, unmapped(external)) if isinstance(external, bytes) else (local_address,),
     )
     return ParsedResponse(response, _tracker_id(fields))
 

@@ -8,6 +8,7 @@ import socket
 from typing import TYPE_CHECKING, cast
 
 from forebay.announcer.upstream.udpmessages import CONNECT, ERROR, HEAD, connect_request, connection_id
+from forebay.announcer.wire.addresses import packed
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,12 +32,15 @@ class UdpChannel(asyncio.DatagramProtocol):
         self._connection: tuple[int, float] | None = None
         self._connecting = asyncio.Lock()
         self._transport: asyncio.DatagramTransport | None = None
+        self.local_address = b""
+        """The packed address of our socket."""
         self.peer: tuple[str, int] | None = None
         """Socket address of the tracker."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:  # noqa: D102
         self._transport = cast("asyncio.DatagramTransport", transport)
         self.peer = transport.get_extra_info("peername")
+        self.local_address = packed(transport.get_extra_info("sockname")[0])
 
     @property
     def ipv6(self) -> bool:

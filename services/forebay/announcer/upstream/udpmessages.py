@@ -14,6 +14,7 @@ from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, 
 from forebay.announcer.upstream.compact_peers import from_compact
 from forebay.announcer.upstream.httprequest import UNKNOWN_LEFT
 from forebay.announcer.upstream.response_parser import printable
+from forebay.announcer.wire.udppacket import VIA_PREFIX
 
 if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
@@ -48,23 +49,27 @@ def connection_id(response: bytes) -> int | None:
 
 
 def announce_request(connection: int, transaction: int, spec: ForwarderSpec, announce: Announce) -> bytes:
-    """Encode an announce, followed by the path and query of the tracker's URL."""
+    """Encode an announce, followed by the path and query of the tracker's URL, and its `via`."""
     left = UNKNOWN_LEFT if announce.left is None else announce.left
-    return _ANNOUNCE.pack(
-        connection,
-        ANNOUNCE,
-        transaction,
-        announce.info_hash,
-        announce.peer_id,
-        min(announce.downloaded, _MAX_UINT64),
-        min(left, _MAX_UINT64),
-        min(announce.uploaded, _MAX_UINT64),
-        _EVENTS[announce.event],
-        _address(spec.ip),
-        _key(announce.key),
-        _numwant(announce),
-        announce.port,
-    ) + _url_data(spec.url)
+    return (
+        _ANNOUNCE.pack(
+            connection,
+            ANNOUNCE,
+            transaction,
+            announce.info_hash,
+            announce.peer_id,
+            min(announce.downloaded, _MAX_UINT64),
+            min(left, _MAX_UINT64),
+            min(announce.uploaded, _MAX_UINT64),
+            _EVENTS[announce.event],
+            _address(spec.ip),
+            _key(announce.key),
+            _numwant(announce),
+            announce.port,
+        )
+        + _url_data(spec.url)
+        + (VIA_PREFIX + announce.via if announce.via else b"")
+    )
 
 
 def _address(ip: str) -> bytes:
@@ -97,7 +102,7 @@ def _url_data(url: str) -> bytes:
     return b"".join(bytes((_URL_DATA, len(piece))) + piece for piece in pieces)
 
 
-def read_announce_response(response: bytes, *, ipv6: bool) -> Outcome:
+def read_announce_response(response: bytes, *, ipv6: bool, local_address: bytes = b"") -> Outcome:
     """Decode an announce response. Its peers have the address family of the packet."""
     body = response[HEAD:]
     if len(body) < _ANNOUNCED.size:
@@ -105,7 +110,14 @@ def read_announce_response(response: bytes, *, ipv6: bool) -> Outcome:
     interval, leechers, seeders = _ANNOUNCED.unpack_from(body)
     rest = body[_ANNOUNCED.size :]
     peers, peers6 = from_compact(b"", rest) if ipv6 else from_compact(rest)
-    return UpstreamResponse(announce_interval(interval), peers, peers6, complete=seeders, incomplete=leechers)
+    return UpstreamResponse(
+        announce_interval(interval),
+        peers,
+        peers6,
+        complete=seeders,
+        incomplete=leechers,
+        own_addresses=(local_address,),
+    )
 
 
 def read_error(response: bytes) -> UpstreamFailure:

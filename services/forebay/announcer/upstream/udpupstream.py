@@ -94,7 +94,7 @@ class UdpUpstream:
                 channel.disconnect(connection)
                 continue
             if response is not None:
-                return read_announce_response(response, ipv6=channel.ipv6)
+                return read_announce_response(response, ipv6=channel.ipv6, local_address=channel.local_address)
         return UpstreamFailure(FailureCause.TIMEOUT, f"no response to {MAX_RETRANSMISSIONS + 1} packets")
 
     @asynccontextmanager

@@ -45,7 +45,7 @@ class UpstreamClient:
         outcome = await client.announce(spec, announce)
         if isinstance(outcome, UpstreamFailure):
             return replace(outcome, reason=redact_keys(outcome.reason, spec.url))
-        return outcome
+        return replace(outcome, warning=redact_keys(outcome.warning, spec.url)) if outcome.warning else outcome
 
     async def close(self) -> None:
         """Close all connections and sockets."""

@@ -4,11 +4,12 @@ An id consists of its creation time and a keyed hash of that time and the addres
 share one id among their sockets.
 """
 
+from collections.abc import Mapping
 from hashlib import blake2s
 from hmac import compare_digest
 
 TTL = 120
-"""Seconds for which an id is accepted. Clients use it for 60."""
+"""Default seconds for which an id is accepted. Clients use it for 60."""
 
 _TIME = 2
 _HASH = 6
@@ -20,6 +21,8 @@ class ConnectionIds:
 
     def __init__(self, secret: bytes) -> None:
         """`secret` is 16 to 32 random bytes. Changing it invalidates all ids."""
+        self.lifetime = TTL
+        """Seconds for which an id is accepted; less than 65,536."""
         self._hash = blake2s(key=secret, digest_size=_HASH)
         self._second = 0
         self._verified: dict[bytes, bytes] = {}
@@ -29,17 +32,21 @@ class ConnectionIds:
         second = int(now)
         return (second % _TIME_MODULUS).to_bytes(_TIME) + self._sign(address, second)
 
-    def is_valid(self, connection_id: bytes, address: bytes, now: float) -> bool:
-        """Return whether the id was issued for this address within the last `TTL` seconds."""
-        second = int(now)
-        if second != self._second:
+    def verified(self, now: float) -> Mapping[bytes, bytes]:
+        """Return a live view of the ids that `is_valid` has accepted in the current second, with their addresses."""
+        if (second := int(now)) != self._second:
             self._second = second
             self._verified.clear()
+        return self._verified
+
+    def is_valid(self, connection_id: bytes, address: bytes, now: float) -> bool:
+        """Return whether the id was issued for this address within the last `lifetime` seconds."""
         # Cached, because a client with many torrents presents the same id many times in a row.
-        if self._verified.get(connection_id) == address:
+        if self.verified(now).get(connection_id) == address:
             return True
+        second = self._second
         age = (second - int.from_bytes(connection_id[:_TIME])) % _TIME_MODULUS
-        if age > TTL or not compare_digest(connection_id[_TIME:], self._sign(address, second - age)):
+        if age > self.lifetime or not compare_digest(connection_id[_TIME:], self._sign(address, second - age)):
             return False
         self._verified[connection_id] = address
         return True

@@ -4,10 +4,10 @@ Unused parameters are ignored. These include `ip`, `ipv4` and `ipv6`, because a 
 direct a swarm at a victim.
 """
 
-from binascii import a2b_qp
+from binascii import a2b_hex, a2b_qp
 from functools import lru_cache
 
-from forebay.announcer.announce import Announce, Event
+from forebay.announcer.announce import MAX_VIA_BYTES, Announce, Event
 from forebay.announcer.errors import RequestError
 
 MAX_SCRAPE_HASHES = 74
@@ -95,7 +95,15 @@ def read_announce(query: bytes, address: bytes) -> Announce:
         address,
         field(b"compact") != b"0",
         field(b"no_peer_id") == b"1",
+        _via(fields[b"forebay_via"]) if b"forebay_via" in fields else b"",
     )
+
+
+def _via(value: bytes) -> bytes:
+    try:
+        return a2b_hex(value[: 2 * MAX_VIA_BYTES])
+    except ValueError:
+        raise RequestError("forebay_via must be hexadecimal") from None
 
 
 @lru_cache(4096)

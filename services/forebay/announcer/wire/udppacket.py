@@ -5,7 +5,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import TYPE_CHECKING
 
-from forebay.announcer.announce import STOPPED, Announce, Event
+from forebay.announcer.announce import MAX_VIA_BYTES, STOPPED, Announce, Event
 from forebay.announcer.errors import RequestError
 from forebay.announcer.wire.http_query import MAX_SCRAPE_HASHES, UNKNOWN_LEFT
 from forebay.announcer.wire.tracker_response import minutes
@@ -29,13 +29,18 @@ MAX_RESPONSE_BYTES = 1400
 """Small enough to avoid IP fragmentation on common networks."""
 MAX_PEERS = {4: (MAX_RESPONSE_BYTES - 20) // 6, 16: (MAX_RESPONSE_BYTES - 20) // 18}
 """Maximum peers per response, by address length."""
+VIA_PREFIX = b"\0via"
+"""Precedes the IDs of the announcers that have forwarded an announce. To other trackers, it ends the options."""
+REFRESH = Struct(">8sI4s20s20s8xQ8xI4x4si2s")
+"""What a repeated announce needs: the header, info hash, peer id, left, event, key, numwant and port."""
+ANNOUNCED = Struct(">I4siII")
+"""Header of an announce response: action, transaction id, interval, leechers and seeders."""
+NO_KEY = bytes(4)
 
 _ANNOUNCE = Struct(">16x20s20sQQQI4x4siH")
-_ANNOUNCED = Struct(">I4siII")
 _SCRAPED = Struct(">III")
 _EVENTS = (Event.NONE, Event.COMPLETED, Event.STARTED, Event.STOPPED, Event.PAUSED)
 _END_OF_OPTIONS, _NO_OPERATION = 0, 1
-_NO_KEY = bytes(4)
 _MAX_COUNT = 2**32 - 1
 _MAX_ERROR_BYTES = 200
 
@@ -48,8 +53,7 @@ def read_announce(packet: bytes, address: bytes) -> Announce:
     event = _EVENTS[number]
     if port == 0 and event is not STOPPED:
         raise RequestError("invalid port")
-    if len(packet) > MIN_ANNOUNCE_BYTES:
-        _check_options(packet)
+    via = read_via(packet) if len(packet) > MIN_ANNOUNCE_BYTES else b""
     return Announce(
         info_hash,
         peer_id,
@@ -59,13 +63,17 @@ def read_announce(packet: bytes, address: bytes) -> Announce:
         left if left != UNKNOWN_LEFT else None,
         event,
         numwant if numwant >= 0 else None,
-        b"" if key == _NO_KEY else key,
+        b"" if key == NO_KEY else key,
         address,
+        via=via,
     )
 
 
-def _check_options(packet: bytes) -> None:
-    """Reject truncated options. They are unused, but they suggest that the rest is malformed too."""
+def read_via(packet: bytes) -> bytes:
+    """Return the announcer IDs that follow the options of an announce.
+
+    Raises `RequestError` for truncated options. They are unused, but they suggest that the rest is malformed too.
+    """
     at = MIN_ANNOUNCE_BYTES
     while at < len(packet) and packet[at] != _END_OF_OPTIONS:
         if packet[at] == _NO_OPERATION:
@@ -76,6 +84,7 @@ def _check_options(packet: bytes) -> None:
             at = len(packet) + 1
     if at > len(packet):
         raise RequestError("truncated options")
+    return packet[at + len(VIA_PREFIX) :][:MAX_VIA_BYTES] if packet.startswith(VIA_PREFIX, at) else b""
 
 
 def read_scrape(packet: bytes) -> list[bytes]:
@@ -91,7 +100,7 @@ def connect_response(transaction: bytes, connection_id: bytes) -> bytes:
 
 def announce_response(transaction: bytes, interval: int, complete: int, incomplete: int, peers: bytes) -> bytes:
     """Encode an announce response. `peers` must be of the packet's address family."""
-    return _ANNOUNCED.pack(ANNOUNCE, transaction, interval, incomplete, complete) + peers
+    return ANNOUNCED.pack(ANNOUNCE, transaction, interval, incomplete, complete) + peers
 
 
 def scrape_response(transaction: bytes, stats: Iterable[SwarmStats]) -> bytes:

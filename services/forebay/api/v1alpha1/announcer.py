@@ -115,6 +115,8 @@ class ClientSettings(Model):
     """Maximum number of peers in one response. UDP responses are also limited to 1400 bytes."""
     tracker_id: Annotated[str, Text(r"^[!-~]*$", "printable ASCII without spaces", max_length=64)] = ""
     """Tracker ID that clients send back in later announces. Not sent if empty. HTTP only."""
+    connection_id_lifetime: Annotated[timedelta, Duration("1m", "12h")] = timedelta(minutes=2)
+    """Time for which a UDP connection ID is accepted. Raise it for clients that keep theirs for longer."""
     max_connections: Annotated[int, Integer(1, 1_000_000, "connections")] = 20_000
     """Maximum number of concurrent HTTP connections. Further connections are closed immediately."""
     trusted_proxies: Annotated[Items[Network], Field(max_length=100)] = ()
@@ -275,7 +277,7 @@ class AnnouncerSpec(ServiceSpec):
     storage: AnnouncerStorage = AnnouncerStorage()
     """Disk storage for swarm snapshots."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory limit of the container in Kubernetes."""
+    """Memory limit of the container in Kubernetes. Near it, an Announcer with its own process refuses new clients."""
     announces: ClientSettings = ClientSettings()
     """Values returned to BitTorrent clients, and limits on them."""
     swarms: SwarmSettings = SwarmSettings()

@@ -158,6 +158,8 @@ def forwarder_row(forwarder: pb.Forwarder) -> tuple[object, ...]:
         reason += f", {forwarder.suspended_for:.0f} s remaining"
     elif forwarder.last_error and not reason:
         reason = f"{forwarder.last_error}, {forwarder.since_last_error:.0f} s ago"
+    if forwarder.warning:
+        reason = "; ".join(filter(None, (reason, f"warning: {forwarder.warning}")))
     condition = enum_name(_CONDITION, forwarder.condition)
     return (forwarder.name, forwarder.tracker, condition, forwarder.answers, mean, forwarder.failures, success, reason)
 

@@ -63,6 +63,7 @@ def forwarder_facts(item: Item) -> dict[str, Cell]:
         "Last success": format_time(status.last_answer_time) or "never",
         "Last error": status.last_error,
         "Age of the last error": Number(status.since_last_error, "seconds") if status.last_error else "",
+        "Warning from the tracker": status.warning,
         "Consecutive failures": status.failures,
         "Suspension ends in": Number(status.suspended_for, "seconds") if status.suspended_for else "",
         "Total responses": status.answers,

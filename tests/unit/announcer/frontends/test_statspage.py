@@ -143,6 +143,7 @@ def test_a_forwarder_that_answered():
             "sample_count": 1,
             "seconds_since_last_announce": 7.0,
             "has_stats": True,
+            "warning": "",
             "last_error": "",
             "last_error_cause": "",
             "seconds_since_last_error": None,

@@ -88,10 +88,10 @@ def test_one_reply_after_another():
         b"200 fine\r\n\r\n",
         b"\x15\x03\x01\x00\x02\x02\x28",
         b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n",
-        b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello",
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nhello\r\n",
         b"HTTP/1.1 200 OK\r\nX: " + bytes([65]) * MAX_HEAD_BYTES,
     ],
-    ids=["words", "tls", "upgrade", "two lengths", "long head"],
+    ids=["words", "tls", "upgrade", "chunk without size", "long head"],
 )
 def test_what_is_no_http(octets):
     with pytest.raises(HttpError):
