@@ -7,8 +7,8 @@ process each. Rates are messages of 256 octets a second from the first that is s
 with flow control. SCALE=10 sends ten times as many.
 
 Both sides use their Python clients, which limit the rates: nats-server itself is mostly idle. Core NATS delivers at
-most once, whereas the router's clients retain each message until its receipt arrives. The row `request` also measures
-bare gRPC streams, which the router cannot beat. Clients inherit GRPC_EXPERIMENTS; see `forebay.cli.grpctuning`.
+most once, whereas the router's clients retain each message until its receipt arrives. The row `request` measures the
+default Unix socket, and also TCP and gRPC. Clients inherit GRPC_EXPERIMENTS; see `forebay.cli.grpctuning`.
 """
 
 import argparse
@@ -42,9 +42,9 @@ Serve = Callable[[], AbstractAsyncContextManager[str]]
 def program(
     side: str, role: str, address: str, messages: int, nbytes: int = OCTETS
 ) -> AbstractAsyncContextManager[Program]:
-    if side == "bare":
-        return programs.program("bench.barerelay", role, address, messages, nbytes)
-    return programs.program("bench.messageload", side, role, address, messages, nbytes)
+    return programs.program(
+        "bench.messageload", "rival" if side == "rival" else "ours", role, address, messages, nbytes
+    )
 
 
 class RouterCommand(ServiceHarness):
@@ -52,24 +52,19 @@ class RouterCommand(ServiceHarness):
 
 
 @asynccontextmanager
-async def ours() -> AsyncIterator[str]:
-    """`forebay serve router`."""
+async def ours(transport: str = "unix") -> AsyncIterator[str]:
+    """`forebay serve router`, offering one transport."""
+    spec = {
+        "unixSocket": transport == "unix",
+        "listeners": {"tcp": {"port": free_port()}} if transport == "tcp" else {},
+    }
     with scratch_folder() as folder:
-        router = RouterCommand(folder, "bench", "", {}, command=True)
+        router = RouterCommand(folder, "bench", "", spec, command=True)
         try:
             await router.start()
             yield router.address
         finally:
             await router.close()
-
-
-@asynccontextmanager
-async def bare() -> AsyncIterator[str]:
-    """A gRPC server that only copies bytes."""
-    address = f"127.0.0.1:{free_port()}"
-    async with program("bare", "serve", address, 0) as server:
-        await server.told()
-        yield address
 
 
 @asynccontextmanager
@@ -160,7 +155,7 @@ async def round_trips(sides: Mapping[str, Serve], rounds: int) -> None:
     for side, found in trips.items():
         print(f"request {side}: p50 {p50(found):,.0f} us, p99 {p99(found):,.0f} us")
     medians = {side: p50(found) for side, found in trips.items()}
-    times = ", ".join(f"{side} {medians[side] / medians['rival']:.2f}" for side in ("ours", "bare"))
+    times = ", ".join(f"{side} {medians[side] / medians['rival']:.2f}" for side in ("ours", "tcp", "grpc"))
     print(f"  multiples of the rival's time: {times}; goal 1.5")
     print(ratio_line("request", 1e6 / medians["ours"], 1e6 / medians["rival"]), flush=True)
 
@@ -214,7 +209,7 @@ async def main() -> None:
     options = parser.parse_args()
     sides: dict[str, Serve] = {"ours": ours, "rival": rival}
     if "request" in options.rows:
-        await round_trips(sides | {"bare": bare}, options.rounds)
+        await round_trips(sides | {each: partial(ours, each) for each in ("tcp", "grpc")}, options.rounds)
     if "inside" in options.rows:
         await inside(options.messages, options.rounds)
     if "stalled" in options.rows:

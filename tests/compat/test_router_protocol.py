@@ -109,6 +109,10 @@ async def test_a_released_process_works_with_a_current_router(released):
         await asyncio.gather(*(alice.send_confirmed("workers", "job", balanced=True) for _ in range(10)))
         await alice.request("released", "ask")
         assert router.switch.alarms.raised() == []
+        assert {each.process: each.transport for each in router.node.processes} == {
+            "released": "grpc",
+            "current": "unix",
+        }
 
 
 async def test_current_processes_use_the_extensions_through_a_released_router(released):

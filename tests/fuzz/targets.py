@@ -36,6 +36,7 @@ from forebay.outfeed.migration.newsfeeds import read_newsfeeds
 from forebay.outfeed.sending import replies
 from forebay.pb.router.v1 import router_pb2
 from forebay.router.core import message
+from forebay.router.endpoint.frames import FrameError, FrameSplitter
 from forebay.runtime import AddressError, parse_address
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.redis.address import parse_url
@@ -188,6 +189,13 @@ def conduit_uris(data):
 def router_parcels(data):
     with suppress(DecodeError):
         message.decode(router_pb2.Parcel(sender="a", recipient="b", messages=data))
+
+
+@target(b"\0\0\0\2ab\x80\0\0\1c")
+def router_frames(data):
+    whole, pieces = FrameSplitter(100), FrameSplitter(100)
+    with suppress(FrameError):
+        assert whole.feed(data) == [frame for at in range(len(data)) for frame in pieces.feed(data[at : at + 1])]
 
 
 @target(b"a: b\r\nc: d", b"00 ff", b"-1", b"[::1]:7600", b"redis://u:p@a/0?b")

@@ -24,7 +24,7 @@ def router_objects(router: Router, spill_hash: str, settings: Settings, *, monit
     resources = with_memory(settings.service.resources, memory, memory)
     objects = service_objects(
         router,
-        [grpc_listener(router), *outside, health_listener(router)],
+        [grpc_listener(router), *process_listeners(router), *outside, health_listener(router)],
         resources,
         settings,
         monitoring=monitoring,
@@ -35,6 +35,12 @@ def router_objects(router: Router, spill_hash: str, settings: Settings, *, monit
         **non_empty(spill=spill_hash),
     )
     return [*objects, links_service(router, outside)] if outside else objects
+
+
+def process_listeners(router: Router) -> list[Listener]:
+    """Return the TCP listener for processes, if any. It admits the same callers as the gRPC listener."""
+    listener = router.spec.listeners.tcp
+    return [Listener("tcp", listener.port, callers=grpc_listener(router).callers)] if listener else []
 
 
 def link_listeners(router: Router) -> list[Listener]:

@@ -56,6 +56,9 @@ class Attachment:
         """The heartbeat settings that the process was last sent."""
         self.interval = self.terms.interval
         """The heartbeat interval that the process is known to use. Older processes never change theirs."""
+        self.transport = ""
+        """The kind of its connection; empty for a process inside the router."""
+        self.on_close: Callable[[], None] = lambda: None
         self.monitored = True
         """False for a process inside the router, which needs no heartbeats."""
         self.over = False
@@ -153,18 +156,29 @@ class Attachment:
         except BadNameError as error:
             return pb.REGISTRATION_STATE_INVALID, str(error)
         if not switch.settings.may_use(self.principals, name):
-            principal = ", ".join(self.principals) or "a process without a certificate"
-            return (
-                pb.REGISTRATION_STATE_DENIED,
-                f"{principal} may not use the name {name}: add a rule to the Router's spec.names",
-            )
+            return pb.REGISTRATION_STATE_DENIED, self._denied(name)
         # The same incarnation means the same thread, whose process has failed over from another router.
         if (known := switch.registry.entries.get(name)) and known.incarnation != incarnation:
             return pb.REGISTRATION_STATE_TAKEN, self._taken(name, known)
         if len(switch.registry) >= switch.settings.max_threads:
             problem = f"the domain has {len(switch.registry)} threads, the maximum: stop some, or raise spec.maxThreads"
+            switch.refusals.record("TOO_MANY_THREADS", problem, self.process)
             return pb.REGISTRATION_STATE_FULL, problem
         return pb.REGISTRATION_STATE_REGISTERED, ""
+
+    def _denied(self, name: str) -> str:
+        principal = ", ".join(self.principals) or "a process without a certificate"
+        problem = f"{principal} may not use the name {name}: add a rule to the Router's spec.names"
+        self._switch.refusals.record("NAME_DENIED", problem, self.process)
+        return problem
+
+    def revoke_names(self) -> None:
+        """Remove the threads whose names the rules no longer allow."""
+        revoked = {name for name in self.threads if not self._switch.settings.may_use(self.principals, name)}
+        for name in revoked:
+            self._switch.remove_thread(name, self.outlet)
+            self.register(name, self.threads.pop(name), pb.REGISTRATION_STATE_DENIED, self._denied(name))
+        self._joined = {joined for joined in self._joined if joined[1] not in revoked}
 
     def _taken(self, name: str, known: ThreadRecord) -> str:
         address = f"{name}@{self._domain}"
@@ -289,7 +303,8 @@ class Attachment:
         if self.outlet.is_empty and not (self._registrations or self._beat):
             return None
         response = pb.AttachResponse()
-        self.outlet.fill(response.freight)
+        if not (self.outlet.fill(response.freight) or self._registrations or self._beat):
+            return None
         if self._registrations:
             response.registrations.extend(self._registrations)
             self._registrations = []
@@ -326,6 +341,7 @@ class Attachment:
         self._switch.outlets.discard(self.outlet)
         self._switch.release(self.outlet.close())
         self.outlet.wake()
+        self.on_close()
 
 
 def is_group(name: str) -> bool:

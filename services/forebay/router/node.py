@@ -60,7 +60,11 @@ class RouterNode:
 
         Raises `AddressError` or `CertificateError` if a link cannot be created.
         """
+        names_changed = settings.names != self.switch.settings.names
         self.switch.configure(settings)
+        if names_changed:
+            for attachment in self.processes:
+                attachment.revoke_names()
         self.neighbours.configure(links)
         rebound, problem = await self._listen(links)
         await self.dialers.configure(links.wanted(self.switch.settings.domain), self.udp, rebound=rebound)

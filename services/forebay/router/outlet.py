@@ -1,5 +1,6 @@
 """The output queue to one process or link, with watermarks for flow control."""
 
+import time
 from collections import deque
 from typing import TYPE_CHECKING, Protocol
 
@@ -53,8 +54,10 @@ class Outlet:
         """Called when there is something to send."""
         self.release: Callable[[Outlet, Iterable[Waiter]], None] = lambda *_: None
         """Called with the outlet and its waiters when it falls below the low watermark."""
+        self.monotonic: Callable[[], float] = time.monotonic
+        """The clock of `Parcel.queued_ms`."""
         self.limits = limits
-        """May be replaced at any time."""
+        """Changed by `set_limits`."""
         self.overflow: OverflowStore | None = None
         """Created the first time that the outlet reaches its limit."""
         self.spilling = False
@@ -92,6 +95,13 @@ class Outlet:
     def is_empty(self) -> bool:
         """Whether nothing is queued."""
         return not (self._has_parcels() or self._receipts or self._signals or self._obituaries)
+
+    def set_limits(self, limits: OutletLimits) -> None:
+        """Apply other limits to what is already queued."""
+        self.limits = limits
+        self._high = self._high or self.full
+        if self.nbytes < limits.low:
+            self._on_low()
 
     def parcel(self, parcel: pb.Parcel) -> None:
         """Queue a parcel."""
@@ -136,7 +146,12 @@ class Outlet:
         """
         parcels = self._has_parcels()
         if parcels:
-            freight.parcels.extend(self._next_parcels())
+            taken = self._next_parcels()
+            for parcel in taken:
+                if queued_ms := parcel.queued_ms:
+                    waited_ms = max(0, int(self.monotonic() * 1000) - queued_ms)
+                    parcel.timeout_ms, parcel.queued_ms = max(parcel.timeout_ms - waited_ms, -1) or -1, 0
+            freight.parcels.extend(taken)
         if self._receipts:
             freight.receipts.extend(self._receipts[:MAX_RECEIPTS])
             del self._receipts[:MAX_RECEIPTS]

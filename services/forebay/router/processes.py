@@ -41,11 +41,11 @@ class ProcessTable:
             violation = FieldViolation("hello.process", str(error))
             raise InvalidArgumentError(f"hello.process: {error}", violations=[violation]) from error
         if len(self._attached) >= self._switch.settings.max_processes:
-            raise ResourceExhaustedError(
-                f"{len(self._attached)} processes are attached, the maximum: raise spec.maxProcesses or add a router",
-                reason="TOO_MANY_PROCESSES",
-                retry_after=RETRY_SECONDS,
+            problem = (
+                f"{len(self._attached)} processes are attached, the maximum: raise spec.maxProcesses or add a router"
             )
+            self._switch.refusals.record("TOO_MANY_PROCESSES", problem, hello.process)
+            raise ResourceExhaustedError(problem, reason="TOO_MANY_PROCESSES", retry_after=RETRY_SECONDS)
         former = self._former(hello, principals)
         attachment = Attachment(self._switch, hello, principals)
         if former:

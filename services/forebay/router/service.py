@@ -11,6 +11,7 @@ from forebay.router.links.settings import LinksSettings
 from forebay.router.node import RouterNode
 from forebay.router.servicemetrics import service_metrics
 from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
+from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import domain_rules, retry_settings, router_settings
 from forebay.runtime.address import Address, with_alias
 from forebay.runtime.baseservice import NOT_CONFIGURED, BaseService
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
     from forebay.runtime.document import ConfigDocument
     from forebay.runtime.revisions import ResourceResult
+    from forebay.runtime.socket_context import GrpcServerInfo
 
 GROUP_LOSS_SECONDS = 300.0
 """Time for which the router stays degraded after a group message was lost."""
@@ -41,6 +43,7 @@ class RouterService(BaseService[Router, Selection]):
     name = "router"
     kind = "Router"
     watched = (f"{SERVICE}/GetRouter", f"{SERVICE}/ListAlarms")
+    rule_fields = ("names", "domains")
 
     def __init__(
         self, identity: NamespacedName, directory: Path, environment: RouterEnvironment, clock: Clock | None = None
@@ -62,6 +65,10 @@ class RouterService(BaseService[Router, Selection]):
         """Add the gRPC service, and return its name."""
         add_to_server(self._servicer, server)
         return [SERVICE]
+
+    def listening(self, server: GrpcServerInfo) -> None:
+        """Prepare the sockets, which share the gRPC server's certificates and rules."""
+        self._servicer.sockets = SocketListeners(server, self._servicer.attach_socket)
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         environment = self._environment
@@ -96,6 +103,8 @@ class RouterService(BaseService[Router, Selection]):
                     "spec.listeners.udp", f"{problem}: choose another port or stop the process that is using it"
                 )
             )
+        if problem := await self._listen(router):
+            ours.append(FieldViolation("spec.listeners.tcp", problem))
         if problem := self._spill.apply(
             selection.url, selection.durability, router.metadata.uid, lambda spill: node.spill(spill, self.router_name)
         ):
@@ -103,6 +112,11 @@ class RouterService(BaseService[Router, Selection]):
                 FieldViolation("spec", problem)
             ]
         return violations
+
+    async def _listen(self, router: Router) -> str:
+        sockets, tcp = self._servicer.sockets, router.spec.listeners.tcp
+        address = Address(tcp.address or "", tcp.port) if tcp else None
+        return await sockets.configure(unix=router.spec.unix_socket, tcp=address) if sockets else ""
 
     def _links_settings(self, router: Router, selection: Selection) -> LinksSettings:
         """Return the settings of all links. A link whose resource is invalid keeps its previous settings."""
@@ -139,6 +153,8 @@ class RouterService(BaseService[Router, Selection]):
 
     async def drain(self) -> None:
         """Close the links and unlock the data directory. Senders retain their unacknowledged messages."""
+        if self._servicer.sockets:
+            await self._servicer.sockets.close()
         if self.node:
             await self.node.close()
         await super().drain()
@@ -164,6 +180,10 @@ def _restart_required(router: Router, node: RouterNode) -> Iterable[FieldViolati
 def degradations(node: RouterNode, router: Router) -> list[Degradation]:
     """Return the degradations of a configured router."""
     found = [_link_degradation(name, problem) for name, problem in node.problems()]
+    found += node.switch.refusals.degradations()
+    if node.switch.queue_memory.is_short:
+        problem = "memory is short, so the queues are limited further: speed up their readers, or raise spec.memory"
+        found.append(Degradation("MemoryNearLimit", problem))
     if node.overflow_pump:
         found += node.overflow_pump.losses.degradations(
             "senders resend the messages that they keep, and others are lost"

@@ -42,6 +42,9 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
     for notice in NOTICES:
         dropped.add_metric([notice], switch.dropped[notice])
     yield dropped
+    yield switch.refusals.metric(
+        f"{PREFIX}_refusals", "Processes, thread names and links that were refused or revoked."
+    )
     yield from _links(node)
 
 

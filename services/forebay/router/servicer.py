@@ -1,7 +1,7 @@
 """The gRPC handlers of `RouterService`."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
@@ -15,6 +15,7 @@ from forebay.router.gateway.errors import invalid
 from forebay.router.links.linkstream import LinkStream
 from forebay.router.node import RouterNode
 from forebay.router.processes import RETRY_SECONDS
+from forebay.router.socket_listeners import Connection, SocketListeners
 from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
@@ -44,6 +45,8 @@ class RouterServicer(GeneratedServicer):
     def __init__(self) -> None:
         self.node: RouterNode | None = None
         """None until the service is configured."""
+        self.sockets: SocketListeners | None = None
+        """None until the gRPC server listens."""
         self._ending = asyncio.Event()
         self._streams: set[AttachStream] = set()
         self._links: set[LinkStream] = set()
@@ -78,17 +81,36 @@ class RouterServicer(GeneratedServicer):
         await gateway.subscribe(opening.start, caller_of(context).names, request_iterator, context.write)
 
     async def Attach(self, request_iterator: AsyncIterator[pb.AttachRequest], context: Context) -> None:
-        """Attach a process."""
-        processes = self._node().processes
+        """Attach a process, or offer it the sockets."""
+        self._node()
         if (opening := await read_first_request(request_iterator, self._ending, stopping)) is None:
             return
+        if opening.hello.wants_socket and self.sockets and (offer := self.sockets.offer()):
+            await context.write(pb.AttachResponse(sockets=offer))
+        else:
+            with self._attached(opening, caller_of(context).names, "grpc") as stream:
+                await stream.run(opening, request_iterator, context.write)
+
+    async def attach_socket(
+        self, opening: pb.AttachRequest, connection: Connection, principals: Sequence[str], kind: str
+    ) -> None:
+        """Attach a process that has connected to a socket."""
+        with self._attached(opening, principals, kind) as stream:
+            await stream.run_socket(opening, connection)
+
+    @contextmanager
+    def _attached(self, opening: pb.AttachRequest, principals: Sequence[str], transport: str) -> Iterator[AttachStream]:
+        processes = self._node().processes
+        if self._ending.is_set():
+            raise stopping()
         if not opening.HasField("hello"):
             raise invalid("hello", "is required in the first request")
-        attachment = processes.attach(opening.hello, caller_of(context).names)
+        attachment = processes.attach(opening.hello, principals)
+        attachment.transport = transport
         stream = AttachStream(attachment, processes)
         self._streams.add(stream)
         try:
-            await stream.run(opening, request_iterator, context.write)
+            yield stream
         finally:
             self._streams.discard(stream)
 

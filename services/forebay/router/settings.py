@@ -61,6 +61,8 @@ class RouterSettings:
     """Maximum number of threads in the domain."""
     max_groups: int = 10_000
     """Maximum number of group memberships per process."""
+    memory: int = 1024 * MEBIBYTE
+    """Memory limit of the process."""
     outlets: OutletLimits = field(default_factory=OutletLimits)
     names: Sequence[NameRule] = ()
     """Thread name rules. If empty, any process may use any name."""

@@ -25,6 +25,7 @@ def router_settings(spec: RouterSpec, name: str) -> RouterSettings:
         missed=spec.heartbeat.missed,
         max_processes=spec.max_processes,
         max_threads=spec.max_threads,
+        memory=spec.memory,
         outlets=outlet_limits(spec.queues),
         names=tuple(NameRule(rule.principal, rule.names) for rule in spec.names),
     )

@@ -23,7 +23,10 @@ def thread_status(switch: Switch, entry: ThreadRecord) -> pb.ThreadStatus:
 def process_status(attachment: Attachment) -> pb.ProcessStatus:
     """Return the status of an attached process."""
     status = pb.ProcessStatus(
-        process=attachment.process, threads=len(attachment.threads), waiting_octets=attachment.outlet.nbytes
+        process=attachment.process,
+        threads=len(attachment.threads),
+        waiting_octets=attachment.outlet.nbytes,
+        transport=attachment.transport,
     )
     status.since.FromMilliseconds(attachment.since_ms)
     return status

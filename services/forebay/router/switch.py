@@ -23,16 +23,19 @@ from forebay.router.core.skal import (
 )
 from forebay.router.group_routes import GroupRoutes
 from forebay.router.outlet import Outlet, OverflowStore, Waiter
+from forebay.router.queue_memory import QueueMemory
 from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import RouterSettings
 from forebay.router.traces import Tracer
 from forebay.router.unknown_recipient_buffer import UnknownRecipientBuffer
 from forebay.runtime.clock import Clock
+from forebay.runtime.refusals import Refusals
 
 OutletT = TypeVar("OutletT", bound=Outlet)
 
 MAX_OBITUARIES = 10_000
 """Crash notices that are remembered, so that each is forwarded once."""
+DEGRADATIONS = {"TOO_MANY_PROCESSES": "ProcessLimit", "TOO_MANY_THREADS": "ThreadLimit"}
 
 
 class ThreadObserver(Protocol):
@@ -62,6 +65,9 @@ class Switch:
         self.routes: dict[str, Outlet] = {}
         """The next hop to each other domain."""
         self.alarms = AlarmBoard(clock)
+        self.refusals = Refusals(clock, DEGRADATIONS)
+        """Counts the processes, threads and links that were refused."""
+        self.queue_memory = QueueMemory()
         self.traces = Tracer()
         self.unknown_recipients = UnknownRecipientBuffer(clock, settings.grace, settings.grace_bytes)
         self.outlets: set[Outlet] = set()
@@ -93,8 +99,14 @@ class Switch:
         previous = self.settings
         self.settings = settings = replace(settings, router=previous.router, domain=previous.domain)
         self.unknown_recipients.configure(settings.grace, settings.grace_bytes)
-        for outlet in self.outlets | self.links:
-            outlet.limits = settings.outlets
+        self._limit_queues()
+
+    def _limit_queues(self) -> None:
+        outlets = self.outlets | self.links
+        limits = self.queue_memory.limits(outlets, self.settings)
+        for outlet in outlets:
+            if outlet.limits is not limits:
+                outlet.set_limits(limits)
 
     def outlet(self, name: str) -> Outlet:
         """Create an outlet for a process or router."""
@@ -102,7 +114,7 @@ class Switch:
 
     def connect(self, outlet: OutletT) -> OutletT:
         """Make an outlet resume its paused senders when it drains, and return it."""
-        outlet.release = self._low
+        outlet.release, outlet.monotonic = self._low, self.clock.monotonic
         return outlet
 
     # Messages.
@@ -155,6 +167,10 @@ class Switch:
 
     def _send(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
         """Queue a parcel, and return whether there was room for it."""
+        if parcel.timeout_ms > 0:
+            parcel.queued_ms = int(self.clock.monotonic() * 1000)
+        elif parcel.queued_ms:
+            parcel.queued_ms = 0
         if not (outlet.spilling or outlet.at_limit):
             outlet.parcel(parcel)
         elif not parcel.count:
@@ -333,6 +349,7 @@ class Switch:
 
     def tick(self) -> None:
         """Drop expired held parcels, and raise alarms for stalled outlets. Call several times per second."""
+        self._limit_queues()
         self._check_stalls()
         for parcel in self.unknown_recipients.expired():
             self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"router {self._here()} knows no thread {parcel.recipient}")

@@ -10,6 +10,7 @@ from forebay.router.node import RouterNode
 from forebay.router.servicemetrics import service_metrics
 from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.settings import RouterSettings
+from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import retry_settings
 from forebay.runtime import DrainSettings, GrpcSettings, Host, HostSettings, SystemClock
 from forebay.runtime.service import Service
@@ -37,7 +38,11 @@ class FixedService(Service):
         add_to_server(self.servicer, server)
         return [SERVICE]
 
+    def listening(self, server):
+        self.servicer.sockets = SocketListeners(server, self.servicer.attach_socket)
+
     async def start(self, tasks):
+        await self.servicer.sockets.configure(unix=True, tcp=None)
         self.node = RouterNode(self.settings, self.links, SystemClock(), tasks)
         await self.node.start()
         self.servicer.node = self.node
@@ -50,6 +55,7 @@ class FixedService(Service):
         self.servicer.end()
 
     async def drain(self):
+        await self.servicer.sockets.close()
         await self.node.close()
 
     def collect(self):

@@ -1050,6 +1050,25 @@ spec:
                         default: 7720
                     default:
                       port: 7720
+                  tcp:
+                    description: TCP listener for processes, with the same TLS and access rules as gRPC. If omitted, remote
+                      processes use gRPC.
+                    type: object
+                    properties:
+                      address:
+                        description: Address to listen on. Defaults to that of the gRPC listener.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
+                      port:
+                        description: Port to listen on. Processes learn it from the gRPC listener, and connect to it at the
+                          same host.
+                        type: integer
+                        minimum: 1
+                        maximum: 65535
+                        default: 7730
                   udp:
                     description: UDP socket for incoming and outgoing links. If omitted, UDP links are disabled.
                     type: object
@@ -1122,11 +1141,24 @@ spec:
                     != self.grpc.port'
                   message: must differ from grpc.port; change one of them
                   fieldPath: .health.port
+                - rule: '!(has(self.tcp) && has(self.tcp.port) && has(self.grpc) && has(self.grpc.port)) || self.tcp.port
+                    != self.grpc.port'
+                  message: must differ from grpc.port; change one of them
+                  fieldPath: .tcp.port
+                - rule: '!(has(self.tcp) && has(self.tcp.port) && has(self.health) && has(self.health.port)) || self.tcp.port
+                    != self.health.port'
+                  message: must differ from health.port; change one of them
+                  fieldPath: .tcp.port
                 default:
                   grpc:
                     port: 7720
                   health:
                     port: 9720
+              unixSocket:
+                description: Whether processes on the router's machine or in its pod are offered a Unix socket, which is faster
+                  than gRPC.
+                type: boolean
+                default: true
               externalService:
                 description: Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set.
                 type: object
@@ -1279,7 +1311,8 @@ spec:
                 required:
                 - name
               memory:
-                description: Memory limit of the container in Kubernetes.
+                description: Memory limit of the container in Kubernetes. Near it, the queues share a quarter of it despite
+                  `queues`.
                 anyOf:
                 - type: integer
                 - type: string
@@ -1334,6 +1367,7 @@ spec:
                   interval: 500ms
               names:
                 description: Rules that restrict which thread names each principal can register. If empty, all names are allowed.
+                  A change also ends the threads that it no longer allows.
                 type: array
                 items:
                   type: object
@@ -1365,7 +1399,7 @@ spec:
                 x-kubernetes-list-type: atomic
               domains:
                 description: Rules that restrict which routers can link to this one, by domain, including its own. If empty,
-                  any router with a valid certificate can link.
+                  any router with a valid certificate can link. A change also closes the links that it no longer admits.
                 type: array
                 items:
                   type: object

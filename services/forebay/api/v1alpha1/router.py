@@ -19,7 +19,7 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.spill import GIBIBYTE, MEBIBYTE
 from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec
-from forebay.api.values import Duration, Integer, Size, Text
+from forebay.api.values import Duration, Flag, Integer, Size, Text
 
 MAX_PEERS = 64
 """Maximum number of routers in one domain, which form a full mesh."""
@@ -80,13 +80,28 @@ class UdpListener(Model):
     """Port to listen on, also used as the source port of outgoing links. May be the same as the gRPC port."""
 
 
+class RouterTcpListener(Model):
+    """TCP listener on which processes attach with less overhead than over gRPC."""
+
+    address: BindAddress | None = None
+    """Address to listen on. Defaults to that of the gRPC listener."""
+    port: Port = 7730
+    """Port to listen on. Processes learn it from the gRPC listener, and connect to it at the same host."""
+
+
 class RouterListeners(Model):
     """Network listeners of a Router."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (NotEqual("health.port", "grpc.port"),)
+    rules: ClassVar[tuple[Rule, ...]] = (
+        NotEqual("health.port", "grpc.port"),
+        NotEqual("tcp.port", "grpc.port"),
+        NotEqual("tcp.port", "health.port"),
+    )
 
     grpc: RouterGrpcListener = RouterGrpcListener()
     """gRPC listener for processes and for links from other routers."""
+    tcp: RouterTcpListener | None = None
+    """TCP listener for processes, with the same TLS and access rules as gRPC. If omitted, remote processes use gRPC."""
     udp: UdpListener | None = None
     """UDP socket for incoming and outgoing links. If omitted, UDP links are disabled."""
     health: RouterHealthListener = RouterHealthListener()
@@ -179,6 +194,8 @@ class RouterSpec(ServiceSpec):
     """
     listeners: RouterListeners = RouterListeners()
     """Network listeners."""
+    unix_socket: Flag = True
+    """Whether processes on the router's machine or in its pod are offered a Unix socket, which is faster than gRPC."""
     external_service: ServiceOptions | None = None
     """Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set."""
     tls: ServerTls | None = None
@@ -194,7 +211,7 @@ class RouterSpec(ServiceSpec):
     spill_ref: Reference | None = None
     """Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, see `queues.limit`."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory limit of the container in Kubernetes."""
+    """Memory limit of the container in Kubernetes. Near it, the queues share a quarter of it despite `queues`."""
     max_processes: Annotated[int, Integer(1, 100_000, "processes")] = 10_000
     """Maximum number of processes attached to one router. Further processes are asked to attach to another."""
     max_threads: Annotated[int, Integer(1, 10_000_000, "threads")] = 1_000_000
@@ -202,11 +219,14 @@ class RouterSpec(ServiceSpec):
     retry: LinkRetry = LinkRetry()
     """How long links within the domain and incoming links may take to recover when they break."""
     names: Annotated[Items[NameAccess], Field(max_length=MAX_RULES)] = ()
-    """Rules that restrict which thread names each principal can register. If empty, all names are allowed."""
+    """Rules that restrict which thread names each principal can register. If empty, all names are allowed.
+
+    A change also ends the threads that it no longer allows.
+    """
     domains: Annotated[Items[DomainAccess], Field(max_length=MAX_RULES)] = ()
     """Rules that restrict which routers can link to this one, by domain, including its own.
 
-    If empty, any router with a valid certificate can link.
+    If empty, any router with a valid certificate can link. A change also closes the links that it no longer admits.
     """
     access: Access = ()
     """Authorization rules for gRPC calls over TLS. Processes need `Attach` and routers need `Link`.

@@ -34,9 +34,12 @@ async def show_threads(prefix: str, address: str, tls: Path | None, output: Outp
 def print_router(router: pb.GetRouterResponse) -> None:
     """Print a router's counters, processes, links and routes."""
     print_table(f"Router {router.router} of domain {router.domain}", ("", ">"), router_rows(router))
-    rows = ((each.process, each.threads, each.waiting_octets, _time(each.since)) for each in router.processes)
+    rows = (
+        (each.process, each.threads, each.waiting_octets, _time(each.since), each.transport)
+        for each in router.processes
+    )
     echo()
-    print_table("Processes", ("process", ">threads", ">queued bytes", "since"), rows)
+    print_table("Processes", ("process", ">threads", ">queued bytes", "since", "transport"), rows)
     if router.links:
         echo()
         print_table("Links", ("router", "domain", "link", "state", ">queued bytes"), map(link_row, router.links))

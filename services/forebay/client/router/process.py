@@ -1,4 +1,4 @@
-"""`Process`: hosts threads, and attaches them to a router over gRPC."""
+"""`Process`: hosts threads, and attaches them to a router."""
 
 from collections.abc import Sequence
 from typing import Self

@@ -2,13 +2,15 @@
 
 import asyncio
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.retrying import StreamRetry
+from forebay.client.router.socket_call import SocketCall, connect
 from forebay.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
@@ -17,7 +19,7 @@ from forebay.router.endpoint.host import BaseProcess
 from forebay.runtime import ClientChannel
 from forebay.runtime.cancellation import failed, raise_if_interrupted
 
-Call = grpc.aio.StreamStreamCall[Any, pb.AttachResponse]
+Call = grpc.aio.StreamStreamCall[Any, pb.AttachResponse] | SocketCall
 
 MAX_RECEIPT_DELAY = 0.01
 """Maximum seconds that a receipt waits for other traffic.
@@ -26,6 +28,10 @@ This exceeds most round trips: alone, a receipt costs as much as a message, but 
 """
 LEAVE_SECONDS = 5.0
 """Time to wait for the router to close the stream after the process has left."""
+SOCKET_SECONDS = 5.0
+"""Time to attach over a socket that a router has offered, before gRPC is used instead."""
+SOCKET_RETRY_SECONDS = 300.0
+"""Time for which the sockets of a router are not tried again after that timeout, which suggests a firewall."""
 
 log = LibraryLogger(__name__)
 
@@ -46,10 +52,13 @@ class RouterStream:
         self._wakeup = asyncio.Event()
         self._heartbeat_due = False
         self._leaving = False
+        self._has_left = False
+        """Whether the current stream has been told that the process leaves."""
         self._last_heard = 0.0
         self._beating: asyncio.Future[None] | None = None
         self._unannounced_bytes = 0
         self._call: Call | None = None
+        self._grpc_until: dict[ClientChannel, float] = {}
         process.outgoing.wake = self._wakeup.set
         process.outgoing.wake_later = self._wake_later
         self._receipt_timer: asyncio.TimerHandle | None = None
@@ -64,33 +73,64 @@ class RouterStream:
             self._attempt += 1
             try:
                 with raise_if_interrupted(lambda: failed("the stream was cancelled")):
-                    await self._attach(RouterServiceStub(channel.get()))
+                    await self._attach(channel)
             except AioRpcError as error:
                 # Try the next router immediately, and back off only when all have failed.
                 if self._attempt % len(self._channels) and error.code() is grpc.StatusCode.UNAVAILABLE:
                     continue
                 await (self._reconnect_retry if self.attachments else self._initial_retry).wait_after(error, channel)
 
-    async def _attach(self, stub: RouterServiceStub) -> None:
+    async def _attach(self, channel: ClientChannel) -> None:
         """Run one stream until it ends."""
-        process = self._process
-        self._call = call = stub.Attach()
+        process, stub = self._process, RouterServiceStub(channel.get())
+        wants_socket = (
+            process.settings.sockets and self._grpc_until.get(channel, -math.inf) <= process.clock.monotonic()
+        )
         try:
-            hello = pb.Hello(process=process.name, incarnation=process.incarnation)
-            await call.write(pb.AttachRequest(hello=hello))
-            welcome = await self._read(call)
-            self._welcomed(welcome.welcome)
-            await self._exchange(call, welcome)
+            call, first = await self._greet(stub.Attach(), pb.Hello(wants_socket=wants_socket))
+            if first.HasField("sockets"):
+                await call.read()  # the end of that stream
+                greeted = await self._greet_on_socket(first.sockets, channel)
+                call, first = greeted or await self._greet(stub.Attach(), pb.Hello())
+                if greeted:
+                    channel.renew()  # closes the idle gRPC connection
+            self._welcomed(first.welcome)
+            await self._exchange(call, first)
         finally:
-            self._call = None
             self.attached.clear()
-            call.cancel()
+            self.cut()
+            self._call = None
 
-    async def _read(self, call: Call) -> pb.AttachResponse:
+    async def _greet(self, call: Call, hello: pb.Hello) -> tuple[Call, pb.AttachResponse]:
+        """Make a new stream the current one, and return it with its first response."""
+        self.cut()
+        self._call = call
+        hello.process, hello.incarnation = self._process.name, self._process.incarnation
+        await call.write(pb.AttachRequest(hello=hello))
         response = await call.read()
-        if response is grpc.aio.EOF:
+        if not isinstance(response, pb.AttachResponse):
             raise failed("the router closed the stream")
-        return response  # type: ignore[return-value]
+        return call, response
+
+    async def _greet_on_socket(
+        self, offer: pb.SocketOffer, channel: ClientChannel
+    ) -> tuple[Call, pb.AttachResponse] | None:
+        """Like `_greet`, but return None after any failure. gRPC then either works or reports the cause."""
+        try:
+            async with asyncio.timeout(SOCKET_SECONDS):
+                call = await connect(offer, channel)
+                return await self._greet(call, pb.Hello(socket_id=offer.id)) if call else None
+        except AioRpcError:
+            return None
+        except OSError as error:
+            if isinstance(error, TimeoutError):
+                self._grpc_until[channel] = self._process.clock.monotonic() + SOCKET_RETRY_SECONDS
+            problem = str(error) or f"no answer within {SOCKET_SECONDS:g} s"
+            router = channel.target.removeprefix("dns:///")
+            log.warning(
+                "cannot use the router's socket; using gRPC", router=router, tcp_port=offer.tcp_port, problem=problem
+            )
+            return None
 
     def _welcomed(self, welcome: pb.Welcome) -> None:
         self._last_heard = self._process.clock.monotonic()
@@ -125,46 +165,61 @@ class RouterStream:
         self._beating = asyncio.ensure_future(self._heartbeat(call, terms))
 
     async def _write(self, call: Call, receiving: asyncio.Future[None]) -> None:
-        write: Callable[[pb.AttachRequest], Any] = call.write
-        outgoing, clock = self._process.outgoing, self._process.clock
+        """Send requests until the stream has ended or the process has left."""
+        outgoing, self._has_left = self._process.outgoing, False
+        if isinstance(call, SocketCall):
+            call.accept, call.pull, outgoing.wake = partial(self._handle, call), self._take, call.wake
+            call.wake()
+            while not (receiving.done() or self._has_left):
+                self._wakeup.clear()
+                await self._wakeup.wait()
+            return
+        outgoing.wake = self._wakeup.set
         while not receiving.done():
             self._wakeup.clear()
-            while not receiving.done() and (request := outgoing.take(clock.monotonic())) is not None:
-                self._heartbeat_due = False
-                if self._receipt_timer is not None and not outgoing.has_receipts:
-                    self._receipt_timer.cancel()
-                    self._receipt_timer = None
-                # `ByteSize` costs as much as serializing, so it is avoided where the size is known to be enough.
-                if (size := outgoing.parcel_bytes) <= self._unannounced_bytes:
-                    size = request.ByteSize()
-                if size > self._unannounced_bytes:
-                    await write(pb.AttachRequest(next_bytes=size))
-                await write(request)
-            if self._leaving:
-                await write(pb.AttachRequest(leaving=True))
+            while not receiving.done() and (requests := self._take()):
+                for request in requests:
+                    await call.write(request)
+            if self._has_left:
                 await call.done_writing()
                 return
-            if self._heartbeat_due:
-                self._heartbeat_due = False
-                await write(pb.AttachRequest())
             await self._wakeup.wait()
 
-    async def _receive(self, call: Call, response: pb.AttachResponse) -> None:
-        process, clock = self._process, self._process.clock
-        while True:
-            self._last_heard = clock.monotonic()
-            if announced := response.next_bytes:
-                self._last_heard += transfer_seconds(announced)
-            process.receive(response)
-            following = await call.read()
-            if following is grpc.aio.EOF:
-                if self._leaving:
-                    return
-                raise failed("the router closed the stream")
-            response = following  # type: ignore[assignment]
-            if response.HasField("welcome"):
-                self._start_heartbeats(call, response.welcome)
-                process.outgoing.confirm_heartbeat(response.welcome.heartbeat_ms)
+    def _take(self) -> Sequence[pb.AttachRequest]:
+        """Return the next request, after its announcement if it is large; nothing if there is none."""
+        outgoing = self._process.outgoing
+        if self._has_left:
+            return ()
+        heartbeat_due, self._heartbeat_due = self._heartbeat_due, False
+        if (request := outgoing.take(self._process.clock.monotonic())) is None:
+            if self._leaving:
+                self._has_left = True
+                self._wakeup.set()
+            return (pb.AttachRequest(leaving=self._leaving),) if heartbeat_due or self._leaving else ()
+        if self._receipt_timer is not None and not outgoing.has_receipts:
+            self._receipt_timer.cancel()
+            self._receipt_timer = None
+        # `ByteSize` costs as much as serializing, so it is avoided where the size is known to be enough.
+        if (size := outgoing.parcel_bytes) <= self._unannounced_bytes:
+            size = request.ByteSize()
+        return (pb.AttachRequest(next_bytes=size), request) if size > self._unannounced_bytes else (request,)
+
+    async def _receive(self, call: Call, first: pb.AttachResponse) -> None:
+        self._process.receive(first)
+        while isinstance(response := await call.read(), pb.AttachResponse):
+            self._handle(call, response)
+        if not self._leaving:
+            raise failed("the router closed the stream")
+
+    def _handle(self, call: Call, response: pb.AttachResponse) -> bool:
+        self._last_heard = self._process.clock.monotonic()
+        if announced := response.next_bytes:
+            self._last_heard += transfer_seconds(announced)
+        if response.HasField("welcome"):
+            self._start_heartbeats(call, response.welcome)
+            self._process.outgoing.confirm_heartbeat(response.welcome.heartbeat_ms)
+        self._process.receive(response)
+        return True
 
     async def _heartbeat(self, call: Call, terms: HeartbeatTerms) -> None:
         """Send heartbeats, and cancel the stream if the router is silent."""
@@ -180,7 +235,7 @@ class RouterStream:
                 call.cancel()
                 return
             self._heartbeat_due = True
-            self._wakeup.set()
+            self._process.outgoing.wake()
 
     def _wake_later(self) -> None:
         if self._receipt_timer is None:
@@ -199,7 +254,7 @@ class RouterStream:
         """Announce a clean shutdown to the router, and stop reconnecting."""
         self._leaving = True
         self._process.outgoing.flush_receipts()
-        self._wakeup.set()
+        self._process.outgoing.wake()
 
     async def close(self) -> None:
         """Close all channels."""

@@ -8,7 +8,7 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.errors import FieldTypeError, MessageTooLargeError
-from forebay.router.core.flags import PROMPT_RECEIPT, RETRANSMITTED, Flag
+from forebay.router.core.flags import MAY_DECLINE, PROMPT_RECEIPT, RETRANSMITTED, Flag
 from forebay.runtime.protowire import VARINT, field_header, tag, varint
 
 FieldValue: TypeAlias = int | float | str | bytes | bool
@@ -20,7 +20,7 @@ ENVELOPE_BYTES = 2048
 MAX_MESSAGE_BYTES = (16 << 20) - 8192
 """Maximum encoded size of a message. The rest of gRPC's 16 MiB is for the envelopes of its parcel."""
 
-_MESSAGE_FLAGS = ~(RETRANSMITTED | PROMPT_RECEIPT)
+_MESSAGE_FLAGS = ~(RETRANSMITTED | PROMPT_RECEIPT | MAY_DECLINE)
 """Masks the flags that concern only the transfer of a parcel."""
 _MAX_UINT32 = 2**32 - 1
 _MIN_INT, _MAX_INT = -(2**63), 2**63 - 1
@@ -51,6 +51,8 @@ class Header(NamedTuple):
     incarnation: int
     ttl: int
     flags: int
+    deadline: float = 0.0
+    """Monotonic time at which the sender of a request stops waiting for the reply; 0 for never."""
 
 
 class Message:
@@ -195,9 +197,10 @@ def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> byte
     return field_header(_MESSAGES, len(data)) + data
 
 
-def decode(parcel: pb.Parcel) -> list[Message]:
+def decode(parcel: pb.Parcel, deadline: float = 0.0) -> list[Message]:
     """Return the messages of a parcel. Raises `DecodeError` if they are malformed or do not match its numbers."""
-    head = Header(parcel.sender, parcel.recipient, parcel.incarnation, parcel.ttl, parcel.flags & _MESSAGE_FLAGS)
+    flags = parcel.flags & _MESSAGE_FLAGS
+    head = Header(parcel.sender, parcel.recipient, parcel.incarnation, parcel.ttl, flags, deadline)
     first = parcel.first
     messages = [
         Message(head, sequence, content.name, content.body, content, content.correlation)

@@ -4,6 +4,7 @@ from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import takewhile
+from math import ceil
 from typing import TYPE_CHECKING
 
 from forebay.aliases import renamed
@@ -19,6 +20,8 @@ PARCEL_BYTES = 256 * 1024
 """Size at which a parcel is closed. Both limits are capped at a quarter of the window. One message may be larger."""
 ALONE_BYTES = 1 << 20
 """A larger message gets its own parcel, so that neighbours cannot push it over the recipient's receive limit."""
+DEADLINE_SPREAD = 0.05
+"""Seconds by which the deadlines of the requests in one parcel may differ. The latest applies to all."""
 
 
 @renamed(window_octets="window_bytes", longest_repeat="max_probe_interval")
@@ -52,9 +55,10 @@ class OutboxSettings:
 class Chunk:
     """Consecutive messages that are sent as one parcel."""
 
-    __slots__ = ("count", "first", "flags", "messages", "sent", "ttl")
+    __slots__ = ("count", "deadline", "first", "flags", "messages", "sent", "ttl")
 
-    def __init__(self, first: int, count: int, ttl: int, flags: int, messages: bytes) -> None:
+    def __init__(self, first: int, count: int, ttl: int, flags: int, messages: bytes, deadline: float = 0.0) -> None:
+        self.deadline = deadline
         self.first = first
         self.count = count
         self.ttl = ttl
@@ -89,7 +93,11 @@ class Outbox:
         self.retransmitted = 1
         """No message from this sequence number on was sent twice. Lower ones may have copies in the network."""
         self.confirmations = Confirmations()
+        self.recipient_load = 0
+        """The unhandled messages that a member of a group last reported."""
         self._group = group
+        self._deadline = self._first_deadline = 0.0
+        """The latest deadline in the open chunk, and that of its first message."""
         self._settings = settings
         self._max_messages = max(1, min(PARCEL_MESSAGES, settings.window_messages // 4))
         self._max_bytes = max(1, min(PARCEL_BYTES, settings.window_bytes // 4))
@@ -131,8 +139,20 @@ class Outbox:
         """Update `full`. The open chunk does not count."""
         self.full = self._settings.is_full(self.messages, self.nbytes, was_full=self.full)
 
-    def put(self, name: str, body: bytes, fields: Fields | None, ttl: int, flags: int, correlation: int = 0) -> int:
-        """Add a message, and return its sequence number. Raises `MessageTooLargeError` or `ValueError`."""
+    def put(
+        self,
+        name: str,
+        body: bytes,
+        fields: Fields | None,
+        ttl: int,
+        flags: int,
+        correlation: int = 0,
+        deadline: float = 0.0,
+    ) -> int:
+        """Add a message, and return its sequence number. Raises `MessageTooLargeError` or `ValueError`.
+
+        `deadline` is the monotonic time after which a request need not be handled; 0 for never.
+        """
         encoded = encode(name, body, fields, correlation) if fields else b""
         size = len(encoded or body) + len(name)
         if flags != self._flags or ttl != self._ttl or size > ALONE_BYTES:
@@ -142,6 +162,8 @@ class Outbox:
             if self._open_count:
                 self._close()
             self._ttl, self._flags = ttl, flags
+        if deadline or self._deadline:
+            self._add_deadline(deadline)
         parts = self._parts
         if fields:
             parts.append(encoded)
@@ -158,10 +180,18 @@ class Outbox:
         self.next = sequence + 1
         return sequence
 
+    def _add_deadline(self, deadline: float) -> None:
+        if self._open_count and abs(deadline - self._first_deadline) > DEADLINE_SPREAD:
+            self._close()
+        if not self._open_count:
+            self._deadline = self._first_deadline = deadline
+        elif deadline > self._deadline:
+            self._deadline = deadline
+
     def _close(self) -> None:
         count, messages = self._open_count, b"".join(self._parts)
         first = self._first_open
-        chunk = Chunk(first, count, self._ttl, self._flags, messages)
+        chunk = Chunk(first, count, self._ttl, self._flags, messages, self._deadline)
         self._parts, self._open_count, self._open_bytes = [], 0, 0
         self._first_open = first + count
         self._queue.append(chunk)
@@ -200,6 +230,8 @@ class Outbox:
         )
         if self._group:
             parcel.group = self._group
+        if chunk.deadline:
+            parcel.timeout_ms = ceil((chunk.deadline - now) * 1000) or -1
         return parcel
 
     def resolve(self, first: int, count: int) -> list[Chunk]:

@@ -27,6 +27,10 @@ DROP_GROUP_FULL = "skal-drop-group-full"
 DROP_TOO_LARGE = "skal-drop-too-large"
 DROP_UNREADABLE = "skal-drop-unreadable"
 DROP_REJECTED = "skal-drop-rejected"
+DROP_EXPIRED = "skal-drop-expired"
+"""Counts requests that were not handled because their senders had stopped waiting."""
+BUSY = "skal-busy"
+"""Not a drop: a member of a group leaves a message to an idle one."""
 OUTCOME_UNKNOWN = "skal-outcome-unknown"
 """Not a drop: the message may or may not have been handled."""
 
@@ -45,6 +49,7 @@ NOTICES = (
     DROP_TOO_LARGE,
     DROP_UNREADABLE,
     DROP_REJECTED,
+    DROP_EXPIRED,
     OUTCOME_UNKNOWN,
 )
 """Everything that a router counts."""

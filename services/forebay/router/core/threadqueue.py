@@ -11,7 +11,7 @@ M = TypeVar("M")
 
 @dataclass(frozen=True)
 class QueueLimits:
-    """Watermarks of a thread's queue, in messages. Events do not count."""
+    """Watermarks of a thread's queue. Events do not count."""
 
     high: int = 4096
     """Length at which senders are paused. The queue still accepts messages that are in flight."""
@@ -21,22 +21,47 @@ class QueueLimits:
     """Length at which messages to the thread's groups are dropped, because they do not pause their senders."""
     group_bytes: int = 64 * 1024 * 1024
     """Size of the queued group messages at which further ones are dropped."""
+    high_bytes: int = 64 * 1024 * 1024
+    """Size of the queued messages from other processes at which senders are paused. They resume below half of it."""
 
     def __post_init__(self) -> None:
         if not 0 < self.low <= self.high:
             raise ValueError(f"low is {self.low} and high is {self.high}: they must satisfy 0 < low <= high")
-        for field in ("group_messages", "group_bytes"):
+        for field in ("group_messages", "group_bytes", "high_bytes"):
             if getattr(self, field) < 1:
                 raise ValueError(f"{field} is {getattr(self, field)}: use at least 1")
+
+
+class _Batches:
+    """Estimates the size of a queue from its length, so that taking a message, which is the hot path, costs nothing."""
+
+    __slots__ = ("_batches", "_count", "_nbytes")
+
+    def __init__(self) -> None:
+        self._batches: deque[tuple[int, int]] = deque()
+        """Count and size of each batch that may still be queued, oldest first."""
+        self._count = self._nbytes = 0
+
+    def add(self, count: int, nbytes: int) -> None:
+        self._batches.append((count, nbytes))
+        self._count += count
+        self._nbytes += nbytes
+
+    def size(self, length: int) -> int:
+        batches = self._batches
+        while batches and self._count - batches[0][0] >= length:
+            count, nbytes = batches.popleft()
+            self._count -= count
+            self._nbytes -= nbytes
+        return self._nbytes
 
 
 class ThreadQueue(Generic[I, M]):
     """A queue with watermarks. `I` is the type of internal events, and `M` that of messages."""
 
     __slots__ = (
-        "_group_batches",
-        "_group_bytes",
-        "_group_count",
+        "_direct",
+        "_groups",
         "_high",
         "_limits",
         "_low",
@@ -52,9 +77,7 @@ class ThreadQueue(Generic[I, M]):
         self._urgent: deque[M] = deque()
         self._regular: deque[M] = deque()
         self._limits = limits
-        self._group_batches: deque[tuple[int, int]] = deque()
-        """Count and size of each batch of group messages that may still be queued, oldest first."""
-        self._group_count = self._group_bytes = 0
+        self._direct, self._groups = _Batches(), _Batches()
 
     def __len__(self) -> int:
         """Return the number of messages, not counting events."""
@@ -63,12 +86,14 @@ class ThreadQueue(Generic[I, M]):
     @property
     def full(self) -> bool:
         """Whether senders must pause."""
-        return len(self._urgent) + len(self._regular) >= self._high
+        length = len(self._urgent) + len(self._regular)
+        return self._direct.size(length) >= self._limits.high_bytes or length >= self._high
 
     @property
     def low(self) -> bool:
         """Whether paused senders may resume."""
-        return len(self._urgent) + len(self._regular) < self._low
+        length = len(self._urgent) + len(self._regular)
+        return length < self._low and 2 * self._direct.size(length) < self._limits.high_bytes
 
     def put_internal(self, item: I) -> None:
         """Add an event."""
@@ -79,24 +104,19 @@ class ThreadQueue(Generic[I, M]):
         (self._urgent if urgent else self._regular).append(message)
         return len(self._urgent) + len(self._regular) >= self._high
 
-    def extend(self, messages: Sequence[M], *, urgent: bool) -> None:
-        """Add messages in their order."""
+    def extend(self, messages: Sequence[M], *, urgent: bool, nbytes: int = 0) -> None:
+        """Add messages in their order. `nbytes` counts towards `high_bytes`."""
+        if nbytes:
+            self._direct.add(len(messages), nbytes)
         (self._urgent if urgent else self._regular).extend(messages)
 
     def offer(self, messages: Sequence[M], nbytes: int, *, urgent: bool) -> int:
         """Add group messages of about `nbytes` as far as the limits allow, and return the number that did not fit."""
-        length, batches = len(self), self._group_batches
-        # Sizes are released here rather than in `take`, which is the hot path.
-        while batches and self._group_count - batches[0][0] >= length:
-            count, size = batches.popleft()
-            self._group_count -= count
-            self._group_bytes -= size
-        capacity = self._limits.group_messages - length if self._group_bytes < self._limits.group_bytes else 0
+        length = len(self)
+        capacity = self._limits.group_messages - length if self._groups.size(length) < self._limits.group_bytes else 0
         if accepted := messages[: max(0, capacity)]:
             self.extend(accepted, urgent=urgent)
-            batches.append((len(accepted), nbytes))
-            self._group_count += len(accepted)
-            self._group_bytes += nbytes
+            self._groups.add(len(accepted), nbytes)
         return len(messages) - len(accepted)
 
     def take_internal(self) -> I | None:

@@ -2,9 +2,14 @@
 
 The sender chooses, because only it knows whether a message has been transmitted. It finds the members with a probe that
 routers forward like a multicast, and then sends ordinary confirmed messages, with their duplicate detection.
+
+Members report their load from all senders with every answer. A report may be outdated, and several senders may choose
+the same idle member at once, so a member that was taken for idle may decline the message.
 """
 
-from collections import deque
+import asyncio
+import random
+from collections import OrderedDict
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
@@ -13,19 +18,33 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import RESERVED, split
 from forebay.router.core.confirmations import Settle
 from forebay.router.core.events import Failure
-from forebay.router.core.flags import CONFIRM, MULTICAST, NOTIFY_DROP, SENT_ONCE
+from forebay.router.core.flags import CONFIRM, MAY_DECLINE, MULTICAST, NOTIFY_DROP, SENT_ONCE
 from forebay.router.core.message import Fields, check_header, check_size
 from forebay.router.core.outbox import Outbox
 from forebay.router.core.receipts import failure_of
-from forebay.router.core.skal import DROP_NO_MEMBERS, DROP_NO_NETWORK, DROP_NO_RECIPIENT, DROP_SHUTDOWN, OUTCOME_UNKNOWN
+from forebay.router.core.skal import (
+    BUSY,
+    DROP_EXPIRED,
+    DROP_NO_MEMBERS,
+    DROP_NO_NETWORK,
+    DROP_NO_RECIPIENT,
+    DROP_SHUTDOWN,
+    OUTCOME_UNKNOWN,
+)
 from forebay.router.endpoint.request_buffer import RequestBuffer
-from forebay.router.endpoint.settings import ProcessSettings
+from forebay.router.endpoint.settings import DEFAULT_PREFETCH, ProcessSettings
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 PROBE_SECONDS = 1.0
 """Interval at which a sender looks for new members while it has messages."""
+GATHER_SECONDS = 0.05
+"""Time after the first member's answer for which only idle members get messages, because more may answer."""
+MAX_DECLINES = 8
+"""Members that may decline one message. The next has to take it."""
+MAX_DECLINABLE_BYTES = 64 * 1024
+"""A larger message is not worth transmitting twice."""
 _TRY_ANOTHER = (DROP_NO_RECIPIENT, DROP_SHUTDOWN, DROP_NO_NETWORK)
 """Notices that show that a member is gone and has not handled the message."""
 
@@ -51,15 +70,31 @@ class Job(NamedTuple):
     correlation: int
     size: int
     settle: Settle
+    deadline: float
+    declines: int = 0
 
 
 @dataclass(slots=True)
 class _Member:
     outbox: Outbox
+    turn: float
+    """Equally busy members are chosen in this order. It starts at random, so that senders choose differently."""
     active: bool = True
     unhandled: int = 0
+    """Messages from this balancer."""
+    others: int = 0
+    """Messages from other senders, as last reported."""
+    reported: float = 0.0
+    """Approximate time of that report."""
+    prefetch: int = DEFAULT_PREFETCH
+    can_decline: bool = False
+    """False for a member of an earlier release."""
     allowance: int = 1
     """Grows with each handled message, so that a new or stuck member cannot hoard work."""
+
+    def report(self, load: int, now: float) -> None:
+        """Record the member's number of unhandled messages from all senders."""
+        self.others, self.reported = max(0, load - self.unhandled), now
 
 
 class Balancer:
@@ -85,7 +120,9 @@ class Balancer:
         self._pool = pool
         self._outgoing = outgoing
         self._settings = settings
-        self._backlog: deque[Job] = deque()
+        self._backlog: OrderedDict[int, Job] = OrderedDict()
+        self._turns = 1
+        self._gathering: asyncio.TimerHandle | None = None
         self._members: dict[str, _Member] = {}
         self._now = now
         self._probed = now
@@ -105,35 +142,62 @@ class Balancer:
         """Whether every message has its outcome."""
         return not (self._backlog or any(member.unhandled for member in self._members.values()))
 
-    def put(self, body: bytes, fields: Fields | None, ttl: int, flags: int, correlation: int, settle: Settle) -> None:
+    def put(
+        self,
+        body: bytes,
+        fields: Fields | None,
+        ttl: int,
+        flags: int,
+        correlation: int,
+        settle: Settle,
+        deadline: float = 0.0,
+    ) -> None:
         """Add a message, with the sequence number `next`. Raises `MessageTooLargeError` or `ValueError`."""
         check_header(ttl, flags)
         if flags & SENT_ONCE:
             raise ValueError("a load-balanced message needs a receipt: remove Flag.DROP_OK and Flag.MULTICAST")
         size = check_size(self._name, body, fields, correlation)
-        self._backlog.append(Job(self.next, body, fields, ttl, flags & ~NOTIFY_DROP, correlation, size, settle))
+        self._backlog[self.next] = Job(
+            self.next, body, fields, ttl, flags & ~NOTIFY_DROP, correlation, size, settle, deadline
+        )
         self.next += 1
         self.nbytes += size
         self.used = self._now
         self._probe.ttl = ttl
         self._dispatch()
 
+    def withdraw(self, sequence: int) -> None:
+        """Drop a request whose sender has stopped waiting, unless a member has been given it."""
+        if job := self._backlog.pop(sequence, None):
+            self.nbytes -= job.size
+            self._outgoing.count(DROP_EXPIRED, 1)
+            self._dispatch()
+
     def probe_answered(self, receipt: pb.Receipt) -> None:
         """Handle the answer of a member or a router to a probe."""
         if receipt.outcome == pb.OUTCOME_MEMBER:
-            self.member_found(receipt.recipient)
+            self._member_found(receipt)
         elif receipt.flags & MULTICAST:
             self.probe_failed(receipt.first, failure_of(receipt))
         else:
             self._reached = True
 
-    def member_found(self, address: str) -> None:
-        """Handle a member's answer to a probe."""
-        self._probing = False
-        if member := self._members.get(address):
-            member.active = True
-        else:
-            self._members[address] = _Member(self._pool.open_outbox(address, split(self.recipient)[0]))
+    def _member_found(self, answer: pb.Receipt) -> None:
+        self._probing, address = False, answer.recipient
+        if not (self._gathering or self._has_members()):
+            self._gathering = asyncio.get_running_loop().call_later(GATHER_SECONDS, self._gathered)
+        if (member := self._members.get(address)) is None:
+            outbox = self._pool.open_outbox(address, split(self.recipient)[0])
+            member = self._members[address] = _Member(outbox, random.random())  # noqa: S311 only spreads senders
+        member.active, member.can_decline = True, bool(answer.prefetch)
+        member.prefetch = answer.prefetch or DEFAULT_PREFETCH
+        if answer.concurrent:
+            member.allowance = self._settings.prefetch
+        member.report(answer.load, self._now)
+        self._dispatch()
+
+    def _gathered(self) -> None:
+        self._gathering = None
         self._dispatch()
 
     def probe_failed(self, end: int, failure: Failure) -> None:
@@ -145,8 +209,7 @@ class Balancer:
 
     def drop_backlog(self, end: int, failure: Failure) -> None:
         """Drop the waiting messages whose sequence numbers are below `end`."""
-        dropped = [job for job in self._backlog if job.sequence < end]
-        self._backlog = deque(job for job in self._backlog if job.sequence >= end)
+        dropped = [self._backlog.pop(sequence) for sequence in list(self._backlog) if sequence < end]
         if dropped:
             self._outgoing.count(failure.notice, len(dropped))
         for job in dropped:
@@ -159,6 +222,8 @@ class Balancer:
         for address, member in list(self._members.items()):
             if not member.active and member.outbox.empty:
                 self._pool.close_outbox(self._members.pop(address).outbox)
+            elif now - member.reported > PROBE_SECONDS and not self._backlog:
+                member.others = 0  # if it is still busy, it declines
         if not self.empty:
             self.used = now
         limit = self._settings.flow.block_limit
@@ -177,6 +242,8 @@ class Balancer:
 
     def close(self) -> None:
         """Discard the members' outboxes. The balancer must be empty."""
+        if self._gathering:
+            self._gathering.cancel()
         for member in self._members.values():
             self._pool.close_outbox(member.outbox)
         self._members.clear()
@@ -190,10 +257,13 @@ class Balancer:
         if backlog and (self._now - self._probed >= PROBE_SECONDS or not (self._probing or self._has_members())):
             self._send_probe()
         while backlog and (member := self._least_busy()):
-            job = backlog.popleft()
+            _, job = backlog.popitem(last=False)
             self.nbytes -= job.size
-            outbox = member.outbox
-            sequence = outbox.put(self._name, job.body, job.fields, job.ttl, job.flags | CONFIRM, job.correlation)
+            outbox, flags = member.outbox, job.flags | CONFIRM
+            is_idle = member.can_decline and not (member.unhandled or member.others)
+            if is_idle and job.declines < MAX_DECLINES and job.size <= MAX_DECLINABLE_BYTES:
+                flags |= MAY_DECLINE
+            sequence = outbox.put(self._name, job.body, job.fields, job.ttl, flags, job.correlation, job.deadline)
             outbox.confirmations.add(sequence, partial(self._settled, member, job), handled=True)
             member.unhandled += 1
             self._outgoing.ready(outbox)
@@ -214,26 +284,35 @@ class Balancer:
         self._probed, self._probing = self._now, True
 
     def _least_busy(self) -> _Member | None:
-        free = (
-            each
-            for each in self._members.values()
-            if each.active and each.unhandled < each.allowance and not each.outbox.full
-        )
-        member = min(free, key=lambda each: each.unhandled, default=None)
+        free = filter(self._has_capacity, self._members.values())
+        member = min(free, key=lambda each: ((each.unhandled + each.others) / each.prefetch, each.turn), default=None)
         if member:
-            # Move it to the end, so that equally busy members take turns.
-            address = member.outbox.recipient
-            self._members[address] = self._members.pop(address)
+            member.turn = self._turns = self._turns + 1
         return member
+
+    def _has_capacity(self, member: _Member) -> bool:
+        if not member.active or member.outbox.full:
+            return False
+        load = member.unhandled + member.others
+        if self._gathering:
+            return not load
+        # One message may always wait at a member, so that other senders cannot starve this one.
+        return not member.unhandled or (member.unhandled < member.allowance and load < member.prefetch)
 
     def _settled(self, member: _Member, job: Job, failure: Failure | None) -> None:
         member.unhandled -= 1
-        if failure is None:
+        member.report(member.outbox.recipient_load, self._now)
+        declined = failure is not None and failure.notice == BUSY
+        if declined:
+            member.others = max(1, member.outbox.recipient_load)
+            job = job._replace(declines=job.declines + 1)
+        elif failure is None:
             member.allowance = min(member.allowance + 1, self._settings.prefetch)
         elif failure.notice in (*_TRY_ANOTHER, OUTCOME_UNKNOWN):
             member.active, member.allowance = False, 1
-        if failure and failure.notice in _TRY_ANOTHER:
-            self._backlog.appendleft(job)
+        if declined or (failure and failure.notice in _TRY_ANOTHER):
+            self._backlog[job.sequence] = job
+            self._backlog.move_to_end(job.sequence, last=False)
             self.nbytes += job.size
         else:
             job.settle(failure)

@@ -10,7 +10,7 @@ from forebay.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import split
 from forebay.router.core.events import Crashed, Failure
-from forebay.router.core.flags import CONFIRM, MULTICAST, REPLY, URGENT
+from forebay.router.core.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, URGENT
 from forebay.router.core.groups import GroupFilters
 from forebay.router.core.message import Message, decode
 from forebay.router.core.outbox import Outbox
@@ -18,6 +18,7 @@ from forebay.router.core.receipts import failure_of, receipt_for
 from forebay.router.core.sequencing import Disposition, SequenceTracker
 from forebay.router.core.skal import (
     ALARM_GROUP_OVERFLOW,
+    BUSY,
     DROP_GROUP_FULL,
     DROP_NO_RECIPIENT,
     DROP_SHUTDOWN,
@@ -62,8 +63,9 @@ class FreightDispatcher:
 
     def _parcels(self, parcels: Iterable[pb.Parcel]) -> None:
         for parcel in parcels:
+            timeout_ms = parcel.timeout_ms
             try:
-                messages = decode(parcel)
+                messages = decode(parcel, timeout_ms and self._process.clock.monotonic() + timeout_ms / 1000)
             except DecodeError as error:
                 self._unreadable(parcel, error)
                 continue
@@ -99,14 +101,25 @@ class FreightDispatcher:
             self._answer(parcel, pb.OUTCOME_GAP, expected, 1)
             return
         settlements = thread.settlements
-        if disposition is Disposition.TAKE:
+        if flags & MAY_DECLINE and disposition is Disposition.TAKE and self._declines(parcel, thread):
+            return
+        if disposition is Disposition.TAKE or settlements.member.takes_after_all(parcel):
             del messages[:skip]
             if (flags & CONFIRM or settlements.manual) and not flags & REPLY:
                 settlements.track(parcel, messages)
-            if thread.deliver(messages, parcel.sender, flags):
+            if thread.deliver(messages, parcel.sender, flags, len(parcel.messages)):
                 process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)
         if not (settlements.manual and settlements.withholds(parcel)):
             process.outgoing.received(parcel)
+
+    def _declines(self, parcel: pb.Parcel, thread: Thread) -> bool:
+        """Return whether a member leaves a message to another, and if so, tell its sender."""
+        if not (thread.load and thread.settlements.member.declines(parcel)):
+            return False
+        receipt = receipt_for(parcel, pb.OUTCOME_SHUTDOWN, Failure(BUSY, ""))
+        receipt.load = thread.load
+        self._process.outgoing.receipt(receipt)
+        return True
 
     def _probe(self, probe: pb.Parcel) -> None:
         """Tell a sender whose receipts are overdue what it has to retransmit or give up."""
@@ -146,10 +159,7 @@ class FreightDispatcher:
         process, group = self._process, split(parcel.recipient)[0]
         if not messages:
             for name in process.filters.matching_threads(group, parcel.probe_name):
-                if not process.threads[name].ending:
-                    receipt = receipt_for(parcel, pb.OUTCOME_MEMBER)
-                    receipt.recipient = process.threads[name].address
-                    process.outgoing.receipt(receipt)
+                self._answer_as_member(parcel, process.threads[name])
             return
         disposition, skip, _ = self._sequences.check(parcel)
         if disposition is not Disposition.TAKE:
@@ -166,6 +176,13 @@ class FreightDispatcher:
             if refused := thread.queue.offer(share, nbytes, urgent=parcel.flags & URGENT != 0):
                 self._overflow(thread, parcel.recipient, refused)
             thread.gate.wake()
+
+    def _answer_as_member(self, probe: pb.Parcel, thread: Thread) -> None:
+        if not thread.ending:
+            receipt, member = receipt_for(probe, pb.OUTCOME_MEMBER), thread.settlements.member
+            receipt.recipient, receipt.load = thread.address, thread.load
+            receipt.prefetch, receipt.concurrent = min(member.prefetch, MAX_RECEIPT_COUNT), member.concurrent
+            self._process.outgoing.receipt(receipt)
 
     def _overflow(self, thread: Thread, group: str, refused: int) -> None:
         self._process.outgoing.count(DROP_GROUP_FULL, refused)
@@ -216,6 +233,10 @@ class FreightDispatcher:
     def _resolve(self, receipt: pb.Receipt, outbox: Outbox, thread: Thread) -> None:
         first, outcome = receipt.first, receipt.outcome
         end = first + receipt.count
+        if outcome != pb.OUTCOME_RECEIVED:
+            if first < outbox.retransmitted and receipt.notice == BUSY:
+                return  # the member takes the copy
+            outbox.recipient_load = receipt.load
         chunks = outbox.resolve(first, receipt.count)
         if outcome == pb.OUTCOME_HANDLED:
             outbox.confirmations.settle(first, end, None)

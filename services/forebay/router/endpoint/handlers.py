@@ -180,6 +180,10 @@ class BlockingThread:
         """
         self._calls.append(partial(self._thread.reject, message, reason))
 
+    def drop_expired(self, message: Message) -> None:
+        """Queue the disposal of a request that nobody waits for any more. Internal."""
+        self._calls.append(partial(self._thread.drop_expired, message))
+
     def drain(self) -> None:
         """Block until no recipient is full and no send window is exhausted."""
         self.flush()
@@ -241,9 +245,12 @@ async def _take_turn(thread: Thread, handler: Handler) -> None:
             return
         if thread.gate.waiters and queue.low:
             thread.release()
-        await handler(thread, message)
-        if unsettled:
-            thread.ack(message)
+        if message.head.deadline and thread.is_expired(message):
+            thread.drop_expired(message)
+        else:
+            await handler(thread, message)
+            if unsettled:
+                thread.ack(message)
         if monotonic() > end:
             return
 
@@ -273,9 +280,12 @@ def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: Blockin
         message = queue.take()
         if message is None:
             return
-        handler(facade, message)
-        if message in thread.settlements.open and not thread.settlements.manual:
-            facade.ack(message)
+        if message.head.deadline and thread.is_expired(message):
+            facade.drop_expired(message)
+        else:
+            handler(facade, message)
+            if message in thread.settlements.open and not thread.settlements.manual:
+                facade.ack(message)
         # The handler's sends may pause the thread, so apply them before taking the next message.
         facade.flush()
         if time.monotonic() > end:

@@ -136,8 +136,11 @@ class RequestBuffer:
         self._receipts.append(receipt)
         self.flush_receipts()
 
-    def settled(self, message: Message, failure: Failure | None) -> None:
-        """Report the outcome of a message that was received earlier. Consecutive equal outcomes share one receipt."""
+    def settled(self, message: Message, failure: Failure | None, load: int = 0) -> None:
+        """Report the outcome of a message that was received earlier. Consecutive equal outcomes share one receipt.
+
+        `load` is the number of messages that a member of a group has yet to handle.
+        """
         head = message.head
         receipt = pb.Receipt(
             sender=head.sender,
@@ -147,6 +150,7 @@ class RequestBuffer:
             count=1,
             outcome=pb.OUTCOME_SHUTDOWN if failure else pb.OUTCOME_HANDLED,
             flags=head.flags,
+            load=load,
             ttl=CONTROL_TTL,
         )
         if failure:
@@ -263,4 +267,5 @@ def _extend(run: pb.Receipt, receipt: pb.Receipt) -> bool:
     if run.first + run.count != receipt.first or _RECEIPT_KEY(run) != _RECEIPT_KEY(receipt):
         return False
     run.count += 1
+    run.load = receipt.load
     return True

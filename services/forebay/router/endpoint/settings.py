@@ -11,6 +11,7 @@ from forebay.runtime import BackoffSettings
 from forebay.runtime.arguments import as_integer, as_seconds, check_fields
 
 MEBIBYTE = 1024 * 1024
+DEFAULT_PREFETCH = 64
 
 
 @renamed(most_octets="max_bytes", request_octets="request_bytes", patience="retry_timeout", farewell="shutdown_timeout")
@@ -39,8 +40,10 @@ class ProcessSettings:
     """Shutdown timeout, applied first to running handlers and then to outstanding receipts."""
     idle: float = 60.0
     """Time after which the state of an idle recipient is discarded."""
-    prefetch: int = 64
-    """Maximum unhandled messages that a thread gives to one member of a load-balanced group."""
+    prefetch: int = DEFAULT_PREFETCH
+    """Maximum unhandled messages that a thread gives to one member of a load-balanced group, and wants as a member."""
+    sockets: bool = True
+    """Whether to attach over a Unix or TCP socket if the router offers one, which is faster than gRPC."""
 
     if TYPE_CHECKING:
         most_octets: int = field(default=0, kw_only=True)

@@ -8,6 +8,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.events import Failure
 from forebay.router.core.flags import CONFIRM
 from forebay.router.core.message import Message
+from forebay.router.endpoint.member_load import MemberLoad
 from forebay.router.endpoint.request_buffer import RequestBuffer
 
 if TYPE_CHECKING:
@@ -24,6 +25,8 @@ class _OpenParcel:
     envelope: pb.Parcel
     """The parcel without its messages."""
     unsettled: set[int]
+    balanced: bool
+    """Whether the sender chose this thread from a group."""
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
     """Held until the parcel is complete, because the sender takes any receipt as the end of the parcel."""
 
@@ -35,7 +38,8 @@ class Settlements:
     Otherwise they are only those with `Flag.CONFIRM`.
     """
 
-    def __init__(self, outgoing: RequestBuffer, *, manual: bool) -> None:
+    def __init__(self, outgoing: RequestBuffer, member: MemberLoad, *, manual: bool) -> None:
+        self.member = member
         self.manual = manual
         self.open: dict[Message, Settle] = {}
         self._outgoing = outgoing
@@ -51,7 +55,9 @@ class Settlements:
             count=parcel.count,
             flags=parcel.flags,
         )
-        opened = _OpenParcel(envelope, {message.sequence for message in messages})
+        opened = _OpenParcel(envelope, {message.sequence for message in messages}, bool(parcel.group))
+        if opened.balanced and not self.open:
+            self.member.started()
         self._streams.setdefault((parcel.sender, parcel.incarnation), {})[parcel.first] = opened
         for message in messages:
             self.open[message] = partial(self._settled, opened, message)
@@ -64,7 +70,10 @@ class Settlements:
         return settle is not None
 
     def _settled(self, opened: _OpenParcel, message: Message, failure: Failure | None) -> None:
-        if message.head.flags & CONFIRM:
+        if opened.balanced and message.head.flags & CONFIRM:
+            self.member.finished()
+            self._outgoing.settled(message, failure, len(self.open))
+        elif message.head.flags & CONFIRM:
             self._outgoing.settled(message, failure)
         elif failure:
             opened.failures.append((message, failure))

@@ -27,6 +27,7 @@ from forebay.router.core.outbox import Chunk, Outbox, OutboxSettings
 from forebay.router.core.skal import (
     ALARM_BLOCK_LIMIT,
     DEFAULT_TTL,
+    DROP_EXPIRED,
     DROP_REJECTED,
     DROP_SHUTDOWN,
     MAX_COMMENT_LENGTH,
@@ -36,6 +37,7 @@ from forebay.router.core.threadqueue import QueueLimits, ThreadQueue
 from forebay.router.endpoint.balancer import Balancer
 from forebay.router.endpoint.errors import NoReplyError, SendBufferFullError, ThreadEndedError, delivery_error
 from forebay.router.endpoint.flow_gate import FlowGate, SendWindow
+from forebay.router.endpoint.member_load import MemberLoad
 from forebay.router.endpoint.request_buffer import RequestBuffer
 from forebay.router.endpoint.settings import ProcessSettings
 from forebay.router.endpoint.settlements import Settlements
@@ -48,6 +50,9 @@ MAX_INCARNATIONS = 2**24
 
 MAX_REASON_LENGTH = 200
 """Characters to which the reason for a rejection is truncated."""
+MAX_DEADLINE_SECONDS = 1e9
+"""A request with a longer timeout has no deadline."""
+_EXPIRED = Failure(DROP_EXPIRED, "the request's deadline passed before it was handled")
 _ENDING = Failure(DROP_SHUTDOWN, "the thread is ending")
 _new_tuple = tuple.__new__
 """Builds a `Marker` in half the time that its constructor takes."""
@@ -114,7 +119,8 @@ class Thread:
         """Events and messages that have not been handled yet."""
         self.gate = FlowGate(process.settings.flow, process.clock, self._request_xon, self._overdue)
         """Flow control state."""
-        self.settlements = Settlements(process.outgoing, manual=manual_ack)
+        member = MemberLoad(process.settings.prefetch, process.clock.monotonic)
+        self.settlements = Settlements(process.outgoing, member, manual=manual_ack)
         """Messages whose senders wait until they are handled."""
         self.ending = False
         """Whether the thread has stopped accepting messages."""
@@ -126,6 +132,11 @@ class Thread:
 
     def __repr__(self) -> str:
         return f"<Thread {self.address}>"
+
+    @property
+    def load(self) -> int:
+        """Number of messages that the thread has yet to handle, as it reports to load-balancing senders."""
+        return max(len(self.queue), len(self.settlements.open))
 
     # Sending.
 
@@ -270,7 +281,7 @@ class Thread:
             name: Message name.
             body: Payload.
             fields: Typed values by name.
-            timeout: Seconds to wait for the reply.
+            timeout: Seconds to wait for the reply. After that, the request is no longer given to a handler.
             ttl: Maximum number of routers that the message may pass.
             balanced: `recipient` is a group, whose least busy member gets the request.
             urgent: Have the request handled before non-urgent messages.
@@ -291,17 +302,20 @@ class Thread:
         # Register before sending, because a local recipient can drop the message synchronously.
         number, reply = self._requests.begin(message_id, seconds)
         flags = NOTIFY_DROP | REQUEST | (URGENT if urgent else 0)
+        deadline = self._process.clock.monotonic() + seconds if seconds < MAX_DEADLINE_SECONDS else 0.0
         try:
             if balancer:
-                self._balance(balancer, body, fields, flags, ttl, number)
+                self._balance(balancer, body, fields, flags, ttl, number, deadline=deadline)
             else:
-                self._emit(recipient, name, body, fields, flags, ttl, number)
+                self._emit(recipient, name, body, fields, flags, ttl, number, deadline)
             return await reply
         except TimeoutError:
             address = qualified(recipient, self._process.domain)
             raise NoReplyError(f"{address} did not reply to {name} within {seconds:g} s") from None
         finally:
             self._requests.end(number)
+            if balancer and reply.done():
+                balancer.withdraw(message_id[1])
 
     def reply(self, request: Message, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
         """Reply to a request. This also raises the errors of `send`.
@@ -352,16 +366,19 @@ class Thread:
         flags: int,
         ttl: int,
         correlation: int = 0,
+        deadline: float = 0.0,
     ) -> Marker:
         recipient = self._recipients.known.get(address)
         if recipient is None or recipient.epoch != self._process.epoch:
             recipient = self._recipients.find(address)
         target = recipient.target
         if target is None:
-            return self._post(recipient, name, body, fields, flags, ttl, correlation)
+            return self._post(recipient, name, body, fields, flags, ttl, correlation, deadline)
         recipient.sequence = sequence = recipient.sequence + 1
         head = recipient.head
-        if head.flags != flags or head.ttl != ttl:
+        if deadline:
+            head = Header(self.address, recipient.address, recipient.number, ttl, flags, deadline)
+        elif head.flags != flags or head.ttl != ttl:
             head = recipient.head = Header(self.address, recipient.address, recipient.number, ttl, flags)
         target.push(Message(head, sequence, name, bytes(body), fields and check_fields(fields), correlation), self)
         return _new_tuple(Marker, (self.address, recipient.number, sequence))
@@ -375,12 +392,15 @@ class Thread:
         flags: int,
         ttl: int,
         correlation: int,
+        deadline: float = 0.0,
     ) -> Marker:
         """Send through the router."""
         outbox = recipient.outbox or self._recipients.outbox(recipient)
         if outbox.full:
             self._check_overflow(outbox)
-        sequence = outbox.put(name, bytes(body), fields and check_fields(fields), ttl, int(flags), correlation)
+        sequence = outbox.put(
+            name, bytes(body), fields and check_fields(fields), ttl, int(flags), correlation, deadline
+        )
         if not outbox.queued:
             recipient.used = self._process.now
             self._process.outgoing.ready(outbox)
@@ -397,6 +417,7 @@ class Thread:
         ttl: int,
         correlation: int,
         outcome: asyncio.Future[None] | None = None,
+        deadline: float = 0.0,
     ) -> Marker:
         """Send to one member of a group. A failure goes to `outcome`, or is reported according to the flags."""
         self._check_overflow(balancer)
@@ -408,7 +429,7 @@ class Thread:
             elif failure:
                 self.dropped(undelivered(failure, marker, group), flags)
 
-        balancer.put(bytes(body), fields and check_fields(fields), ttl, int(flags), correlation, settle)
+        balancer.put(bytes(body), fields and check_fields(fields), ttl, int(flags), correlation, settle, deadline)
         if balancer.full:
             self.gate.window_full(balancer)
         return marker
@@ -520,18 +541,27 @@ class Thread:
         else:
             settle(None)
 
-    def deliver(self, messages: list[Message], sender: str, flags: int) -> bool:
+    def deliver(self, messages: list[Message], sender: str, flags: int, nbytes: int = 0) -> bool:
         """Accept messages from another process, and return whether their sender must pause. Internal."""
         if flags & REPLY:
             for message in messages:
                 self._requests.complete(message)
             return False
-        self.queue.extend(messages, urgent=flags & URGENT != 0)
+        self.queue.extend(messages, urgent=flags & URGENT != 0, nbytes=nbytes)
         self.gate.wake()
         full = self.queue.full
         if full:
             self.gate.waiters.add(sender)
         return full
+
+    def is_expired(self, message: Message) -> bool:
+        """Return whether the deadline of a request that has one has passed. Internal."""
+        return message.head.deadline <= self._process.clock.monotonic()
+
+    def drop_expired(self, message: Message) -> None:
+        """Dispose of a request that nobody waits for any more. Internal."""
+        if not self.settlements.settle(message, _EXPIRED):
+            self._process.outgoing.count(DROP_EXPIRED, 1)
 
     def dropped(self, event: Undelivered, flags: int) -> None:
         """Handle the failure of a message that was sent with `flags`. Internal."""
@@ -675,7 +705,7 @@ class PendingRequests:
             return False
         reply = self._open[number][0]
         if not reply.done():
-            reply.set_exception(delivery_error(event))
+            reply.set_exception(TimeoutError() if event.name == DROP_EXPIRED else delivery_error(event))
         return True
 
     def close(self, name: str) -> None:

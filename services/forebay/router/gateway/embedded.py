@@ -7,10 +7,12 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.attachment import Attachment
 from forebay.router.endpoint.host import BaseProcess
 from forebay.router.endpoint.settings import ProcessSettings
+from forebay.router.gateway.subscriber import MAX_PREFETCH
 from forebay.router.processes import ProcessTable
 from forebay.runtime.clock import Clock
 
-SETTINGS = ProcessSettings(farewell=2.0)
+SETTINGS = ProcessSettings(shutdown_timeout=2.0, prefetch=MAX_PREFETCH)
+"""Only the prefetch of each member limits what a caller gives to it."""
 
 
 class EmbeddedProcess(BaseProcess):

@@ -10,6 +10,8 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import check_name
 from forebay.router.core.message import Message
 from forebay.router.core.threadqueue import QueueLimits
+from forebay.router.endpoint.errors import ThreadEndedError
+from forebay.router.endpoint.settings import DEFAULT_PREFETCH
 from forebay.router.endpoint.thread import Thread
 from forebay.router.gateway.embedded import EmbeddedProcess
 from forebay.router.gateway.errors import checking
@@ -17,7 +19,7 @@ from forebay.router.gateway.sending import check_request, check_send, request_re
 from forebay.router.gateway.subscriber import Subscriber, check_subscription
 from forebay.router.processes import ProcessTable
 from forebay.router.switch import Switch
-from forebay.runtime.errors import PermissionDeniedError
+from forebay.runtime.errors import PermissionDeniedError, ServiceError
 
 DEFAULT_NAME = "rpc"
 IDLE_SECONDS = 60.0
@@ -79,7 +81,8 @@ class Gateway:
             process = EmbeddedProcess("rpc-senders", self._processes, principals, self._switch.clock)
             caller = self._callers[principals] = _Caller(process, asyncio.ensure_future(process.__aenter__()))
         key = prefix, request.recipient, request.distribution
-        if (sender := caller.senders.get(key)) is None:
+        sender = caller.senders.get(key)
+        if sender is None or (sender.thread.done() and sender.thread.result().ending):  # its name was revoked
             sender = caller.senders[key] = _Sender(asyncio.create_task(_start_thread(caller, key)))
         sender.calls += 1
         try:
@@ -91,6 +94,11 @@ class Gateway:
                     f"sender: the caller may not use the name {thread.name}: add a rule to the Router's spec.names"
                 )
             yield thread
+        except ThreadEndedError as error:
+            raise ServiceError(
+                "the sender's name was revoked during the call, whose messages may have been handled",
+                reason="OUTCOME_UNKNOWN",
+            ) from error
         finally:
             sender.calls -= 1
             sender.used = self._switch.clock.monotonic()
@@ -114,6 +122,8 @@ class Gateway:
             with checking("start.name"):
                 name = start.name or _unique(DEFAULT_NAME)
                 thread = await process.thread(name, subscriber.handle, queue=limits, manual_ack=True)
+            member = thread.settlements.member
+            member.prefetch, member.concurrent = start.prefetch or DEFAULT_PREFETCH, bool(start.prefetch)
             for group in start.groups:
                 thread.join(group)
             process.transport.send_pending()

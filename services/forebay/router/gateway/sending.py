@@ -1,7 +1,6 @@
 """Validates `Send` and `Request` calls, and carries them out with a thread."""
 
 import asyncio
-import math
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.core.address import check_address
@@ -9,9 +8,11 @@ from forebay.router.core.errors import MessageTooLargeError
 from forebay.router.core.flags import MULTICAST, URGENT
 from forebay.router.core.message import MAX_MESSAGE_BYTES, read_fields, to_protobuf
 from forebay.router.core.skal import DEFAULT_TTL
-from forebay.router.endpoint.errors import DroppedError, OutcomeUnknownError
+from forebay.router.endpoint.errors import DroppedError, NoReplyError, OutcomeUnknownError
 from forebay.router.endpoint.thread import Thread
 from forebay.router.gateway.errors import checking, invalid, undelivered_error
+from forebay.runtime.errors import DeadlineExceededError
+from forebay.runtime.interceptor import time_remaining
 
 MAX_MESSAGES = 1000
 """Messages per `Send` call."""
@@ -92,7 +93,7 @@ async def send(thread: Thread, request: pb.SendRequest) -> pb.SendResponse:
 
 
 async def request_reply(thread: Thread, request: pb.RequestRequest) -> pb.RequestResponse:
-    """Send a request, and wait for its reply until the call is cancelled. Raises `ServiceError` if it is lost."""
+    """Send a request, and wait for its reply until the call ends. Raises `ServiceError` if it is lost."""
     if thread.gate.held:
         await thread.drain()
     message = request.message
@@ -102,10 +103,12 @@ async def request_reply(thread: Thread, request: pb.RequestRequest) -> pb.Reques
             message.name,
             message.body,
             read_fields(message.fields),
-            within=math.inf,
+            within=time_remaining(),
             ttl=request.ttl or DEFAULT_TTL,
             balanced=request.distribution == pb.DISTRIBUTION_ONE_MEMBER,
         )
     except (DroppedError, OutcomeUnknownError) as error:
         raise undelivered_error({0: error}, 1) from error
+    except NoReplyError as error:
+        raise DeadlineExceededError(str(error), reason="DEADLINE_EXCEEDED") from error
     return pb.RequestResponse(message=to_protobuf(reply.name, reply.body, reply.fields), sender=reply.sender)

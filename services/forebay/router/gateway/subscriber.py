@@ -10,13 +10,13 @@ from forebay.router.core.flags import REQUEST
 from forebay.router.core.message import ENVELOPE_BYTES, Message, read_fields, to_protobuf
 from forebay.router.core.skal import DROP_SHUTDOWN, DROP_TOO_LARGE
 from forebay.router.endpoint.request_buffer import RequestBuffer
+from forebay.router.endpoint.settings import DEFAULT_PREFETCH
 from forebay.router.endpoint.thread import Thread
 from forebay.router.gateway.errors import checking, invalid
 from forebay.router.gateway.sending import check_message
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.responsesize import BATCH_BYTES, receive_limit, split
 
-DEFAULT_PREFETCH = 64
 MAX_PREFETCH = 10_000
 MAX_UNACKNOWLEDGED_BYTES = 64 << 20
 """Size of the unacknowledged deliveries at which a subscriber gets no more, whatever its prefetch."""
@@ -113,7 +113,9 @@ class Subscriber:
                     await self._wakeup.wait()
             if not reading.done():
                 problem = (
-                    "the router is shutting down" if self._ended else f"an older thread has the name {thread.name}"
+                    "the router is shutting down"
+                    if self._ended
+                    else f"the name {thread.name} is taken or no longer allowed"
                 )
                 raise UnavailableError(f"{problem}: subscribe again")
             await reading

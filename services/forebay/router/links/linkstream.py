@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.links.neighbours import Neighbour, NeighbourTable
+from forebay.router.links.neighbours import LinkState, Neighbour, NeighbourTable
 from forebay.runtime.clock import Clock
 
 
@@ -25,7 +25,7 @@ class LinkStream:
         self._link = neighbour.link
         self._clock = clock
         self._wakeup = asyncio.Event()
-        self._ended = False
+        self._ended = neighbour.state is LinkState.DOWN  # revoked during the handshake
         self._deadline: asyncio.Timeout | None = None
         neighbour.outlet.wake = self._wakeup.set
         neighbour.end = self.end

@@ -66,6 +66,8 @@ class Neighbour:
         self.state = LinkState.DOWN
         self.link = 0
         """Link number of the stream in use."""
+        self.principals: tuple[str, ...] | None = None
+        """The names with which it opened that stream; None if this router opened it."""
         self.cost = hello.cost
         self.last_heard = 0.0
         self.wanted = True
@@ -328,10 +330,14 @@ class NeighbourTable:
         return iter(list(self._known.values()))
 
     def configure(self, settings: LinksSettings) -> None:
-        """Apply new settings, also to the links that are up."""
+        """Apply new settings, also to the links that are up. Incoming links that are no longer admitted are closed."""
         self.settings = settings
-        for neighbour in self._known.values():
-            if not neighbour.overrides_retry:
+        for neighbour in self:
+            if neighbour.principals is not None and not settings.admits(neighbour.principals, neighbour.domain):
+                problem = f"the link was closed, because spec.domains no longer admits it for domain {neighbour.domain}"
+                self._switch.refusals.record("LINK_DENIED", problem, neighbour.outlet.name)
+                self._abandon(neighbour)
+            elif not neighbour.overrides_retry:
                 neighbour.window.retry = settings.retry
 
     def find(self, domain: str, router: str) -> Neighbour | None:
@@ -381,12 +387,17 @@ class NeighbourTable:
             if hello.link <= neighbour.link:
                 raise AlreadyExistsError(f"a later link to {hello.router}@{hello.domain} is in use")
             neighbour.end()
+        neighbour.principals = None if principals is None else tuple(principals)
         self._begin(neighbour, hello)
         return neighbour
 
     def check(self, hello: pb.LinkHello, principals: Iterable[str] | None) -> None:
         """Check a hello without opening a link; see `check_hello`."""
-        check_hello(hello, self.hello(0, 0), principals, self.settings)
+        try:
+            check_hello(hello, self.hello(0, 0), principals, self.settings)
+        except PermissionDeniedError as error:
+            self._switch.refusals.record("LINK_DENIED", error.message, f"{hello.router}@{hello.domain}")
+            raise
 
     def _begin(self, neighbour: Neighbour, hello: pb.LinkHello) -> None:
         switch = self._switch

@@ -106,3 +106,10 @@ def test_only_what_can_not_be_changed_live_rolls_the_pods(change, rolls):
 def test_another_server_behind_its_spill_rolls_the_pods():
     templates = [one(objects_of_router(spill=spill), "StatefulSet")["spec"]["template"] for spill in ("", "1", "2")]
     assert [each["metadata"]["annotations"].get("forebay.dev/spill") for each in templates] == [None, "1", "2"]
+
+
+def test_the_tcp_listener_is_reachable_like_the_grpc_listener():
+    objects = objects_of_router(router(listeners={"tcp": {}}))
+    assert ports(one(objects, "Service", "chat-router"))["tcp"] == (7730, "TCP")
+    callers = {rule["ports"][0]["port"]: rule.get("from") for rule in one(objects, "NetworkPolicy")["spec"]["ingress"]}
+    assert callers[7730] == callers[7720] == [SECURED]

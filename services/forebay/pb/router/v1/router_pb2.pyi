@@ -23,6 +23,7 @@ class Flag(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     FLAG_RETRANSMITTED: _ClassVar[Flag]
     FLAG_CONFIRM: _ClassVar[Flag]
     FLAG_PROMPT_RECEIPT: _ClassVar[Flag]
+    FLAG_MAY_DECLINE: _ClassVar[Flag]
 
 class Distribution(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -75,6 +76,7 @@ FLAG_REPLY: Flag
 FLAG_RETRANSMITTED: Flag
 FLAG_CONFIRM: Flag
 FLAG_PROMPT_RECEIPT: Flag
+FLAG_MAY_DECLINE: Flag
 DISTRIBUTION_UNSPECIFIED: Distribution
 DISTRIBUTION_ONE_MEMBER: Distribution
 DISTRIBUTION_ALL_MEMBERS: Distribution
@@ -238,7 +240,7 @@ class Delivery(_message.Message):
     def __init__(self, id: _Optional[int] = ..., sender: _Optional[str] = ..., recipient: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., wants_reply: _Optional[bool] = ...) -> None: ...
 
 class Parcel(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -250,6 +252,8 @@ class Parcel(_message.Message):
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     GROUP_FIELD_NUMBER: _ClassVar[int]
     PROBE_NAME_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_MS_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     incarnation: int
@@ -261,7 +265,9 @@ class Parcel(_message.Message):
     messages: bytes
     group: str
     probe_name: str
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ...) -> None: ...
+    timeout_ms: int
+    queued_ms: int
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ...) -> None: ...
 
 class Signal(_message.Message):
     __slots__ = ("sender", "recipient", "kind", "ttl")
@@ -276,7 +282,7 @@ class Signal(_message.Message):
     def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., kind: _Optional[_Union[SignalKind, str]] = ..., ttl: _Optional[int] = ...) -> None: ...
 
 class Receipt(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "outcome", "flags", "extra", "ttl", "notice")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "outcome", "flags", "extra", "ttl", "notice", "load", "prefetch", "concurrent")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -287,6 +293,9 @@ class Receipt(_message.Message):
     EXTRA_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
     NOTICE_FIELD_NUMBER: _ClassVar[int]
+    LOAD_FIELD_NUMBER: _ClassVar[int]
+    PREFETCH_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENT_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     incarnation: int
@@ -297,7 +306,10 @@ class Receipt(_message.Message):
     extra: str
     ttl: int
     notice: str
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ...) -> None: ...
+    load: int
+    prefetch: int
+    concurrent: bool
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ..., load: _Optional[int] = ..., prefetch: _Optional[int] = ..., concurrent: _Optional[bool] = ...) -> None: ...
 
 class Obituary(_message.Message):
     __slots__ = ("id", "process", "threads", "reason")
@@ -355,12 +367,28 @@ class AttachRequest(_message.Message):
     def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("process", "incarnation")
+    __slots__ = ("process", "incarnation", "wants_socket", "socket_id")
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    WANTS_SOCKET_FIELD_NUMBER: _ClassVar[int]
+    SOCKET_ID_FIELD_NUMBER: _ClassVar[int]
     process: str
     incarnation: int
-    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ...) -> None: ...
+    wants_socket: bool
+    socket_id: bytes
+    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ..., wants_socket: _Optional[bool] = ..., socket_id: _Optional[bytes] = ...) -> None: ...
+
+class SocketOffer(_message.Message):
+    __slots__ = ("id", "grpc_port", "unix", "tcp_port")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    GRPC_PORT_FIELD_NUMBER: _ClassVar[int]
+    UNIX_FIELD_NUMBER: _ClassVar[int]
+    TCP_PORT_FIELD_NUMBER: _ClassVar[int]
+    id: bytes
+    grpc_port: int
+    unix: bool
+    tcp_port: int
+    def __init__(self, id: _Optional[bytes] = ..., grpc_port: _Optional[int] = ..., unix: _Optional[bool] = ..., tcp_port: _Optional[int] = ...) -> None: ...
 
 class Birth(_message.Message):
     __slots__ = ("name", "incarnation")
@@ -381,16 +409,18 @@ class Membership(_message.Message):
     def __init__(self, thread: _Optional[str] = ..., group: _Optional[str] = ..., leave: _Optional[bool] = ...) -> None: ...
 
 class AttachResponse(_message.Message):
-    __slots__ = ("welcome", "registrations", "freight", "next_bytes")
+    __slots__ = ("welcome", "registrations", "freight", "next_bytes", "sockets")
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     REGISTRATIONS_FIELD_NUMBER: _ClassVar[int]
     FREIGHT_FIELD_NUMBER: _ClassVar[int]
     NEXT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SOCKETS_FIELD_NUMBER: _ClassVar[int]
     welcome: Welcome
     registrations: _containers.RepeatedCompositeFieldContainer[Registration]
     freight: Freight
     next_bytes: int
-    def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., registrations: _Optional[_Iterable[_Union[Registration, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., next_bytes: _Optional[int] = ...) -> None: ...
+    sockets: SocketOffer
+    def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., registrations: _Optional[_Iterable[_Union[Registration, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., next_bytes: _Optional[int] = ..., sockets: _Optional[_Union[SocketOffer, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
     __slots__ = ("domain", "router", "heartbeat_ms", "missed_heartbeats")
@@ -700,16 +730,18 @@ class GetRouterResponse(_message.Message):
     def __init__(self, router: _Optional[str] = ..., domain: _Optional[str] = ..., processes: _Optional[_Iterable[_Union[ProcessStatus, _Mapping]]] = ..., links: _Optional[_Iterable[_Union[LinkStatus, _Mapping]]] = ..., routes: _Optional[_Iterable[_Union[Route, _Mapping]]] = ..., threads: _Optional[int] = ..., messages: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ..., spilled_octets: _Optional[int] = ..., alarms: _Optional[int] = ...) -> None: ...
 
 class ProcessStatus(_message.Message):
-    __slots__ = ("process", "threads", "waiting_octets", "since")
+    __slots__ = ("process", "threads", "waiting_octets", "since", "transport")
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
     WAITING_OCTETS_FIELD_NUMBER: _ClassVar[int]
     SINCE_FIELD_NUMBER: _ClassVar[int]
+    TRANSPORT_FIELD_NUMBER: _ClassVar[int]
     process: str
     threads: int
     waiting_octets: int
     since: _timestamp_pb2.Timestamp
-    def __init__(self, process: _Optional[str] = ..., threads: _Optional[int] = ..., waiting_octets: _Optional[int] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    transport: str
+    def __init__(self, process: _Optional[str] = ..., threads: _Optional[int] = ..., waiting_octets: _Optional[int] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., transport: _Optional[str] = ...) -> None: ...
 
 class LinkStatus(_message.Message):
     __slots__ = ("router", "domain", "up", "waiting_octets", "problem", "name", "suspended")

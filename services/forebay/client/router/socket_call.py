@@ -1,0 +1,89 @@
+"""Opens an `Attach` stream over a socket that a router has offered, with the interface of a gRPC call."""
+
+import asyncio
+import socket
+from typing import Any
+
+import grpc
+from google.protobuf.message import DecodeError
+from google.rpc import status_pb2  # type: ignore[import-untyped]
+from grpc.aio import AioRpcError, Metadata
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.router.endpoint.frames import FrameConnection, FrameError, unix_address
+from forebay.runtime import ClientChannel, parse_address
+from forebay.runtime.cancellation import failed
+from forebay.runtime.grpclimits import MESSAGE_LIMIT
+from forebay.runtime.status import DETAILS_KEY
+
+_CODES = {code.value[0]: code for code in grpc.StatusCode}
+
+
+class SocketCall(FrameConnection[pb.AttachResponse]):
+    """The client's side of the stream."""
+
+    def __init__(self) -> None:
+        super().__init__(pb.AttachResponse.FromString, MESSAGE_LIMIT)
+
+    async def read(self) -> Any:
+        """Return the next response, or gRPC's EOF after a clean end. Raises `AioRpcError` after any other."""
+        try:
+            return await self.__anext__()
+        except FrameError as error:
+            raise failed(f"the router's response is invalid: {error}") from error
+        except StopAsyncIteration:
+            if (final := self.splitter.status) is None:
+                raise failed("the connection to the router was lost") from None
+        try:
+            status = status_pb2.Status.FromString(final)
+        except DecodeError as error:
+            raise failed(f"the router's status is invalid: {error}") from error
+        if status.code:
+            code = _CODES.get(status.code, grpc.StatusCode.UNKNOWN)
+            raise AioRpcError(code, Metadata(), Metadata((DETAILS_KEY, final)), status.message)
+        return grpc.aio.EOF
+
+    async def write(self, request: pb.AttachRequest) -> None:
+        """Send a request, without flow control."""
+        self.send(request)
+
+    def cancel(self) -> None:
+        """Close the connection."""
+        self.abort()
+
+
+async def connect(offer: pb.SocketOffer, channel: ClientChannel) -> SocketCall | None:
+    """Connect to the Unix socket if the router is on this machine, or else to its TCP port.
+
+    Returns None if the offer has nothing for this process. Raises `OSError` if a connection fails.
+    """
+    host, port = parse_address(channel.target.removeprefix("dns:///"))
+    if port != offer.grpc_port:
+        return None
+    options: dict[str, Any] = {}
+    if channel.socket_tls:
+        options = {"ssl": channel.socket_tls.context(), "server_hostname": channel.server_name or host}
+    loop = asyncio.get_running_loop()
+    if offer.unix and (local := _connect_unix(offer.id)):
+        try:
+            return (await loop.create_unix_connection(SocketCall, sock=local, **options))[1]
+        except BaseException:
+            local.close()
+            raise
+    if 0 < offer.tcp_port < 1 << 16:
+        return (await loop.create_connection(SocketCall, host, offer.tcp_port, **options))[1]
+    return None
+
+
+def _connect_unix(socket_id: bytes) -> socket.socket | None:
+    """Return a connected socket, or None if the router is elsewhere. This never has to wait."""
+    if not hasattr(socket, "AF_UNIX"):
+        return None
+    local = socket.socket(socket.AF_UNIX)
+    try:
+        local.setblocking(False)
+        local.connect(unix_address(socket_id))
+    except OSError:
+        local.close()
+        return None
+    return local

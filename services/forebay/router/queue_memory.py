@@ -1,0 +1,34 @@
+"""Lowers the limits of all output queues while together they endanger the router's memory limit."""
+
+from collections.abc import Callable, Collection
+from dataclasses import replace
+
+from forebay.router.outlet import Outlet
+from forebay.router.settings import OutletLimits, RouterSettings
+from forebay.runtime.memory import HIGH, resident_bytes
+
+QUEUES_SHARE = 0.25
+"""Fraction of the memory limit that the queues share while memory is short."""
+MIN_QUEUE_BYTES = 64 * 1024
+
+
+class QueueMemory:
+    """Each queue has its own limit, so many slow readers could otherwise exhaust the memory."""
+
+    def __init__(self, resident: Callable[[], int] = resident_bytes) -> None:
+        self.is_short = False
+        self._resident = resident
+
+    def limits(self, outlets: Collection[Outlet], settings: RouterSettings) -> OutletLimits:
+        """Return the limits that apply to every queue at present."""
+        sizes = [outlet.nbytes for outlet in outlets if outlet.nbytes]
+        total, budget, limits = sum(sizes), int(settings.memory * QUEUES_SHARE), settings.outlets
+        if self.is_short:
+            self.is_short = total > budget // 4
+        else:
+            # The total alone would overstate it, because the queues of a group's members share their messages.
+            self.is_short = total > budget and self._resident() >= settings.memory * HIGH
+        if not self.is_short:
+            return limits
+        share = min(limits.limit, max(budget // len(sizes), MIN_QUEUE_BYTES))
+        return replace(limits, limit=share, high=min(limits.high, share // 2), low=min(limits.low, share // 4))

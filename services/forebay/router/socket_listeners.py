@@ -1,0 +1,177 @@
+"""The Unix and TCP listeners on which processes attach without gRPC."""
+
+import asyncio
+import secrets
+import socket
+import sys
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TYPE_CHECKING, Any, cast
+
+import structlog
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.router.endpoint.frames import FrameConnection, FrameError, unix_address
+from forebay.runtime.address import Address, check_plaintext, parse_address
+from forebay.runtime.certificates import CertificateDirectory
+from forebay.runtime.connections import connection_limit
+from forebay.runtime.errors import InsecureBindError, InvalidArgumentError, UnavailableError
+from forebay.runtime.socket_context import GrpcServerInfo, SocketContext
+from forebay.runtime.tls import SocketTls
+
+if TYPE_CHECKING:
+    from forebay.runtime.handlers import Context
+
+METHOD = "forebay.router.v1.RouterService/Attach"
+HANDSHAKE_SECONDS = 10.0
+"""Time that a connection has for TLS, and then for its hello."""
+MAX_HANDSHAKES = 256
+"""TLS handshakes in progress per listener. Further connections wait in the kernel's backlog."""
+BACKLOG = 4096
+ACCEPT_RETRY_SECONDS = 1.0
+_WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
+
+log = structlog.stdlib.get_logger(__name__)
+
+Connection = FrameConnection[pb.AttachRequest]
+Attach = Callable[[pb.AttachRequest, Connection, Sequence[str], str], Awaitable[None]]
+"""Serves a stream, given its first request, the rest, the names in its certificate and the kind of socket."""
+
+
+class SocketListeners:
+    """Accepts `Attach` streams, with the TLS, access rules and limits of the gRPC server."""
+
+    def __init__(self, server: GrpcServerInfo, attach: Attach) -> None:
+        self._server = server
+        self._attach = attach
+        self._id = secrets.token_bytes(16)
+        self._grpc = parse_address(server.settings.listen)
+        # Not the host's instance, which reports each renewal only once, to gRPC.
+        self._tls = SocketTls(CertificateDirectory(server.settings.tls), server=True) if server.settings.tls else None
+        self._listeners: dict[str, tuple[socket.socket, asyncio.Task[None]]] = {}
+        self._tcp_address: Address | None = None
+        self._connections: set[asyncio.Task[None]] = set()
+
+    def offer(self) -> pb.SocketOffer | None:
+        """Return the sockets that processes may use, if any."""
+        if not self._listeners:
+            return None
+        port = self._listeners["tcp"][0].getsockname()[1] if "tcp" in self._listeners else 0
+        return pb.SocketOffer(id=self._id, grpc_port=self._server.port, unix="unix" in self._listeners, tcp_port=port)
+
+    async def configure(self, *, unix: bool, tcp: Address | None) -> str:
+        """Open, move or close the listeners, and return the error of the TCP listener, or "".
+
+        An empty TCP host means that of the gRPC listener. Attached processes keep their connections.
+        """
+        # Every program that can use loopback can reach the Unix socket, so it exists only if gRPC is as reachable.
+        is_local = not self._grpc.is_unix and (self._grpc.is_loopback or self._grpc.host in _WILDCARDS)
+        if not (unix and is_local and sys.platform == "linux"):
+            await self._close("unix")
+        elif "unix" not in self._listeners:
+            try:
+                self._open("unix", socket.create_server(unix_address(self._id), family=socket.AF_UNIX, backlog=BACKLOG))
+            except OSError as error:
+                log.warning("cannot open the Unix socket; local processes use TCP or gRPC", problem=str(error))
+        tcp = tcp and Address(tcp.host or self._grpc.host, tcp.port)
+        if tcp != self._tcp_address:
+            await self._close("tcp")
+            self._tcp_address = None
+            try:
+                if tcp:
+                    self._open("tcp", self._bind(tcp))
+            except InsecureBindError as error:
+                return str(error)
+            except OSError as error:
+                return f"cannot listen on {tcp}: {error.strerror}; choose another port or address"
+            self._tcp_address = tcp
+        return ""
+
+    def _bind(self, address: Address) -> socket.socket:
+        if self._tls is None:
+            check_plaintext(address, self._server.settings.insecure)
+        family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
+        is_dual_stack = address.host == "::" and socket.has_dualstack_ipv6()
+        if address.host == "::" and not is_dual_stack:
+            family, address = socket.AF_INET, Address("", address.port)
+        return socket.create_server(tuple(address), family=family, backlog=BACKLOG, dualstack_ipv6=is_dual_stack)
+
+    def _open(self, kind: str, listener: socket.socket) -> None:
+        listener.setblocking(False)
+        self._listeners[kind] = listener, asyncio.create_task(self._accept(kind, listener), name=f"{kind} listener")
+
+    async def _close(self, kind: str) -> None:
+        if kind in self._listeners:
+            listener, accepting = self._listeners.pop(kind)
+            accepting.cancel()
+            await asyncio.wait([accepting])
+            listener.close()
+
+    async def close(self) -> None:
+        """Close the listeners and all connections."""
+        await self.configure(unix=False, tcp=None)
+        for task in self._connections:
+            task.cancel()
+        await asyncio.gather(*self._connections, return_exceptions=True)
+
+    async def _accept(self, kind: str, listener: socket.socket) -> None:
+        loop, handshakes = asyncio.get_running_loop(), asyncio.Semaphore(min(MAX_HANDSHAKES, connection_limit() // 8))
+        while True:
+            await handshakes.acquire()
+            try:
+                accepted, _ = await loop.sock_accept(listener)
+            except OSError as error:
+                handshakes.release()
+                self._server.guard.refusals.record("ACCEPT_FAILED", f"cannot accept a connection: {error}", kind)
+                await asyncio.sleep(ACCEPT_RETRY_SECONDS)
+                continue
+            task = asyncio.create_task(self._serve(kind, accepted, handshakes))
+            self._connections.add(task)
+            task.add_done_callback(self._connections.discard)
+
+    async def _serve(self, kind: str, accepted: socket.socket, handshakes: asyncio.Semaphore) -> None:
+        try:
+            connection = await self._handshake(kind, accepted)
+        finally:
+            handshakes.release()
+        if connection is None:
+            return
+        try:
+            context = SocketContext(connection.transport)
+            async with self._server.guard.around(METHOD, True, cast("Context", context)) as call:
+                try:
+                    await self._attach(await self._opening(connection), connection, call.caller.names, kind)
+                except FrameError as error:
+                    raise InvalidArgumentError(str(error)) from error
+        except BaseException:
+            connection.abort()
+            raise
+        connection.finish(context.status)
+
+    async def _handshake(self, kind: str, accepted: socket.socket) -> Connection | None:
+        connection = FrameConnection(pb.AttachRequest.FromString, self._server.settings.receive_limit)
+        peer = kind
+        try:
+            if kind == "tcp":
+                peer = str(Address(*accepted.getpeername()[:2]))
+                accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            options: dict[str, Any] = {}
+            if self._tls:
+                options = {"ssl": self._tls.context(), "ssl_handshake_timeout": HANDSHAKE_SECONDS}
+            # With TLS, uvloop does not return our protocol.
+            await asyncio.get_running_loop().connect_accepted_socket(lambda: connection, accepted, **options)
+        except OSError as error:
+            self._server.guard.refusals.record("HANDSHAKE_FAILED", f"the handshake failed: {error!r}", peer)
+            accepted.close()
+            return None
+        return connection
+
+    async def _opening(self, connection: Connection) -> pb.AttachRequest:
+        try:
+            async with asyncio.timeout(HANDSHAKE_SECONDS):
+                opening = await anext(connection)
+        except (TimeoutError, StopAsyncIteration):
+            raise UnavailableError(f"no hello arrived within {HANDSHAKE_SECONDS:g} s") from None
+        # With TLS, the process has verified the name, and any router behind that name will do.
+        if self._tls is None and opening.hello.socket_id != self._id:
+            raise UnavailableError("hello.socket_id is not this router's: ask for its offer over gRPC")
+        return opening

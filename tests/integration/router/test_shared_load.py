@@ -1,0 +1,105 @@
+"""Several senders share the members of a group, and requests that nobody waits for are not handled."""
+
+import asyncio
+
+import grpc
+import pytest
+
+from forebay.client.router import NoReplyError, OutboxSettings, ProcessSettings, QueueLimits
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.router.endpoint import balancer
+from integration.router.test_balancing import member, submit
+from integration.router.test_simple_api import ack, read, subscribe
+from support.common.eventually import eventually
+from support.router.threads import Inbox
+
+
+@pytest.fixture
+async def stub(router):
+    async with grpc.aio.insecure_channel(router.address) as channel:
+        yield RouterServiceStub(channel)
+
+
+async def test_simultaneous_senders_each_get_an_idle_member(router, attach, monkeypatch):
+    monkeypatch.setattr(balancer.random, "random", lambda: 0.0)  # all choose the same one first
+    workers, callers, inbox = await attach("workers"), await attach("callers"), Inbox(stalled=True)
+    members = [await member(router, workers, f"w{number}", inbox) for number in range(4)]
+    senders = [await callers.thread(f"c{number}") for number in range(4)]
+    receipts = [receipt for sender in senders for receipt in submit(sender, 1)]
+    await eventually(lambda: [each.load for each in members] == [1, 1, 1, 1])
+    inbox.open.set()
+    await asyncio.gather(*receipts)
+    assert (len(inbox.messages), router.switch.dropped) == (4, {})
+
+
+async def test_a_message_is_handled_once_if_the_answer_that_declines_it_is_lost(router, attach):
+    inbox, one = Inbox(), await attach("one", ProcessSettings(outbox=OutboxSettings(repeat=0.05)))
+    bob = await member(router, await attach("two"), "bob", inbox)
+    alice, carol = await one.thread("alice"), await one.thread("carol")
+    await asyncio.gather(*submit(alice, 1))
+    inbox.open.clear()
+    first = submit(carol, 1)
+    await eventually(lambda: bob.load == 1)
+    bob.settlements.member._quick = False
+    forward, lost = router.switch.receipts, []
+
+    def lose_busy(receipts):
+        for receipt in receipts:
+            lost.append(receipt) if receipt.notice == "skal-busy" else forward([receipt])
+
+    router.switch.receipts = lose_busy
+    second = submit(alice, 1)
+    await eventually(lambda: bob.load == 2)
+    inbox.open.set()
+    await asyncio.gather(*first, *second)
+    assert (len(lost), len(inbox.messages)) == (1, 3)
+
+
+async def test_a_subscriber_gets_its_prefetch_at_once_and_no_more(router, attach, stub):
+    alice, stream = await (await attach("one")).thread("alice"), await subscribe(stub, groups=["workers"], prefetch=5)
+    receipts = submit(alice, 20)
+    for done in (5, 10, 15, 20):
+        deliveries = await read(stream, 5)
+        assert router.switch.messages == done
+        await ack(stream, *deliveries)
+    await asyncio.gather(*receipts)
+    stream.cancel()
+
+
+@pytest.mark.parametrize("where", ["same process", "other process", "group"])
+async def test_a_request_is_not_handled_after_its_timeout(router, attach, where):
+    inbox, one = Inbox(stalled=True), await attach("one")
+    bob = await member(router, one if where == "same process" else await attach("two"), "bob", inbox)
+    alice, recipient = await one.thread("alice"), "workers" if where == "group" else "bob"
+    first = alice.send_confirmed(recipient, "first", balanced=where == "group")
+    await eventually(lambda: bob.load)
+    with pytest.raises(NoReplyError):
+        await alice.request(recipient, "late", timeout=0.02, balanced=where == "group")
+    if where != "group":
+        await eventually(lambda: len(bob.queue) and bob.is_expired(bob.queue._regular[0]))
+    inbox.open.set()
+    await asyncio.gather(first, alice.send_confirmed(recipient, "last", balanced=where == "group"))
+    assert [message.name for message in inbox.messages] == ["first", "last"]
+    await eventually(lambda: router.switch.dropped == {"skal-drop-expired": 1})
+
+
+async def test_a_request_call_passes_its_deadline_on(attach, stub):
+    inbox = Inbox()
+    process = await attach("two")
+    await process.thread("bob", inbox)
+    call = stub.Request(pb.RequestRequest(recipient="bob", message=pb.Message()), timeout=200)
+    [request] = await inbox.got(1)
+    assert 100 < request.head.deadline - process.clock.monotonic() < 250
+    call.cancel()
+
+
+async def test_a_few_large_messages_fill_a_queue_and_pause_the_sender(attach):
+    inbox, alice = Inbox(stalled=True), await (await attach("one")).thread("alice")
+    await (await attach("two")).thread("bob", inbox, queue=QueueLimits(high_bytes=500_000))
+    for _ in range(4):
+        alice.send("bob", "m", bytes(300_000))
+    await eventually(lambda: alice.gate.blockers == ["bob@local"])
+    inbox.open.set()
+    await inbox.got(4)
+    await eventually(lambda: not alice.gate.held)
