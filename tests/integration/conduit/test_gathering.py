@@ -1,6 +1,7 @@
 """Gathered writes behave like single ones, and the limits of an embedded node hold."""
 
 import asyncio
+import time
 from math import inf
 
 import pytest
@@ -72,6 +73,19 @@ async def test_order_holds_across_publishers_large_samples_reused_buffers_and_cl
             expected.append(bytes(sample))
     second.close()
     assert await read(subscription, len(expected)) == expected
+
+
+async def test_calls_to_a_participant_that_was_obtained_earlier_follow_the_gathered_writes(pair):
+    writer, subscription = pair
+    participant, publisher, samples = writer.participant, writer.publisher("/a"), numbered(15)
+    for sample in samples[:5]:
+        await publisher.write([sample])
+    participant.write_uri("/a", samples[5:10], time.monotonic())
+    for sample in samples[10:]:
+        await publisher.write([sample])
+    participant.forget_publisher(publisher.number, time.monotonic())
+    writer.advance()
+    assert await read(subscription, 15) == samples
 
 
 @pytest.mark.parametrize(

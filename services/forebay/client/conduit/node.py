@@ -81,7 +81,7 @@ class Node:
         self._runtime = NodeRuntime(core, settings.transport, self._listener)
         self.gatherer = Gatherer(self._runtime)
         """Internal: used by `Publisher`."""
-        self._runtime.engine.prepare = self.gatherer.flush
+        self._runtime.engine.prepare = self._runtime.participant.prepare = self.gatherer.flush
         self._subscriptions: set[Subscription] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False

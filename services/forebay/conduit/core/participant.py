@@ -50,6 +50,8 @@ class Participant:
 
     def __init__(self, node: Node) -> None:
         self.node = node
+        self.prepare: Callable[[], None] = lambda: None
+        """Called before a write or the removal of a publisher, which must not overtake samples gathered outside."""
         self._declarations = node.declarations
         self._defined_for: dict[int, Definition] = {}
         """Automatic definitions, by publisher number."""
@@ -124,6 +126,7 @@ class Participant:
 
     def forget_publisher(self, number: int, now: float) -> None:
         """Remove a publisher. Raises `UnknownPublisherError`."""
+        self.prepare()
         self.node.unpublish(number, now)
         definition = self._defined_for.pop(number, None)
         if definition:
@@ -216,12 +219,14 @@ class Participant:
 
     def write(self, publisher: int, samples: Sequence[bytes], now: float) -> Write:
         """Write samples: see `Node.write`."""
+        self.prepare()
         return self.node.write(publisher, samples, now)
 
     def write_uri(
         self, uri: str, samples: Sequence[bytes], now: float, *, conduit: int = 0, reliable: bool = True
     ) -> Write:
         """Write samples by URI: see `Node.write_uri`."""
+        self.prepare()
         return self.node.write_uri(uri, samples, now, conduit=conduit, reliable=reliable)
 
     def query(
