@@ -6,7 +6,7 @@ from forebay.conduit.core.conduits.settings import ConduitSettings
 from forebay.conduit.core.session.problems import ProblemKind
 from forebay.conduit.core.session.session_housekeeper import SessionHousekeeper
 from support.conduit.simnet import SimNet, numbered
-from support.conduit.wan import RID, pair, start
+from support.conduit.wan import RID, Feeder, pair, start
 
 
 def kinds(node):
@@ -71,6 +71,16 @@ def test_other_stalls_are_not_blamed_on_the_datagram_size(cause):
         hub.subscribe(RID, lambda _: 0)
     device.write(device.publish(RID), *numbered(300, 100))
     net.run(50.0)
+    assert ProblemKind.LARGE_DATAGRAMS not in kinds(device)
+
+
+def test_heavy_random_loss_is_not_blamed_on_the_datagram_size():
+    net = SimNet()
+    net.connect("device", "hub", bandwidth=256e3, rtt=0.05, loss=0.4)
+    device, hub = pair(net, lease=60.0)
+    Feeder(device, device.publish(RID))
+    net.run(150.0)
+    assert len(hub.received[RID]) > 1000
     assert ProblemKind.LARGE_DATAGRAMS not in kinds(device)
 
 

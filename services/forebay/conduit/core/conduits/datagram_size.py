@@ -6,7 +6,7 @@ from math import inf
 
 FALLBACK_SIZES = (1200, 500)
 """Sizes to fall back to. With all headers, they fit into the minimum MTUs of IPv6 and IPv4."""
-FAILURES = 8
+FAILURES = 12
 FAILURE_SECONDS = 3.0
 """A datagram must fail `FAILURES` times and for this long, while the peer answers, for its size to be blamed."""
 RETRY_SECONDS = 600.0
