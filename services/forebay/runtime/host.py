@@ -39,7 +39,7 @@ from forebay.runtime.revisions import ResourceResult
 from forebay.runtime.rpcmetrics import RpcMetrics
 from forebay.runtime.service import ResourceService, Service
 from forebay.runtime.signals import Reload, Signals
-from forebay.runtime.socket_context import GrpcServerInfo
+from forebay.runtime.socket_context import GrpcServerInfo, SocketService
 from forebay.runtime.state import Phase, ServiceState
 from forebay.runtime.stream_monitor import StreamMonitor
 from forebay.runtime.tasks import Supervisor
@@ -177,7 +177,8 @@ class Host:
             reflection.enable_server_reflection(shown, self._server)
         await self._health.register(names)
         self.grpc_port = bind(self._server, self.settings.grpc, self.state.folder)
-        self.service.listening(GrpcServerInfo(self.settings.grpc, self.grpc_port, self._call_guard))
+        if isinstance(self.service, SocketService):
+            self.service.listening(GrpcServerInfo(self.settings.grpc, self.grpc_port, self._call_guard))
         await self._server.start()
         return names
 

@@ -17,7 +17,6 @@ if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and 
     from forebay.runtime.document import ConfigDocument
     from forebay.runtime.handlers import Handler as RpcHandler
     from forebay.runtime.revisions import ResourceResult
-    from forebay.runtime.socket_context import GrpcServerInfo
     from forebay.runtime.tasks import Supervisor
 
 
@@ -54,10 +53,6 @@ class Service(Protocol):
         Their methods are not called until the service is ready.
         """
         ...
-
-    def listening(self, server: GrpcServerInfo) -> None:
-        """Learn of the gRPC server, before `start`."""
-        return
 
     async def start(self, tasks: Supervisor) -> None:
         """Recover state from disk and start working. Spawn long-lived tasks in `tasks`.

@@ -2,7 +2,7 @@
 
 import asyncio
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 import grpc
 
@@ -20,6 +20,14 @@ class GrpcServerInfo:
     port: int
     """The bound port."""
     guard: CallGuard
+
+
+@runtime_checkable
+class SocketService(Protocol):
+    """A service that has such listeners."""
+
+    def listening(self, server: GrpcServerInfo) -> None:
+        """Learn of the gRPC server, before `start`."""
 
 
 class SocketContext:
