@@ -85,7 +85,7 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
         self._unread_bytes = 0
         self._error: Exception | None = None
         self._readable: asyncio.Future[None] | None = None
-        self._ended = self._paused = self._blocked = self._woken = False
+        self._ended = self._lost = self._paused = self._blocked = self._woken = False
         self._abort_timer: asyncio.TimerHandle | None = None
 
     def __aiter__(self) -> "FrameConnection[M]":
@@ -142,7 +142,8 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
     def abort(self) -> None:
         """Close the connection, and discard what is unread or unsent."""
         self._frames.clear()
-        self.transport.abort()
+        if not self._lost:  # asyncio's transport raises if it has closed after sending its buffer
+            self.transport.abort()
         self._end()
 
     def _end(self, error: Exception | None = None) -> None:
@@ -177,6 +178,7 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """End the stream after the messages that have arrived."""
+        self._lost = True
         if self._abort_timer:
             self._abort_timer.cancel()
         self._end()
