@@ -8,7 +8,7 @@ import pytest
 from forebay.client.router import NoReplyError, OutboxSettings, ProcessSettings, QueueLimits
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
-from forebay.router.endpoint import balancer
+from forebay.router.endpoint import balancer, member_load
 from integration.router.test_balancing import member, submit
 from integration.router.test_simple_api import ack, read, subscribe
 from support.common.eventually import eventually
@@ -33,7 +33,8 @@ async def test_simultaneous_senders_each_get_an_idle_member(router, attach, monk
     assert (len(inbox.messages), router.switch.dropped) == (4, {})
 
 
-async def test_a_message_is_handled_once_if_the_answer_that_declines_it_is_lost(router, attach):
+async def test_a_message_is_handled_once_if_the_answer_that_declines_it_is_lost(router, attach, monkeypatch):
+    monkeypatch.setattr(balancer, "GATHER_SECONDS", 600.0)  # another member may yet answer, so this one can decline
     inbox, one = Inbox(), await attach("one", ProcessSettings(outbox=OutboxSettings(repeat=0.05)))
     bob = await member(router, await attach("two"), "bob", inbox)
     alice, carol = await one.thread("alice"), await one.thread("carol")
@@ -103,3 +104,21 @@ async def test_a_few_large_messages_fill_a_queue_and_pause_the_sender(attach):
     inbox.open.set()
     await inbox.got(4)
     await eventually(lambda: not alice.gate.held)
+
+
+async def test_a_sole_member_gets_messages_in_order_while_it_is_busy_with_another_sender(router, attach, monkeypatch):
+    monkeypatch.setattr(balancer, "GATHER_SECONDS", 0.0)
+    monkeypatch.setattr(balancer, "PROBE_SECONDS", 600.0)
+    monkeypatch.setattr(member_load, "QUICK_SECONDS", 0.0)
+    inbox, one = Inbox(), await attach("one")
+    bob = await member(router, await attach("two"), "bob", inbox)
+    alice, carol = await one.thread("alice"), await one.thread("carol")
+    await asyncio.gather(*submit(alice, 4))
+    inbox.open.clear()
+    first = carol.send_confirmed("bob", "job", b"other")
+    await eventually(lambda: bob.load == 1)
+    receipts = submit(alice, 3)
+    await eventually(lambda: bob.load >= 3)
+    inbox.open.set()
+    await asyncio.gather(first, *receipts)
+    assert inbox.bodies[4:] == [b"other", b"0", b"1", b"2"]

@@ -261,7 +261,9 @@ class Balancer:
             self.nbytes -= job.size
             outbox, flags = member.outbox, job.flags | CONFIRM
             is_idle = member.can_decline and not (member.unhandled or member.others)
-            if is_idle and job.declines < MAX_DECLINES and job.size <= MAX_DECLINABLE_BYTES:
+            # A sole member would only get the message back, behind later ones.
+            has_choice = self._gathering or len(self._members) > 1
+            if is_idle and has_choice and job.declines < MAX_DECLINES and job.size <= MAX_DECLINABLE_BYTES:
                 flags |= MAY_DECLINE
             sequence = outbox.put(self._name, job.body, job.fields, job.ttl, flags, job.correlation, job.deadline)
             outbox.confirmations.add(sequence, partial(self._settled, member, job), handled=True)
