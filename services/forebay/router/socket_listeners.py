@@ -171,7 +171,7 @@ class SocketListeners:
                 opening = await anext(connection)
         except (TimeoutError, StopAsyncIteration):
             raise UnavailableError(f"no hello arrived within {HANDSHAKE_SECONDS:g} s") from None
-        # With TLS, the process has verified the name, and any router behind that name will do.
-        if self._tls is None and opening.hello.socket_id != self._id:
+        # With TLS, a process may rely on the name that it has verified instead.
+        if (self._tls is None or opening.hello.socket_id) and opening.hello.socket_id != self._id:
             raise UnavailableError("hello.socket_id is not this router's: ask for its offer over gRPC")
         return opening

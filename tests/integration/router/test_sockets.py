@@ -202,3 +202,30 @@ async def test_plain_text_is_not_offered_to_other_machines(stack):
     router = await start(stack, "unix")
     assert "without TLS" in await sockets(router).configure(unix=True, tcp=Address("192.0.2.1", 0))
     assert not sockets(router).offer().tcp_port
+
+
+async def test_a_process_behind_a_port_forward_does_not_dial_other_local_ports(stack):
+    router, unrelated = await start(stack, "unix"), stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+    # A tunnel that keeps the port number looks like this: the address is local, but the Unix socket is not.
+    offer = pb.SocketOffer(id=b"remote", grpc_port=router.port, unix=True, tcp_port=unrelated.getsockname()[1])
+    channel = open_channel(router.address)
+    stack.push_async_callback(channel.close)
+    if call := await socket_call.connect(offer, channel):
+        call.cancel()
+    assert call is None
+
+
+async def test_a_process_that_has_verified_a_remote_name_accepts_any_replica(stack, certificate):
+    tls, router = certificate("shop"), await start(stack, "tcp", certificate("router"))
+    socket_id = socket_call.required_id(pb.SocketOffer(id=b"other"), open_channel("router:7720", tls))
+    assert (await (await greet(stack, router, tls, socket_id=socket_id)).read()).HasField("welcome")
+
+
+async def test_a_certificate_for_localhost_does_not_lead_to_another_router(stack, certificate):
+    own = certificate("router")
+    wanted, other = await start(stack, "tcp", own), await start(stack, "tcp", own)
+    offer = sockets(wanted).offer()
+    offer.tcp_port = sockets(other).offer().tcp_port  # as if that port were forwarded to the other router
+    sockets(wanted).offer = lambda: offer
+    async with Process.connect(wanted.address, "one", tls=certificate("shop")):
+        assert (transports(wanted), transports(other)) == (["grpc"], [])

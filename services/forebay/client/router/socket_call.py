@@ -11,7 +11,7 @@ from grpc.aio import AioRpcError, Metadata
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.endpoint.frames import FrameConnection, FrameError, unix_address
-from forebay.runtime import ClientChannel, parse_address
+from forebay.runtime import Address, ClientChannel, parse_address
 from forebay.runtime.cancellation import failed
 from forebay.runtime.grpclimits import MESSAGE_LIMIT
 from forebay.runtime.status import DETAILS_KEY
@@ -57,7 +57,7 @@ async def connect(offer: pb.SocketOffer, channel: ClientChannel) -> SocketCall |
 
     Returns None if the offer has nothing for this process. Raises `OSError` if a connection fails.
     """
-    host, port = parse_address(channel.target.removeprefix("dns:///"))
+    host, port = dialed = _dialed(channel)
     if port != offer.grpc_port:
         return None
     options: dict[str, Any] = {}
@@ -70,9 +70,23 @@ async def connect(offer: pb.SocketOffer, channel: ClientChannel) -> SocketCall |
         except BaseException:
             local.close()
             raise
+    if offer.unix and dialed.is_loopback:
+        return None  # a tunnel, since the router is elsewhere; other local ports may lead anywhere
     if 0 < offer.tcp_port < 1 << 16:
         return (await loop.create_connection(SocketCall, host, offer.tcp_port, **options))[1]
     return None
+
+
+def required_id(offer: pb.SocketOffer, channel: ClientChannel) -> bytes:
+    """Return the ID that the router on the socket must have, or b"" if any with the verified name will do.
+
+    Replicas share their name. But every service's certificate names localhost, so that identifies nothing.
+    """
+    return b"" if channel.secure and not _dialed(channel).is_loopback else offer.id
+
+
+def _dialed(channel: ClientChannel) -> Address:
+    return parse_address(channel.target.removeprefix("dns:///"))
 
 
 def _connect_unix(socket_id: bytes) -> socket.socket | None:

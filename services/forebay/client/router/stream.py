@@ -10,7 +10,7 @@ import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.retrying import StreamRetry
-from forebay.client.router.socket_call import SocketCall, connect
+from forebay.client.router.socket_call import SocketCall, connect, required_id
 from forebay.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
@@ -119,7 +119,7 @@ class RouterStream:
         try:
             async with asyncio.timeout(SOCKET_SECONDS):
                 call = await connect(offer, channel)
-                return await self._greet(call, pb.Hello(socket_id=offer.id)) if call else None
+                return await self._greet(call, pb.Hello(socket_id=required_id(offer, channel))) if call else None
         except AioRpcError:
             return None
         except OSError as error:
