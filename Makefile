@@ -100,7 +100,7 @@ bench: venv ## Install the rivals and measure the throughput table of docs/perfo
 	tests/bench/install.sh outfeed store announcer
 	$(BENCH) bench.store_bench --seconds 3 --rows store store-rabbitmq4 store-jetstream \
 		confirm-1 confirm-1-rabbitmq4 confirm-1-jetstream mirrors bare
-	$(BENCH) bench.outfeed_bench --rows outfeed relay backlog
+	$(BENCH) bench.outfeed_bench --rows outfeed relay relay-20 backlog
 	$(BENCH) bench.queues_bench --rows start restart add memory descriptors
 	$(BENCH) bench.queues_bench --queues 10000 --rounds 1 --rows start restart memory descriptors
 	$(BENCH) bench.announcer_bench --seconds 3 --rivals opentracker --rows announcer http-close udp-swarms
