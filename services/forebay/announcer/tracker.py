@@ -72,6 +72,8 @@ REPORT_INTERVAL = 10.0
 
 log = structlog.stdlib.get_logger(__name__)
 
+DEGRADATIONS = {"TRACKER_FULL": "TrackerFull"}
+
 
 class Tracker:
     """Owns the swarm table, frontends, forwarding and persistence. Requires a running event loop."""
@@ -95,7 +97,7 @@ class Tracker:
             self.dispatcher.handle_announce,
             self.upstream_wait,
         )
-        self.refusals = Refusals(clock, {"TRACKER_FULL": "TrackerFull"})
+        self.refusals = Refusals(clock, DEGRADATIONS)
         self.handler.is_due, self.handler.on_refusal = self.dispatcher.is_due, self._record_refusal
         self.listeners = Listeners(self.handler, {PATH: StatsPage(self.status, clock)}, clock)
         self.grpc_handler = GrpcHandler(self.handler)

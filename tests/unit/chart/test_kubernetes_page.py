@@ -5,8 +5,10 @@ import re
 import pytest
 import yaml
 
+from forebay.announcer import tracker
 from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.conduit import peer_problems
+from forebay.router import switch
 from forebay.runtime.refusals import DEGRADATIONS
 from forebay.store.mirroring import minimum_replicas
 from forebay.store.servicemetrics import KINDS
@@ -38,7 +40,10 @@ def test_each_reason_is_explained():
     told = re.findall(r"^\| ([A-Z][A-Za-z]+) \|", table, re.MULTILINE)
     assert told == sorted(told, key=str.lower)
     conduit = {reason for reason, _ in peer_problems.DEGRADATIONS.values()}
-    assert set(told) == reasons_in_code() | conduit | KUBERNETES_OWN | ALARMS | CAUSES | set(DEGRADATIONS.values())
+    refusals = {
+        reason for each in (DEGRADATIONS, switch.DEGRADATIONS, tracker.DEGRADATIONS) for reason in each.values()
+    }
+    assert set(told) == reasons_in_code() | conduit | refusals | KUBERNETES_OWN | ALARMS | CAUSES
 
 
 def test_each_alert_is_listed():

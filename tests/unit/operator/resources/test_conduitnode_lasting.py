@@ -55,6 +55,7 @@ CHANGES = {
     "limits.queries": 9,
     "limits.uriLength": 99,
     "limits.queuedSamples": 9,
+    "limits.queuedSize": "1MiB",
     "limits.pulledSamples": 9,
     "limits.history": "1KiB",
     "limits.retainedSamples": 9,
