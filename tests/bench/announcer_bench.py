@@ -40,7 +40,7 @@ MOST_MEMORY = 600
 """MiB that a million peers may take."""
 HTTP_GOALS = {"opentracker": 3, "npm": 2}
 """The target ratio to each rival."""
-UDP_GOALS = {"opentracker": 0.8, "npm": 5}
+UDP_GOALS = {"opentracker": 0.85, "npm": 5}
 
 
 class Costs:
