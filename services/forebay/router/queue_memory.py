@@ -13,7 +13,7 @@ MIN_QUEUE_BYTES = 64 * 1024
 
 
 class QueueMemory:
-    """Each queue has its own limit, so many slow readers could otherwise exhaust the memory."""
+    """Limits the total size of the queues, which many slow consumers could otherwise grow beyond the memory limit."""
 
     def __init__(self, resident: Callable[[], int] = resident_bytes) -> None:
         self.is_short = False

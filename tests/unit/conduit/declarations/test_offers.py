@@ -84,7 +84,7 @@ def test_history_and_pulled_samples_arrive_with_their_uris(net):
     assert device.received == {"/kept/a": [b"1"], "/pulled/a": [b"2"]}
 
 
-def test_explicit_resources_reach_every_node_and_withdrawals_those_that_were_told(net):
+def test_a_peer_receives_resource_declarations_and_their_withdrawals(net):
     hub, device = star(net, "device")
     device.subscribe("/*")
     definition, publisher = hub.define("/x/y", qos=DeclaredQos(reliable=False)), hub.publish("/a")

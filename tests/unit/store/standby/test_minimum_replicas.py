@@ -120,7 +120,7 @@ OPERATIONS = [1, 2, 3, 4]
 
 
 @pytest.mark.parametrize("operation", OPERATIONS)
-def test_what_a_mirror_recovers_of_an_interrupted_step_survives_a_power_loss_once_confirmed(operation):
+def test_confirmed_messages_recovered_from_an_interrupted_write_survive_a_power_loss(operation):
     async def run(world):
         mirror, publishing = await interrupt_step(world, operation)
         assert await publishing
