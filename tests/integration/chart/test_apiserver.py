@@ -62,6 +62,12 @@ def test_the_operators_pod_is_admitted_where_pods_are_restricted(apiserver, name
     apiserver.admin.kubectl("delete", "serviceaccount", account["metadata"]["name"], "-n", namespace)
 
 
+def test_chart_admits_no_kubernetes_older_than_the_tested_one(apiserver):
+    version = json.loads(apiserver.admin.kubectl("get", "--raw", "/version"))
+    with pytest.raises(HelmError, match="requires kubeVersion"):
+        helm("template", CHART, WITHOUT_CRDS, f"--kube-version=1.{int(version['minor']) - 1}.0")
+
+
 def test_install_notes_list_the_next_steps(release):
     notes = release("install", CHART, WITHOUT_CRDS, "--dry-run=server").split("NOTES:")[1]
     for step in ("kubectl apply", "kubectl get forebay", "kubectl forebay status", "helm test it", "make image"):

@@ -141,7 +141,8 @@ class Resource(Object):
         """Its Ready condition; Unknown if the operator has not reconciled the latest generation."""
         found = self.conditions.get("Ready")
         if found is None:
-            return Condition("Ready", UNKNOWN, "NotSeen", "no operator has reconciled this resource yet")
+            remedy = "a new or recreated namespace needs `helm upgrade`, with its name in the chart value namespaces"
+            return Condition("Ready", UNKNOWN, "NotSeen", f"no operator has reconciled this resource yet; {remedy}")
         if self.observed < self.generation and "Paused" not in self.conditions:
             message = (
                 f"the operator has not reconciled the latest change yet; previously: {found.status} {found.reason}"

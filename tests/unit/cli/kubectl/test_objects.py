@@ -29,6 +29,7 @@ def test_readiness_comes_from_the_ready_condition_of_the_current_generation():
 
 def test_readiness_of_an_unreconciled_resource_is_unknown():
     assert (outfeed().ready.status, outfeed().ready.reason) == ("Unknown", "NotSeen")
+    assert "chart value namespaces" in outfeed().ready.message
 
 
 def test_readiness_is_unknown_while_a_new_generation_is_unobserved():
