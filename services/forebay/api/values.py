@@ -279,6 +279,11 @@ class ParsedText(Text):
 
 
 @dataclass(frozen=True)
+class IpText(ParsedText):
+    """An IP address or network. Its pattern need only outline IPv6, which its CEL rule checks in full."""
+
+
+@dataclass(frozen=True)
 class ZoneName(Text):
     """The name of a time zone, which Kubernetes also looks up."""
 

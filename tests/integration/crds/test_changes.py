@@ -1,10 +1,12 @@
 """Spec changes that would lose data are rejected; others are accepted."""
 
 import json
+from functools import partial
 from itertools import count
 
 import pytest
 
+from support.common.eventually import eventually
 from support.kube.access import KubectlError
 
 FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
@@ -109,3 +111,27 @@ def test_api_server_rejects_unsafe_spec_changes_with_the_reason(changed, kind, o
 )
 def test_api_server_accepts_safe_spec_changes(changed, kind, old, new):
     changed(kind, old, new)
+
+
+async def test_stored_malformed_address_blocks_neither_edits_nor_the_status(apiserver):
+    def edit_rules(operation, **value):
+        field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/externalIp"
+        patch = [{"op": operation, "path": f"{field}/x-kubernetes-validations", **value}]
+        kubectl("patch", "crd", "forwarders.forebay.dev", "--type=json", "-p", json.dumps(patch))
+
+    def accepts(*options, **spec):
+        body = {"apiVersion": "forebay.dev/v1alpha1", "kind": "Forwarder", "metadata": {"name": "old"}}
+        try:
+            return kubectl("apply", *options, "-f", "-", stdin=json.dumps(body | {"spec": forwarder(**spec)}))
+        except KubectlError:
+            return False
+
+    kubectl = partial(apiserver.admin.kubectl, "-n", apiserver.namespace("stored"))
+    [version] = json.loads(kubectl("get", "crd", "forwarders.forebay.dev", "-o=json"))["spec"]["versions"]
+    schema = version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["externalIp"]
+    edit_rules("remove")
+    await eventually(lambda: accepts(externalIp="1::2::3"), within=120)
+    edit_rules("add", value=schema["x-kubernetes-validations"])
+    await eventually(lambda: not accepts("--dry-run=server", externalIp="1::2::4"), within=120)
+    assert accepts(externalIp="1::2::3", url="udp://b:1")
+    kubectl("patch", "forwarder/old", "--subresource=status", "--type=merge", '-p={"status":{"observedGeneration":2}}')

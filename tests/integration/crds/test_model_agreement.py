@@ -571,6 +571,23 @@ def test_crd_rejects_a_name_that_no_service_can_have(server):
     assert "start with a letter" in server.refusal({**HEAD, "kind": "Store", "metadata": {"name": "1st"}, "spec": {}})
 
 
+def test_crd_and_model_agree_on_ipv6_addresses(server):
+    groups = [["A1"] * count + end for count in range(10) for end in ([], ["192.0.2.1"])]
+    texts = [f"{':'.join(each[:at])}::{':'.join(each[at:])}" for each in groups for at in (0, 1, len(each))]
+    texts.append("::ffff:192.0.2.1")
+    for text in (*texts, *map(":".join, groups), ":::", "1::2::3", "12345::", ":1::", "::1:", "::1.2.3", "::1.2.3.04"):
+        for manifest in (
+            with_value("Forwarder", "externalIp", text),
+            with_value("Announcer", "announces.trustedProxies", ["10.0.0.0/8", f"{text}/64"]),
+        ):
+            assert bool(server.refusal(manifest)) == bool(read_object(manifest).violations), manifest
+
+
+def test_longest_list_of_networks_is_within_the_cost_limit(server):
+    networks = [f"ffff:ffff:ffff:ffff:ffff::255.255.255.{number}/128" for number in range(256)]
+    assert server.refusal(with_value("Outfeed", "listeners.nntp.allow", networks)) == ""
+
+
 DURATION_TEXT = st.lists(st.tuples(st.integers(0, 10**6), st.sampled_from(["d", "h", "m", "s", "ms", ""])), max_size=4)
 SIZE_TEXT = st.tuples(
     st.integers(0, 10**16), st.sampled_from(["B", "KB", "KiB", "MB", "GiB", "TB", "TiB", "k", "Gi", ""])

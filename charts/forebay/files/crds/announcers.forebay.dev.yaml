@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:12eed3bd7ad6bbc2d632b1d20ea79e82f97dcd15862b682f070f6f27ba36e32b
+    forebay.dev/checksum: sha256:5e85f04ecbdf72a228049cced940ff99e799984c31cceef06d74dd9043e28d1f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1475,6 +1475,8 @@ spec:
                       maxLength: 49
                       x-kubernetes-validations:
                       - rule: self.matches("^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}(/([0-2]?[0-9]|3[0-2]))?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*(/(0?[0-9]?[0-9]|1[01][0-9]|12[0-8]))?)$")
+                          && !(self.matches(":.*:") && (!self.matches("(?i)^(([0-9a-f]{1,4}:){6}([0-9a-f]{1,4}:[0-9a-f]{1,4}|(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})|([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*|([0-9a-f]{1,4}:)*(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})?)(/|$)")
+                          || self.contains('::') && self.matches("([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")))
                         message: expected an address or a network, e.g. 10.0.0.0/8 or fd00::/8
                     maxItems: 100
                     x-kubernetes-list-type: atomic

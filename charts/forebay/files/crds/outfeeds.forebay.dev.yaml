@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:88400f93e8306a31642f4829fcee0a650dabf3f718b0c9febe2f8558a35d6e6e
+    forebay.dev/checksum: sha256:329ce2f09d8265073596e666b97b2ee79b1bb82c21a67c59366236c722b2036f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1218,6 +1218,8 @@ spec:
                           maxLength: 49
                           x-kubernetes-validations:
                           - rule: self.matches("^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}(/([0-2]?[0-9]|3[0-2]))?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*(/(0?[0-9]?[0-9]|1[01][0-9]|12[0-8]))?)$")
+                              && !(self.matches(":.*:") && (!self.matches("(?i)^(([0-9a-f]{1,4}:){6}([0-9a-f]{1,4}:[0-9a-f]{1,4}|(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})|([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*|([0-9a-f]{1,4}:)*(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})?)(/|$)")
+                              || self.contains('::') && self.matches("([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")))
                             message: expected an address or a network, e.g. 10.0.0.0/8 or fd00::/8
                         maxItems: 256
                         minItems: 1

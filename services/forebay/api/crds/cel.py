@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from datetime import timedelta
 
 from forebay.api.quantities import DURATION_PATTERN, SIZE_PATTERN, parse_duration, parse_size
+from forebay.api.v1alpha1.metadata import IPV4
 from forebay.api.values import LABEL_KEY, Cpu, Duration, Number, PrefixedStringMap, Size, StringMap, ValueType
 
 MILLISECOND = timedelta(milliseconds=1)
@@ -95,6 +96,18 @@ def duration_within(value: Duration) -> str:
     low, high = (parse_duration(bound) // MILLISECOND for bound in (value.minimum, value.maximum))
     duration = milliseconds("self")
     return f"{matches('self', DURATION_PATTERN)} && {duration} >= {low} && {duration} <= {high}"
+
+
+def is_malformed_ipv6(operand: str) -> str:
+    """Return an expression that tests whether a string only resembles IPv6. `isIP` refuses ::ffff:192.0.2.1."""
+    group = "[0-9a-f]{1,4}"
+    groups = f"{group}(:{group})*"
+    full = f"({group}:){{6}}({group}:{group}|{IPV4})"
+    short = f"({groups})?::({groups}|({group}:)*{IPV4})?"
+    # `::` stands for at least one group, and an IPv4 address for two.
+    too_long = matches(operand, "([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")
+    has_form = matches(operand, f"(?i)^({full}|{short})(/|$)")
+    return f"{matches(operand, ':.*:')} && (!{has_form} || {operand}.contains('::') && {too_long})"
 
 
 def keys_have_prefix(value: PrefixedStringMap) -> str:

@@ -30,6 +30,7 @@ from forebay.api.rules import (
 from forebay.api.values import (
     Cpu,
     Duration,
+    IpText,
     Number,
     PrefixedStringMap,
     RegularExpression,
@@ -74,6 +75,9 @@ def value_validations(value: ValueType) -> Iterator[Validation]:
     elif isinstance(value, ZoneName):
         # An unknown zone, like an invalid regular expression below, is an error that fails the rule.
         rule = f"{cel.matches('self', value.pattern)} && timestamp('2026-01-01T00:00:00Z').getHours(self) >= 0"
+        yield Validation(rule, f"expected {value.expected}")
+    elif isinstance(value, IpText):
+        rule = f"{cel.matches('self', value.pattern)} && !({cel.is_malformed_ipv6('self')})"
         yield Validation(rule, f"expected {value.expected}")
     elif isinstance(value, RegularExpression):
         yield Validation("''.find(self) == ''", f"expected {value.bounds}")

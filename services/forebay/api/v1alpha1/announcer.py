@@ -25,8 +25,8 @@ from forebay.api.values import (
     Duration,
     Flag,
     Integer,
+    IpText,
     Number,
-    ParsedText,
     Size,
     Text,
     ValueType,
@@ -40,7 +40,7 @@ MAX_INFO_HASHES = 10_000
 InfoHash = Annotated[str, Text(r"^[0-9A-Fa-f]{40}$", "an info hash as 40 hexadecimal digits", max_length=40)]
 Network = Annotated[
     str,
-    ParsedText(
+    IpText(
         f"^({IPV4}(/([0-2]?[0-9]|3[0-2]))?|{IPV6}(/(0?[0-9]?[0-9]|1[01][0-9]|12[0-8]))?)$",
         "an address or a network, e.g. 10.0.0.0/8 or fd00::/8",
         max_length=49,

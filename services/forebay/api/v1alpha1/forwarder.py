@@ -7,7 +7,7 @@ from typing import Annotated, ClassVar, Literal
 from forebay.api.model import Model
 from forebay.api.rules import Immutable, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, IPV4, IPV6, WORD, Reference, Resource
-from forebay.api.values import Duration, Flag, Integer, ParsedText, Text
+from forebay.api.values import Duration, Flag, Integer, IpText, Text
 
 _HOST = rf"(\[[0-9A-Fa-f:.]+\]|[^{BLANKS}:@/?#\[\]]+)"
 TrackerUrl = Annotated[
@@ -22,7 +22,7 @@ TrackerUrl = Annotated[
 """An announce URL. Errors never quote it, because it may contain a passkey."""
 IpAddress = Annotated[
     str,
-    ParsedText(
+    IpText(
         f"^({IPV4}|{IPV6})$",
         "an IP address, e.g. 203.0.113.7 or 2001:db8::7",
         max_length=45,
