@@ -20,6 +20,12 @@ def home_namespace(manifest: Body) -> str:
     return name.removesuffix(TEAM_SUFFIX).rpartition(".")[2] if name.endswith(TEAM_SUFFIX) else ""
 
 
+def home_name(manifest: Body) -> str:
+    """Return `NAMESPACE/NAME` of the resource that a relocated manifest comes from."""
+    name, _, namespace = name_of(manifest).removesuffix(TEAM_SUFFIX).rpartition(".")
+    return f"{namespace}/{name}"
+
+
 def relocated(child: Body) -> Body:
     """Return a resource of another namespace as a manifest of its Store's namespace."""
     reference = child["spec"]["storeRef"]

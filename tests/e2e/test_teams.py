@@ -45,19 +45,23 @@ async def test_worker_processes_the_jobs_of_a_team_while_it_has_a_grant(
 ):
     def set_grants(grants: list[object], reason: str) -> None:
         owner.edit("store", "tasks", grants=grants)
-        owner.until_ready()
         resources = ("storeuser", "web"), ("storequeue", "shop.orders")
         until(lambda: all(condition(team.get(*each), "Ready").get("reason") == reason for each in resources))
 
     set_grants([GRANT], "Applied")
+    owner.until_ready()
     files = {key: b64decode(value) for key, value in team.get("secret", "web-storeuser")["data"].items()}
     with owner.cluster.forwarded("service/tasks-store", SCRATCH, "grpc") as port:
         async with Store.connect(f"localhost:{port}", mount(team.directory / "web", files)) as store:
             await store.publish("jobs", b"invoice")
             await store.publish("shop.orders", b"kept")
             until(lambda: "done: invoice" in owner.cluster("logs", "deployment/worker", "-n", SCRATCH))
+            owner.cluster("annotate", "store/tasks", "forebay.dev/paused=true", "-n", SCRATCH)
             set_grants([], "NotGranted")
             with pytest.raises(PermissionDeniedError):
                 await store.get("shop.orders")
+            owner.cluster("delete", "secret/tasks-store-config", "-n", SCRATCH)
+            owner.cluster("annotate", "store/tasks", "forebay.dev/paused-", "-n", SCRATCH)
+            until(lambda: "GrantRevoked" in condition(owner.get("store", "tasks"), "Degraded")["message"])
             set_grants([GRANT], "Applied")
             assert [each.message.body for each in await store.get("shop.orders")] == [b"kept"]

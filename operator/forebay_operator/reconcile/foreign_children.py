@@ -18,8 +18,8 @@ from forebay_operator.team_names import home_namespace
 class ForeignChildren:
     """The resources of other namespaces that refer to a Store, with or without a grant."""
 
-    stored: Sequence[Body] = ()
-    """Those in the stored configuration."""
+    stored: Sequence[Body] | None = ()
+    """Those in the stored configuration; None if that is missing or unreadable."""
     current: list[Body] = field(default_factory=list)
     listed: set[str] = field(default_factory=set)
     """The namespaces in which an absent resource is known to be deleted."""
@@ -30,9 +30,10 @@ async def list_foreign_children(
 ) -> ForeignChildren:
     """List the namespaces that have a grant, had one, or want one. An inaccessible one blocks no other."""
     # In a thread: decoding thousands of manifests would block the event loop.
-    found = ForeignChildren([each for each in (await asyncio.to_thread(stored)).values() if home_namespace(each)])
+    manifests = await asyncio.to_thread(stored)
+    found = ForeignChildren([each for each in manifests.values() if home_namespace(each)] if manifests else None)
     granted = (grant["namespace"] for grant in (store["spec"].get("grants", ()) if store else ()))
-    namespaces = {*granted, *map(home_namespace, found.stored), *context.dependents.referring_namespaces(key)}
+    namespaces = {*granted, *map(home_namespace, found.stored or ()), *context.dependents.referring_namespaces(key)}
 
     async def read(namespace: str) -> None:
         with suppress(ForbiddenError):

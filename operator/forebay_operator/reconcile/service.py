@@ -8,6 +8,7 @@ from typing import Generic
 
 from forebay.api import Violation
 from forebay.api.v1alpha1 import Store
+from forebay.api.v1alpha1.store_grant import Grant
 from forebay.runtime.network.listeners import loopback_listeners
 from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of
 from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is_paused, paused_status, with_warnings
@@ -31,7 +32,7 @@ from forebay_operator.reconcile.workloads import ensure_all, read_workload, temp
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.team_names import is_foreign
 from forebay_operator.teams.admission import Admission, not_granted
-from forebay_operator.teams.revocation import without_revoked
+from forebay_operator.teams.revocation import valid_grants, without_revoked
 from forebay_operator.workers import Outcome
 
 
@@ -90,6 +91,8 @@ class ServiceReconciler(Generic[S]):
         if is_terminating(body) or is_paused(body):
             self.states.pop(key, None)
             await write_paused_status(self._context, body)
+            if self._kind.kind is STORE and stored.revision and not is_terminating(body):
+                await self._revoke_paused(ObservedService(body, children, foreign=foreign), stored)
             return Outcome.OK
         return await self._present(key, replace(self._continued(key, body, children), foreign=foreign), stored, depth)
 
@@ -111,16 +114,26 @@ class ServiceReconciler(Generic[S]):
         await self._write_status(observed)
         return to_outcome(failure)
 
+    async def _revoke_paused(self, observed: ObservedService, stored: StoredConfig) -> None:
+        await self._revoke(observed, stored)
+        refused = [each for each in observed.children if identity_of(each) in observed.child_issues]
+        await self._write_child_statuses(observed.service, refused, observed.views, observed.child_issues, None)
+
     async def _revoke(self, observed: ObservedService, stored: StoredConfig) -> None:
-        """Publish only the revocations of a blocked Store, which must not wait for an unrelated repair."""
-        store = parse_resource(observed.service, Store)
-        composition = await asyncio.to_thread(without_revoked, stored.document, await self._admit(store, observed))
+        """Publish only the revocations of a blocked or paused Store, which must not wait for an unrelated repair."""
+        running = (await asyncio.to_thread(stored.manifests)).get(identity_of(observed.service))
+        if running is None:
+            return
+        # The new spec may be invalid, or name a port on which the pods do not listen yet.
+        store: S = parse_resource(observed.service | {"spec": running["spec"]}, self._kind.model)
+        admission = await self._admit(await asyncio.to_thread(valid_grants, observed.service), observed)
+        composition = await asyncio.to_thread(without_revoked, stored.document, admission)
         if composition is None:
             return
         is_changed = not await asyncio.to_thread(stored.holds, composition)
         with suppress(*REPORTED_ERRORS):  # the known pods can still be configured
             if (is_changed or not observed.clients) and await self._certificates.trust_stored(store):
-                await self._poll_current_pods(parse_resource(observed.service, self._kind.model), observed)
+                await self._poll_current_pods(store, observed)
         revisions = {view.revision for view in observed.views if view.reachable}
         if max(revisions, default=0) > stored.revision:
             return  # an outdated document could lack queues
@@ -136,7 +149,7 @@ class ServiceReconciler(Generic[S]):
         check_allowed(observed.service, context.settings)
         service: S = parse_resource(observed.service, self._kind.model)
         context.dependents.depend(key, [*dependencies(observed.service, observed.children), *endpoint_keys(service)])
-        admission = await self._admit(service, observed) if isinstance(service, Store) else None
+        admission = await self._admit(service.spec.grants, observed) if isinstance(service, Store) else None
         trusted = await self._certificates.certify(service, depth)
         await self._refresh_pods(service, observed)
         body = observed.service
@@ -174,12 +187,9 @@ class ServiceReconciler(Generic[S]):
         if depth >= Depth.VERIFY:
             await self._delete_leftovers(service)
 
-    async def _admit(self, store: Store, observed: ObservedService) -> Admission:
-        grants, foreign = (
-            [each for each in store.spec.grants if self._context.settings.manages(each.namespace)],
-            observed.foreign,
-        )
-        admission = await asyncio.to_thread(Admission, grants, observed.children, foreign.stored, foreign.listed)
+    async def _admit(self, grants: Sequence[Grant], observed: ObservedService) -> Admission:
+        managed, foreign = [each for each in grants if self._context.settings.manages(each.namespace)], observed.foreign
+        admission = await asyncio.to_thread(Admission, managed, observed.children, foreign.stored, foreign.listed)
         observed.child_issues |= admission.issues
         return admission
 

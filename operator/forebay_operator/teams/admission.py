@@ -11,8 +11,8 @@ from forebay_operator.body import Body, Identity, identity_of, is_terminating, n
 from forebay_operator.conditions import ResourceIssue, is_paused
 from forebay_operator.conditions.common import PAUSED_ANNOTATION, join_names
 from forebay_operator.errors import NotGrantedError, ReconcileError
-from forebay_operator.team_names import configured_name, home_namespace, is_foreign, relocated
-from forebay_operator.teams.confinement import confined, is_suspended, retained
+from forebay_operator.team_names import configured_name, home_name, home_namespace, is_foreign, relocated
+from forebay_operator.teams.confinement import confined, formerly_served, is_suspended, retained
 
 USER = "StoreUser"
 SPEC_BYTES = 2048
@@ -36,9 +36,12 @@ class Admission:
     """
 
     def __init__(
-        self, grants: Sequence[Grant], children: Sequence[Body], stored: Sequence[Body], listed: Collection[str]
+        self, grants: Sequence[Grant], children: Sequence[Body], stored: Sequence[Body] | None, listed: Collection[str]
     ) -> None:
-        """`stored` are the manifests that were admitted before; `children` is complete for the `listed` namespaces."""
+        """`stored` are the manifests that were admitted before, or None if there is no record of that.
+
+        `children` is complete for the `listed` namespaces.
+        """
         self.children = [each for each in children if not is_foreign(each)]
         """The resources to configure. Users are still in their own namespaces, where their Secrets are."""
         self.issues: dict[Identity, ResourceIssue] = {}
@@ -47,7 +50,9 @@ class Admission:
         self._taken = {key for each in self.children for key in _keys(each)}
         foreign = [each for each in children if is_foreign(each)]
         uids = set(map(_uid, foreign))
-        previous = {_uid(each): each for each in stored if _uid(each) in uids or home_namespace(each) not in listed}
+        previous = {
+            _uid(each): each for each in stored or () if _uid(each) in uids or home_namespace(each) not in listed
+        }
         self._counts = Counter(map(home_namespace, previous.values()))
         self._sizes = Counter[str]()
         for manifest in previous.values():
@@ -58,6 +63,11 @@ class Admission:
             self._decide(child, previous.pop(_uid(child), None))
         for manifest in previous.values():
             self._retain(manifest)
+        if stored is None:
+            # These come last, so that they take no name from an admitted queue.
+            for child in foreign:
+                if identity_of(child) in self.issues and (former := formerly_served(child)):
+                    self._retain(relocated(former))
         self._unreadable = sorted(self._grants.keys() & map(home_namespace, previous.values()))
 
     @property
@@ -74,16 +84,17 @@ class Admission:
     def restricted(self, manifests: Sequence[Body], *, may_grow: bool = True) -> list[Body]:
         """Return a stored configuration without the access that has been revoked since. It keeps every queue.
 
-        A team's user gets its present permissions. Without `may_grow`, it is left out if they have changed.
+        An unpaused user gets its present restrictions. Without `may_grow`, it is left out if they have changed.
         """
         users = {_uid(each): each for each in self.children if each["kind"] == USER and not is_terminating(each)}
+        hosts = {DEFAULT_HOST, *(host["name"] for each in manifests for host in each["spec"].get("virtualHosts", ()))}
         kept = []
         for each in manifests:
             home = home_namespace(each)
             if each["kind"] != USER:
                 kept.append(retained(each, self._grants.get(home)) if home else each)
             elif user := users.get(_uid(each)):
-                spec = each["spec"] | ({"permissions": user["spec"].get("permissions", [])} if home else {})
+                spec = each["spec"] if is_paused(user) else _with_restrictions(each["spec"], user["spec"], hosts)
                 if may_grow or spec == each["spec"]:
                     kept.append(each | {"spec": spec})
         return kept
@@ -131,12 +142,25 @@ class Admission:
         self._add(kept := retained(manifest, self._grants.get(home_namespace(manifest))))
         if not is_suspended(kept):
             return "; the previous configuration remains in effect"
-        self._suspended.append(f"{manifest['kind']} {name_of(manifest)}")
+        self._suspended.append(f"{manifest['kind']} {home_name(manifest)}")
         return "; it is suspended, and no message is deleted"
 
     def _add(self, body: Body) -> None:
         self.children.append(body)
         self._taken.update(_keys(body))
+
+
+def _with_restrictions(stored: Body, current: Body, hosts: Collection[str]) -> Body:
+    """Return a user's stored spec with the current values of the fields that limit access and need no Secret."""
+    spec = dict(stored)
+    if (permissions := current.get("permissions", [])) != stored.get("permissions", []):
+        # The Store would refuse the whole user for a virtual host that it does not have yet.
+        spec["permissions"] = [each for each in permissions if each.get("virtualHost", DEFAULT_HOST) in hosts]
+    if current.get("loopbackOnly"):
+        spec["loopbackOnly"] = True
+    if "devices" in stored and (revoked := current.get("devices", {}).get("revoked")):
+        spec["devices"] = stored["devices"] | {"revoked": revoked}
+    return spec
 
 
 def _keys(body: Body) -> tuple[tuple[str, ...], ...]:

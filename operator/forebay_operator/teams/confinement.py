@@ -4,10 +4,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from forebay.api.manifests import read_object
-from forebay.api.v1alpha1 import StoreExchange, StoreQueue, StoreUser
+from forebay.api.rules import Immutable
+from forebay.api.v1alpha1 import StoreExchange, StoreQueue, StoreQueueSpec, StoreUser
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.api.v1alpha1.storeuser import Permission, TopicPermission
-from forebay_operator.body import Body
+from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.errors import NotGrantedError, ReconcileError
 from forebay_operator.teams.patterns import ALL, covers, describe, narrowed
@@ -51,6 +52,18 @@ def suspended(manifest: Body) -> Body:
     """Return a confined queue or exchange that keeps its messages, and neither fetches nor forwards any."""
     spec = {name: value for name, value in manifest["spec"].items() if name not in ACTIVE_FIELDS}
     return manifest | {"spec": spec | ({"deadLetter": {"exchange": NOWHERE}} if "deadLetter" in spec else {})}
+
+
+def formerly_served(child: Body) -> Body | None:
+    """Return the suspended form of a queue whose status, which only the operator writes, shows that the Store had it.
+
+    The rest of its spec may never have been admitted, so only the immutable fields are kept.
+    """
+    if child["kind"] != "StoreQueue" or "ready" not in child.get("status", {}):
+        return None
+    fields = {"deadLetter", *(rule.field for rule in StoreQueueSpec.transitions if isinstance(rule, Immutable))}
+    spec = {name: value for name, value in child["spec"].items() if name in fields}
+    return suspended(child | {"spec": {"queueName": name_of(child)} | spec})
 
 
 def is_suspended(manifest: Body) -> bool:

@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.api import read_objects
+from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.conditions.common import find_condition
 from forebay_operator.configuration import composition
 from forebay_operator.errors import ForbiddenError
@@ -89,6 +90,7 @@ async def test_revocation_suspends_the_queue_until_the_grant_returns(env, grants
     kept = {"storeRef": {"name": "shop"}, "queueName": "red.jobs", "deadLetter": {"exchange": "amq.suspended"}}
     assert (env.specs("StoreQueue"), len(env.specs("StoreUser"))) == ({JOBS: kept}, len(grants))
     assert env.condition(STORE, "shop", "Degraded") == ("True", "GrantRevoked")
+    assert "StoreQueue red/red.jobs;" in str(env.kube.get(STORE, "shop")["status"])
     await env.applied(store(grants=[GRANT]))
     assert (env.specs("StoreQueue"), env.specs("StoreUser")) == before
 
@@ -181,3 +183,62 @@ async def test_full_configuration_drops_a_user_whose_grant_is_narrowed(env, monk
     monkeypatch.setattr(composition, "MAX_DOCUMENT_BYTES", 1)
     await env.applied(store(grants=[GRANT | {"read": []}]))
     assert list(env.specs("StoreUser")) == ["app.red.forebay-team"]
+
+
+def paused(body):
+    return body | {"metadata": body["metadata"] | {"annotations": {"forebay.dev/paused": "true"}}}
+
+
+@pytest.mark.parametrize(
+    "held",
+    [paused(store(mirrors=2, grants=[])), store(mirrors=-1, grants=[]), store(grants=[GRANT | {"names": ["no name"]}])],
+    ids=["paused", "invalid", "invalid grant"],
+)
+async def test_paused_or_invalid_store_applies_a_revocation_and_nothing_else(env, held):
+    before = env.specs("Store")
+    env.pods.trusted.clear()
+    env.restart()
+    await env.applied(held, storequeue("new"))
+    assert (env.specs("StoreUser"), env.reason("StoreUser", "app")) == ({}, "NotGranted")
+    assert (env.specs("Store"), list(env.specs("StoreQueue"))) == (before, [JOBS])
+    assert "exchangeBindings" not in env.specs("StoreQueue")[JOBS]
+
+
+async def test_paused_store_without_a_revocation_gets_no_writes(env):
+    await env.applied(child("StoreUser", "own", "news", permissions=[{"read": ".*"}]))
+    await env.applied(paused(store(grants=[GRANT])), paused(child("StoreUser", "own", "news", permissions=[])))
+    env.kube.writes.clear()
+    await env.verify()
+    assert not env.kube.writes
+    assert (len(env.specs("StoreUser")), env.specs("StoreUser")["own"]["permissions"]) == (2, [{"read": ".*"}])
+
+
+async def test_blocked_store_restricts_its_own_users(env):
+    fleet = {"caFrom": PASSWORD}
+    await env.applied(
+        secret("login", password=1), child("StoreUser", "own", "news", devices=fleet, permissions=[{"read": ".*"}])
+    )
+    narrow = {"devices": fleet | {"revoked": ["stolen"]}, "permissions": [{"read": "^a$"}], "loopbackOnly": True}
+    pending = {"permissions": [*narrow["permissions"], {"virtualHost": "new"}]}
+    await env.applied(
+        store(tls=MISSING_TLS, virtualHosts=[{"name": "new"}]), child("StoreUser", "own", "news", **narrow | pending)
+    )
+    assert narrow.items() <= env.specs("StoreUser")["own"].items()
+
+
+@pytest.mark.parametrize("lost", [(SECRET, "shop-store-config"), (STORE, "shop")], ids=["secret", "store"])
+async def test_suspended_queue_outlives_the_configuration_and_no_other_enters(env, lost):
+    uid = env.kube.objects["StoreQueue", "red", "red.jobs"]["metadata"]["uid"]
+    env.service("shop", "store").queues = (QueueStatus(name="red.jobs", uid=uid),)
+    env.clock.advance(60)
+    await env.verify()
+    await env.applied(
+        store(grants=[]), child("StoreQueue", "red.late"), child("StoreQueue", "red.jobs", bindings=["#"])
+    )
+    before = env.specs("StoreQueue")
+    env.delete(*lost)
+    env.restart()
+    await env.applied(store())
+    await env.verify()
+    assert (env.specs("StoreQueue"), list(before)) == (before, [JOBS])
+    assert env.condition(STORE, "shop", "Degraded") == ("True", "GrantRevoked")
