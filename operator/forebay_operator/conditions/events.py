@@ -27,6 +27,7 @@ _IN_PROGRESS = frozenset(
         "PodMissing",
         "Recovering",
         "Restoring",
+        "Rolling",
         "ServiceNotReady",
         "SpillNotReady",
         "Starting",

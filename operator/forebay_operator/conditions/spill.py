@@ -76,7 +76,10 @@ def _malformed(spill: Body) -> ResourceIssue | None:
 
 
 def _not_running(spill: Body, workload: Workload) -> ResourceIssue | None:
-    return workload.not_ready if "managed" in spill["spec"] else None
+    if "managed" not in spill["spec"]:
+        return None
+    rolling = ResourceIssue("Rolling", "the Valkey pod is being replaced") if workload.is_rolling else None
+    return workload.not_ready or rolling
 
 
 def _unusable(spill: Body, views: Sequence["PodView"]) -> ResourceIssue | None:

@@ -188,3 +188,18 @@ async def test_known_announcer_is_not_purged_when_listing_is_forbidden(managed):
         await managed.settle()
     assert len(services(managed)) == 2
     assert jobs(managed) == []
+
+
+async def test_changed_spill_is_reconciling_until_its_pod_is_replaced(managed):
+    async def report(current, update):
+        body = managed.kube.get(STATEFUL_SET, "main-valkey")
+        revisions = {"currentRevision": current, "updateRevision": update}
+        managed.apply(body | {"status": {"observedGeneration": body["metadata"]["generation"], **revisions}})
+        await managed.verify()
+        return managed.condition(SPILL, "main", "Reconciling")
+
+    await report("a", "a")
+    managed.apply(spill(managed={"storage": "2GiB", "pod": {"nodeSelector": {"zone": "b"}}}))
+    await managed.settle()
+    assert managed.condition(SPILL, "main", "Reconciling") == await report("a", "b") == ("True", "Rolling")
+    assert await report("b", "b") == ("", "")
