@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay.api.v1alpha1.status import ArchiveProgress
@@ -16,6 +16,8 @@ from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN, ConditionSt
 MAX_EARLIER_RUNS = 10
 
 MINUTES = int(PICKUP_TIMEOUT.total_seconds()) // 60
+EXECUTOR_TIMEOUT = timedelta(minutes=2)
+"""Covers the start and the end of a driver, when it has no executors."""
 
 
 @dataclass(frozen=True)
@@ -33,6 +35,8 @@ class CompactionProgress:
     """None unless it is a continuous archive."""
     report: DriverReport | None = None
     """What the running driver of a continuous archive last reported."""
+    no_executors_since: datetime | None = None
+    """The time since which the running driver has lacked executor pods."""
 
 
 def compaction_status(
@@ -54,6 +58,8 @@ def compaction_status(
         restart = restart_time(runs, compaction["metadata"]["generation"])
     if progress.report:
         states |= _running_archive(progress.report, now)
+    if runs and progress.no_executors_since and now >= progress.no_executors_since + EXECUTOR_TIMEOUT:
+        states["Degraded"] = _executors_missing(runs[0], compaction["metadata"]["namespace"])
     status = build_status(compaction, states, now)
     if restart:
         status["nextRun"] = format_time(restart)
@@ -137,6 +143,13 @@ def _running_archive(report: DriverReport, now: datetime) -> dict[str, Condition
         more = f"; and {len(errors) - 1} more in status.archive" if errors[1:] else ""
         degraded = ConditionState(TRUE, "ArchiveFailing", f"{errors[0]}{more}")
     return {"Progressing": ConditionState(TRUE, "Archiving", f"{report.run} is archiving"), "Degraded": degraded}
+
+
+def _executors_missing(run: Run, namespace: str) -> ConditionState:
+    """Point to the log: the driver creates its executors itself, and records no Event for a refusal."""
+    problem = f"{run.name} has no executor pods, probably because a quota or an admission policy refuses them"
+    command = f"kubectl -n {namespace} logs -l forebay.dev/run={run.name} --tail=200"
+    return ConditionState(TRUE, "ExecutorsMissing", f"{problem}; for the reason, see `{command}`")
 
 
 def _has_result(run: Run) -> bool:

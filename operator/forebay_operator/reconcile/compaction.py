@@ -73,6 +73,7 @@ class ObservedCompaction:
     pod_issue: ResourceIssue | None = None
     issue: ResourceIssue | None = None
     driver: Driver | None = None
+    no_executors_since: datetime | None = None
     archive: ArchiveState | None = None
     """None unless it is a continuous archive."""
 
@@ -81,7 +82,9 @@ class ObservedCompaction:
         """The run information for the status."""
         archive = self.archive.progress if self.archive else None
         report = self.archive.report if self.archive and self.driver else None
-        return CompactionProgress(self.runs, self.schedule, self.until, self.pod_issue, archive, report)
+        return CompactionProgress(
+            self.runs, self.schedule, self.until, self.pod_issue, archive, report, self.no_executors_since
+        )
 
 
 class CompactionReconciler:
@@ -114,7 +117,7 @@ class CompactionReconciler:
         self._context.known.add(key)
         observed = ObservedCompaction(body, runs=recorded_runs(body))
         if (previous := self.states.get(key)) and previous.compaction["metadata"]["uid"] == body["metadata"]["uid"]:
-            observed.archive = previous.archive
+            observed.archive, observed.no_executors_since = previous.archive, previous.no_executors_since
         return await self._present(key, observed, depth)
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
@@ -153,6 +156,8 @@ class CompactionReconciler:
         decision = decide(self._plan_input(observed), context.now())
         await self._execute(observed, compaction, decision, objects, depth)
         observed.driver = objects.running_driver(observed.runs)
+        is_alone = observed.driver and objects.lacks_executors(observed.driver.run)
+        observed.no_executors_since = (observed.no_executors_since or context.now()) if is_alone else None
         await self._write_status(observed)
         await self._prune(observed, objects)
 

@@ -16,6 +16,7 @@ from forebay_operator.resources.spark_pods import COMPONENT, DRIVER
 from forebay_operator.resources.spark_run import RUN
 
 FINAL_PHASES = ("Succeeded", "Failed")
+DYNAMIC_ALLOCATION = "spark.dynamicAllocation.enabled"
 
 
 @dataclass(frozen=True)
@@ -66,6 +67,13 @@ class RunObjects:
             if is_running and (ip := pod["status"].get("podIP")):
                 return Driver(run_name(pod), ip)
         return None
+
+    def lacks_executors(self, run: str) -> bool:
+        """Return whether a run needs executor pods at all times, and has none."""
+        specs = (each["spec"] for each in self.objects if each["kind"] != JOB.kind and name_of(each) == run)
+        is_static = any(spec.get("sparkConf", {}).get(DYNAMIC_ALLOCATION, "").lower() != "true" for spec in specs)
+        pods = (pod for pod in self.pods if run_name(pod) == run and pod_phase(pod) not in FINAL_PHASES)
+        return is_static and all(map(is_driver, pods))
 
     def to_delete(self, known: Sequence[Run], prunable: Sequence[Run]) -> list[Body]:
         """Return the objects of prunable runs and of runs that the operator ended."""

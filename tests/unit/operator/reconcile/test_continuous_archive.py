@@ -50,6 +50,7 @@ class ArchiveHarness(CompactionHarness):
 
     async def start_driver(self):
         await self.set_driver_status(self.run, podIP="192.0.2.9")
+        await self.set_driver_status(self.run, component="executor")
         await self.set_spark_state(self.run, "RUNNING")
 
     async def report(self, **queue):
@@ -278,3 +279,12 @@ async def test_an_archive_without_the_new_fields_gets_the_arguments_that_a_relea
     ]
     assert len(env.kube.get(NETWORK_POLICY, "nightly-compaction")["spec"]["ingress"]) == 1
     assert "archive" not in env.status
+
+
+async def test_report_of_a_driver_does_not_hide_that_it_lacks_executors(env):
+    await env.archive()
+    await env.start_driver()
+    await env.report()
+    env.delete(POD, f"{env.run}-executor-0")
+    await env.wait(130)
+    assert env.conditions()["Degraded"] == ("True", "ExecutorsMissing")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay_operator.kube.kinds import COMPACTION, JOB, STATEFUL_SET, STORE
+from forebay_operator.kube.kinds import COMPACTION, JOB, POD, STATEFUL_SET, STORE
 from support.kube.operator_harness import NAMESPACE, store
 from unit.operator.reconcile.test_compaction import CompactionHarness
 
@@ -46,3 +46,24 @@ async def test_refused_spark_pod_degrades_its_compaction():
     harness.apply(event(job, "FailedCreate", QUOTA))
     await harness.verify()
     assert harness.condition(COMPACTION, "nightly", "Degraded") == ("True", "PodRefused")
+
+
+@pytest.mark.parametrize(("dynamic", "reason"), [("false", "ExecutorsMissing"), ("true", "AsExpected")])
+async def test_driver_that_needs_executors_and_gets_none_degrades_its_compaction(dynamic, reason):
+    async def degraded_after(seconds):
+        harness.clock.advance(seconds)
+        await harness.verify()
+        return harness.condition(COMPACTION, "nightly", "Degraded")[1]
+
+    harness = CompactionHarness()
+    await harness.begin()
+    harness.compact(sparkConf={"spark.dynamicAllocation.enabled": dynamic})
+    await harness.settle()
+    [run] = harness.runs()
+    await harness.set_spark_state(run, "RUNNING")
+    await harness.set_driver_status(run, podIP="192.0.2.9")
+    assert [await degraded_after(100), await degraded_after(30)] == ["AsExpected", reason]
+    await harness.set_driver_status(run, component="executor")
+    assert await degraded_after(600) == "AsExpected"
+    harness.delete(POD, f"{run}-executor-0")  # as at the end of every run
+    assert await degraded_after(1) == "AsExpected"
