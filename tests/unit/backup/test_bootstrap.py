@@ -2,12 +2,15 @@
 
 import pytest
 
+from forebay.api.v1alpha1 import IndexStorage
 from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository
 from forebay.backup.restore import STAGING
 from forebay.cli.backup import bootstrap
 from forebay.pb.store.v1.mirror_pb2 import ReplicaState, ReplicaStatus
+from forebay.runtime.clock import SystemClock
 from forebay.store.replication.mirror import state_file
+from forebay.store.replication.mirror.volume import Volume
 
 EMPTY = ReplicaStatus()
 ACCESS = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "hunter2", "AWS_ENDPOINT_URL": "http://127.0.0.1:1"}
@@ -62,3 +65,27 @@ async def test_lock_and_state_file_count_as_data_only_with_a_history(tmp_path, h
     assert bootstrap.has_data(directory) == bool(history)
     await bootstrap.clear_blank(directory)
     assert len(list(directory.glob("*"))) == (2 if history else 0)
+
+
+async def start_without_a_primary(directory, index=IndexStorage.MEMORY):
+    volume = Volume(directory, ("Store", "shop", "main"), SystemClock(), None)
+    volume.index_location = index
+    await volume.open()
+    await volume.close()
+
+
+@pytest.mark.parametrize("index", IndexStorage)
+async def test_storage_of_a_replica_that_never_had_a_primary_is_cleared(tmp_path, index):
+    await start_without_a_primary(directory := tmp_path / "shop.main", index)
+    assert not bootstrap.has_data(directory)
+    await bootstrap.clear_blank(directory)
+    assert not list(directory.iterdir())
+
+
+@pytest.mark.parametrize("name", ["catalog.json", "data/queues/a", "data/persistent/1", "retained", "notes"])
+async def test_any_other_file_of_such_a_replica_is_data(tmp_path, name):
+    await start_without_a_primary(directory := tmp_path / "shop.main")
+    (directory / name).touch()
+    await bootstrap.clear_blank(directory)
+    assert bootstrap.has_data(directory)
+    assert (directory / name).exists()

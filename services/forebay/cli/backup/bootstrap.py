@@ -1,8 +1,9 @@
 """Carries out `spec.restoreFrom` in an init container, which runs before every start of a pod."""
 
 import asyncio
+import shutil
 import socket
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -23,13 +24,21 @@ from forebay.cli.hosting.replicas import StorePods
 from forebay.cli.hosting.service_kind import KINDS
 from forebay.cli.options import Output
 from forebay.cli.terminal import echo
+from forebay.msgstore import reserve
+from forebay.msgstore.bodies.recovery import kept_name, snapshot_name
+from forebay.msgstore.bodies.store import PERSISTENT, TRANSIENT
 from forebay.pb.store.v1.mirror_pb2 import GetReplicaRequest, ReplicaState, ReplicaStatus
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.runtime.data_directory import LOCK, DataDirectoryLock
+from forebay.store.backing.queue_directory import DATA, QUEUES
+from forebay.store.queueing.storage import INDEXES
 from forebay.store.replication.mirror import state_file
 
 POLL_SECONDS, ANSWER_SECONDS = 1.0, 5.0
 POLLS_PER_LINE = 30
+EMPTY_STORAGE = (PERSISTENT, TRANSIENT, QUEUES, snapshot_name(PERSISTENT), kept_name(PERSISTENT))
+EMPTY_REPLICA = frozenset({LOCK, state_file.NAME, reserve.NAME, DATA, *(f"{DATA}/{name}" for name in EMPTY_STORAGE)})
+"""The paths that a replica creates when it starts, apart from its indexes."""
 
 
 async def reason_to_skip(kind: str, name: str, directory: Path, config: Path, tls: Path | None) -> str:
@@ -62,10 +71,20 @@ def has_data(directory: Path) -> bool:
 
 
 def _is_blank(directory: Path) -> bool:
-    """Return whether a directory has at most a lock, and the intact state of a replica that never had a primary."""
-    if directory.exists() and any(each.name not in (LOCK, state_file.NAME) for each in directory.iterdir()):
-        return False
-    return state_file.read(directory) in (None, ReplicaState(), ReplicaState(suspect=True))
+    """Return whether a directory has at most a lock, and the empty storage of a replica that never had a primary."""
+    state = state_file.read(directory)
+    if state is None:
+        return not directory.exists() or _has_only(directory, {LOCK})
+    return state in (ReplicaState(), ReplicaState(suspect=True)) and _has_only(directory, EMPTY_REPLICA)
+
+
+def _has_only(directory: Path, allowed: Collection[str], prefix: str = "") -> bool:
+    """Return whether a tree has no other paths. Unlike `rglob`, it takes no unreadable directory for an empty one."""
+    return all(
+        name in allowed and (not path.is_dir() or _has_only(path, allowed, f"{name}/"))
+        for path in directory.iterdir()
+        if (name := prefix + path.name) != f"{DATA}/{INDEXES}"
+    )
 
 
 async def clear_blank(directory: Path) -> None:
@@ -74,7 +93,9 @@ async def clear_blank(directory: Path) -> None:
     await lock.take()
     try:
         if _is_blank(directory):
-            for name in (state_file.NAME, LOCK):
+            if (directory / DATA).exists():
+                shutil.rmtree(directory / DATA)
+            for name in (reserve.NAME, state_file.NAME, LOCK):  # in this order, it stays blank if interrupted
                 (directory / name).unlink(missing_ok=True)
     finally:
         await lock.release()
