@@ -79,5 +79,7 @@ async def test_deleted_namespace_returns_from_its_bucket_with_one_apply(
 
         await eventually(has_backlog, within=120, every=0.5)
     for name in ("main", "hub"):
-        assert team.get("scheduledbackup", name)["status"]["lastRun"]["figures"]["deleted"] == 0
+        status = team.get("scheduledbackup", name)["status"]
+        assert status["lastRun"]["figures"]["deleted"] == 0
+        assert status["lastBackup"]["location"] == f"s3://{BUCKET}/{name}"
     assert "Restored" in condition(team.get("store", "main"), "Degraded")["message"]

@@ -44,9 +44,11 @@ def last_backup(backup: Body, runs: Sequence[Run]) -> LastBackup | None:
     """Return the latest verified backup. The status remembers it through any number of failures."""
     for run in newest_first(runs):
         if run.state is State.SUCCEEDED:
-            time = format_time(run.created)
+            time, report = format_time(run.created), run.figures
             with suppress(ValidationError):  # a pod's report must not break the status
-                return LastBackup(time=time, name=run.figures.get("backup"), bytes=run.figures.get("bytes"))
+                return LastBackup(
+                    time=time, name=report.get("backup"), location=report.get("location"), bytes=report.get("bytes")
+                )
             return LastBackup(time=time)
     recorded = backup.get("status", {}).get("lastBackup")
     return LastBackup.model_validate(recorded) if recorded else None

@@ -6,10 +6,12 @@ from datetime import datetime
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackupSpec
 from forebay_operator.body import Body
 from forebay_operator.compactions import Run, Schedule, State, newest_first
-from forebay_operator.compactions.backups import BackupHealth, due_run, last_backup, overdue_at
+from forebay_operator.compactions.backups import REQUEST, BackupHealth, due_run, last_backup, overdue_at
 from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.common import FALSE, TRUE, ConditionState, ResourceIssue, build_status
 from forebay_operator.conditions.compaction import MAX_EARLIER_RUNS
+
+RERUN = f"to run it again, give the annotation {REQUEST} a new value"
 
 
 @dataclass
@@ -66,9 +68,11 @@ def _ready(observed: ObservedBackup, runs: list[Run], health: BackupHealth) -> C
     generation = observed.body["metadata"]["generation"]
     ended = next((run for run in runs if run.generation == generation and run.state.is_final), None)
     if ended and ended.state is State.OVERDUE:
-        return ConditionState(FALSE, "DeadlineExceeded", f"{ended.name} exceeded spec.deadline: {ended.message}")
+        return ConditionState(
+            FALSE, "DeadlineExceeded", f"{ended.name} exceeded spec.deadline: {ended.message}; {RERUN}"
+        )
     if ended and ended.state is not State.SUCCEEDED:
-        return ConditionState(FALSE, "RunFailed", f"{ended.name} failed: {ended.message or 'no cause given'}")
+        return ConditionState(FALSE, "RunFailed", f"{ended.name} failed: {ended.message or 'no cause given'}; {RERUN}")
     progress = "waiting for a ready pod of the target"
     if runs and not runs[0].state.is_final:
         progress = ": ".join(filter(None, (f"{runs[0].name} is {runs[0].state.lower()}", runs[0].message)))

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c0912b9d0ed395c55b601413347ce939f2fe864a00fea8157614fc771cf693e5
+    forebay.dev/checksum: sha256:6bdac310db27fe2f958b6f2a36baa212696aa88f5c9ae0be560e835676c5abb3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1343,6 +1343,13 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{12}$")
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
+                  location:
+                    description: The location that it was written to, for `spec.restoreFrom.location`. Absent if `name` is.
+                    type: string
+                    maxLength: 512
+                    x-kubernetes-validations:
+                    - rule: self.matches("^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
+                      message: expected an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main
                   bytes:
                     description: Size of the archive.
                     type: integer

@@ -117,6 +117,8 @@ class LastBackup(Model):
     """Time at which its run was created. It has everything that was confirmed and undelivered then."""
     name: BackupName | None = None
     """Its name, for `spec.restoreFrom.backup`. Absent if the pod was deleted before its result was read."""
+    location: BackupLocation | None = None
+    """The location that it was written to, for `spec.restoreFrom.location`. Absent if `name` is."""
     bytes: Count | None = None
     """Size of the archive."""
 

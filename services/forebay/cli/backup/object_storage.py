@@ -64,7 +64,7 @@ async def upload_backup(
             started[1].abort()
         raise
     deleted = await asyncio.to_thread(repository.prune, backup, *retention) if retention else []
-    result = {"backup": backup.name, "bytes": backup.size, "deleted": len(deleted)}
+    result = {"backup": backup.name, "location": repository.location, "bytes": backup.size, "deleted": len(deleted)}
     if report:
         await asyncio.to_thread(report.write_text, json.dumps({"figures": result}))
     if output is Output.JSON:

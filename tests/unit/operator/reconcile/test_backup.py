@@ -36,7 +36,7 @@ class BackupHarness(OperatorHarness):
 
     async def finish(self, error=""):
         job = self.kube.get(JOB, self.status["lastRun"]["name"])
-        report = error or json.dumps({"figures": {"backup": BACKUP, "bytes": 9}})
+        report = error or json.dumps({"figures": {"backup": BACKUP, "bytes": 9, "location": STORAGE["location"]}})
         ended = pod(job["metadata"]["name"], **terminated_status(report, int(bool(error))))
         ended["metadata"]["labels"] = job["spec"]["template"]["metadata"]["labels"]
         conditions = [{"type": "Failed" if error else "Complete", "status": "True"}]
@@ -75,6 +75,13 @@ async def test_new_resource_is_ready_only_after_its_first_backup(env):
     assert (env.status["lastBackup"]["name"], env.status["nextRun"]) == (BACKUP, "2026-11-27T03:00:00Z")
 
 
+async def test_last_backup_keeps_its_location_when_the_spec_names_another(env):
+    await env.schedule()
+    await env.finish()
+    await env.schedule(location="s3://backups/other")
+    assert env.status["lastBackup"]["location"] == STORAGE["location"]
+
+
 async def test_missed_times_start_one_run_and_restarts_start_none(env):
     await env.schedule()
     await env.wait(100)
@@ -94,6 +101,7 @@ async def test_failures_make_a_backup_overdue_until_a_requested_one_succeeds(env
     await env.finish("Error: create the bucket")
     assert env.state == ("RunFailed", False)
     assert env.condition(SCHEDULED_BACKUP, KEY.name, "Stalled") == ("True", "RunFailed")
+    assert REQUEST in env.status["conditions"][0]["message"]
     assert "create the bucket" in env.status["conditions"][0]["message"]
     for _ in range(12):
         await env.wait(24)
