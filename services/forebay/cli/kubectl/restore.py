@@ -103,12 +103,20 @@ def restore_volume(kubectl: Kubectl, file: Path, options: RestoreOptions, output
 def _service_spec(paths: Sequence[Path], target: RestoreTarget, namespace: str) -> StoreSpec | OutfeedSpec | None:
     if not paths:
         return None
-    for each in sorted(
-        read_files(paths, partial=True).resources, key=lambda each: each.metadata.namespace != namespace
-    ):
-        if isinstance(each, Store | Outfeed) and (each.kind, each.metadata.name) == (target.kind, target.name):
-            return each.spec
-    raise InputError(f"the manifests have no {target.kind} {target.name}", "Correct --filename or --name.")
+    specs = {
+        each.metadata.namespace: each.spec
+        for each in read_files(paths, partial=True).resources
+        if isinstance(each, Store | Outfeed) and (each.kind, each.metadata.name) == (target.kind, target.name)
+    }
+    if not specs:
+        raise InputError(f"the manifests have no {target.kind} {target.name}", "Correct --filename or --name.")
+    # A manifest without a namespace is read as one of `default`.
+    if spec := specs.get(namespace) or specs.get("default"):
+        return spec
+    if len(specs) > 1:
+        problem = f"the manifests have {target.kind} {target.name} in the namespaces {', '.join(sorted(specs))}"
+        raise InputError(problem, "Specify only one of them with --filename.")
+    return next(iter(specs.values()))
 
 
 def _claim_size(text: str, needed: int) -> int:

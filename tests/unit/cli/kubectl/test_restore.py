@@ -131,3 +131,17 @@ def test_restore_follows_the_manifest_of_the_service(kubectl, restore, tmp_path)
     assert (claim["storageClassName"], claim["resources"]["requests"]) == ("slow", {"storage": "2000000000"})
     assert (made["nodeSelector"], made["securityContext"]["runAsUser"]) == ({"zone": "b"}, 7)
     assert (container["image"], container["resources"]) == ("own:2", {"limits": {"cpu": "1"}})
+
+
+def test_restore_chooses_among_services_of_one_name_by_namespace(kubectl, restore, tmp_path):
+    def manifest(namespace):
+        metadata = {"name": "main"} | ({"namespace": namespace} if namespace else {})
+        body = {"apiVersion": "forebay.dev/v1alpha1", "kind": "Store", "metadata": metadata}
+        (file := tmp_path / f"of-{namespace}.yaml").write_text(json.dumps(body | {"spec": {"image": f"i{namespace}"}}))
+        return file
+
+    for namespaces in (["a"], ["a", ""], ["a", "", "shop"]):
+        restore(manifests=[*map(manifest, namespaces)])
+        assert kubectl.created[-1]["spec"]["containers"][0]["image"] == f"i{namespaces[-1]}"
+    with pytest.raises(CliError, match="in the namespaces a, b"):
+        restore(manifests=[manifest("a"), manifest("b")])
