@@ -18,7 +18,7 @@ from forebay.api.errors import ManifestError, SecretError
 from forebay.api.inheritance import apply_defaults
 from forebay.api.manifest_files import find_documents
 from forebay.api.secrets import Secrets, add_secret, is_secret, references, secret_value
-from forebay.api.store_names import name_violations
+from forebay.api.store_names import foreign_namespace, name_violations
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference
 from forebay.api.violations import Path as FieldPath
 from forebay.api.violations import Violation, suggestion, unknown_fields, violations
@@ -80,11 +80,13 @@ Check = Callable[[Manifests], Mapping[tuple[str, str, str], Iterable[Violation]]
 """Finds further violations in manifests that are valid by the schema, by kind, namespace and name."""
 
 
-def read_files(paths: Iterable[Path], *, partial: bool = False, check: Check | None = None) -> Manifests:
+def read_files(
+    paths: Iterable[Path], *, partial: bool = False, teams: bool = False, check: Check | None = None
+) -> Manifests:
     """Read and validate manifest files, and directories of `*.yaml` and `*.yml` files or with a kustomization.
 
-    `partial` allows references to resources and Secrets that are not in the files. Raises `ManifestError` with all
-    errors of all files.
+    `partial` allows references to resources and Secrets that are not in the files. `teams` allows children of Stores
+    in other namespaces, and checks each on its own. Raises `ManifestError` with all errors of all files.
     """
     problems: list[str] = []
     secrets: dict[str, dict[str, str]] = {}
@@ -98,7 +100,8 @@ def read_files(paths: Iterable[Path], *, partial: bool = False, check: Check | N
         except SecretError as error:
             problems.append(f"{document.location()}: {error}")
     manifests = Manifests(tuple(parsed.resource for _, parsed in read if parsed.resource), secrets)
-    _check_all([parsed for _, parsed in read], manifests, None if problems else check, partial=partial)
+    local = [parsed for _, parsed in read if not (teams and foreign_namespace(parsed.resource))]
+    _check_all(local, secrets, None if problems else check, partial=partial)
     for document, parsed in read:
         found = sorted(parsed.violations, key=lambda violation: document.line(violation.path))
         problems += [f"{document.location(each.path)}: {parsed.title}: {each}" for each in found]
@@ -107,7 +110,8 @@ def read_files(paths: Iterable[Path], *, partial: bool = False, check: Check | N
     return manifests
 
 
-def _check_all(results: Sequence[ParsedManifest], manifests: Manifests, check: Check | None, *, partial: bool) -> None:
+def _check_all(results: Sequence[ParsedManifest], secrets: Secrets, check: Check | None, *, partial: bool) -> None:
+    manifests = Manifests(tuple(parsed.resource for parsed in results if parsed.resource), secrets)
     check_together(results, partial=partial)
     conflicts = name_violations(manifests.resources)
     for parsed in results:

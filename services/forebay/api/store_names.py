@@ -28,7 +28,7 @@ def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str],
             for path, host in _virtual_hosts(child)
             if store in hosts and host not in hosts[store]
         ]
-        if (other := child.spec.store_ref.namespace) not in (None, child.metadata.namespace):
+        if other := foreign_namespace(child):
             problem = f"{other} is another namespace, which needs Kubernetes; remove the field"
             violations.append(Violation(("spec", "storeRef", "namespace"), problem))
         name = child.username if isinstance(child, StoreUser) else child.qualified_name
@@ -36,6 +36,13 @@ def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str],
             problem = f"{name!r} is already used by {child.kind} {owner}; choose another name"
             violations.append(Violation(("spec", NAME_FIELDS[child.kind]), problem))
     return found
+
+
+def foreign_namespace(resource: Resource | None) -> str:
+    """Return the namespace of a child's Store if it is not the child's own, and otherwise an empty string."""
+    if isinstance(resource, Child) and resource.spec.store_ref.namespace != resource.metadata.namespace:
+        return resource.spec.store_ref.namespace or ""
+    return ""
 
 
 def _virtual_hosts(child: Child) -> Iterator[tuple[Path, str]]:

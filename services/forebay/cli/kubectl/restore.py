@@ -105,7 +105,7 @@ def _service_spec(paths: Sequence[Path], target: RestoreTarget, namespace: str) 
         return None
     specs = {
         each.metadata.namespace: each.spec
-        for each in read_files(paths, partial=True).resources
+        for each in read_files(paths, partial=True, teams=True).resources
         if isinstance(each, Store | Outfeed) and (each.kind, each.metadata.name) == (target.kind, target.name)
     }
     if not specs:
@@ -148,7 +148,10 @@ def _settings(kubectl: Kubectl, namespace: str, image: str) -> Body:
     """Return the settings of the operator that manages a namespace, with `image` overriding its image."""
     try:
         maps = kubectl.items("configmaps", "--all-namespaces", f"--selector={NAME}=forebay-operator")
-    except ForbiddenError:
+    except ForbiddenError as error:
+        if not image:
+            problem = "you may not list the ConfigMaps of all namespaces, among which are the operator's settings"
+            raise InputError(problem, "Specify --image (and --storage-class).") from error
         maps = []
     candidates = (yaml.safe_load(body.get("data", {}).get("settings.yaml", "")) or {} for body in maps)
     found: list[Body] = [

@@ -7,6 +7,7 @@ import pytest
 from forebay.backup.errors import ArchiveError
 from forebay.cli.errors import CliError
 from forebay.cli.kubectl.cluster import resolve_service
+from forebay.cli.kubectl.errors import ForbiddenError
 from forebay.cli.kubectl.restore import RestoreOptions, restore_volume
 from forebay.cli.kubectl.service_connection import primary_pod
 from forebay.cli.options import Output
@@ -29,7 +30,9 @@ class FakeKubectl:
         self.exec_program = "echo"
 
     def items(self, kind, *_):
-        return self.objects.get(kind, [])
+        if isinstance(found := self.objects.get(kind, []), Exception):
+            raise found
+        return found
 
     def get(self, kind, _):
         return self.objects[kind][0]
@@ -145,3 +148,22 @@ def test_restore_chooses_among_services_of_one_name_by_namespace(kubectl, restor
         assert kubectl.created[-1]["spec"]["containers"][0]["image"] == f"i{namespaces[-1]}"
     with pytest.raises(CliError, match="in the namespaces a, b"):
         restore(manifests=[manifest("a"), manifest("b")])
+
+
+def test_restore_names_the_missing_permission_for_the_operators_settings(kubectl, restore):
+    kubectl.objects["configmaps"] = ForbiddenError("forbidden")
+    with pytest.raises(CliError, match="may not list the ConfigMaps"):
+        restore()
+    restore(image="own:2")
+
+
+def test_restore_ignores_the_pods_and_team_queues_among_its_manifests(kubectl, restore, tmp_path):
+    head = {"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "main"}}
+    items = [
+        head | {"kind": "Pod", "apiVersion": "v1"},
+        head | {"kind": "StoreQueue", "spec": {"storeRef": {"name": "tasks", "namespace": "platform"}}},
+        head | {"kind": "Store", "spec": {"image": "own:2"}},
+    ]
+    (file := tmp_path / "all.yaml").write_text(json.dumps({"kind": "List", "items": items}))
+    restore(manifests=[file])
+    assert kubectl.created[1]["spec"]["containers"][0]["image"] == "own:2"
