@@ -46,6 +46,11 @@ class Intake:
         self._openings.pin(size)
 
     @property
+    def pinned(self) -> int:
+        """The bytes that have been read and are not yet confirmed."""
+        return self._budget.pinned
+
+    @property
     def exhausted(self) -> bool:
         """Whether unconfirmed messages use the whole budget."""
         return self._budget.pinned >= self._budget.limit

@@ -188,3 +188,13 @@ async def test_large_message_is_read_only_when_the_store_has_room(server, raw):
     await server.applied()
     await sending
     client.expect(PUBACK)
+
+
+@pytest.mark.slow
+async def test_connection_that_is_no_longer_read_ends_after_four_keep_alive_periods(server, raw):
+    await raise_alarm(server)
+    client = raw("device", keepalive=2)
+    client.publish("plant", bytes(70_000), qos=0)
+    assert client.read() is None
+    assert "publishing was blocked" in (await events(server))["device", "KEEP_ALIVE_TIMEOUT"]
+    await wait_for_drops(server, "refused", 1)

@@ -24,6 +24,8 @@ log = structlog.stdlib.get_logger(__name__)
 
 CLOSE_SECONDS = 3.0
 """Time that a client has to read and answer `connection.close`."""
+FLUSH_SECONDS = 10.0
+"""Time that it has to read its last deliveries after its own close."""
 CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2000
 """Estimated memory of each."""
 _OPEN, _CLOSE, _CLOSE_OK = map(LONG.pack, (Method.CHANNEL_OPEN, Method.CHANNEL_CLOSE, Method.CHANNEL_CLOSE_OK))
@@ -49,26 +51,33 @@ class AmqpConnection(ClientProtocol):
     # Transport
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """See `asyncio.Protocol`."""
-        self._link = Link(cast("asyncio.Transport", transport), self._client)
+        self._link = Link(cast("asyncio.Transport", transport), self._client, self._broker.payloads)
         self._handshake = Handshake(self._link, self._broker)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """See `asyncio.Protocol`."""
         self._lost, self._input = True, b""
+        self._link.output.discard()
         self._release()
         self._client.closed()
 
     def pause_writing(self) -> None:
         """See `asyncio.Protocol`."""
-        self._link.writable = False
+        self._link.output.writable = False
 
     def resume_writing(self) -> None:
         """See `asyncio.Protocol`."""
-        self._link.writable, self._link.unread_replies = True, 0
-        for channel in self._channels.values():
-            channel.consuming.wake()
-        if self._paused:
-            asyncio.get_running_loop().call_soon(self._process)
+        self._link.output.writable = True
+        asyncio.get_running_loop().call_soon(self._write_more)
+
+    def _write_more(self) -> None:
+        self._link.output.flush()
+        if self._link.output.ready:
+            self._link.unread_replies = 0
+            for channel in self._channels.values():
+                channel.consuming.wake()
+            if self._paused:
+                self._process()
 
     def data_received(self, data: bytes) -> None:
         """See `asyncio.Protocol`."""
@@ -212,7 +221,7 @@ class AmqpConnection(ClientProtocol):
         """See `ClientProtocol`."""
         link, interval = self._link, self._handshake.heartbeat
         if self._closing:
-            self._abort_at = min(self._abort_at, now + CLOSE_SECONDS)
+            self._abort_at = min(self._abort_at, now + (FLUSH_SECONDS if link.output.closing else CLOSE_SECONDS))
             if now >= self._abort_at:
                 link.transport.abort()
             return
@@ -225,7 +234,7 @@ class AmqpConnection(ClientProtocol):
             self._client.refused("HEARTBEAT_TIMEOUT", f"nothing was received for two heartbeats of {interval} s")
             link.transport.abort()
         elif link.has_written or (interval and now - self._written_at >= interval / 2 - 0.25):
-            if not link.has_written and link.writable:
+            if not link.has_written and link.output.ready:
                 link.write([frames.HEARTBEAT_FRAME])
             link.has_written, self._written_at = False, now
 
@@ -287,7 +296,7 @@ class AmqpConnection(ClientProtocol):
     def _hang_up(self) -> None:
         self._release()
         self._link.flush()
-        self._link.transport.close()
+        self._link.output.close()
 
     def _release(self) -> None:
         """Stop serving. It may be called again."""
@@ -318,7 +327,7 @@ class AmqpConnection(ClientProtocol):
             CHANNEL_BYTES + each.buffered_bytes + CONSUMER_BYTES * len(each.consuming.consumers)
             for each in self._channels.values()
         )
-        return 0 if self._lost else len(self._input) + self._link.transport.get_write_buffer_size() + channels
+        return 0 if self._lost else len(self._input) + self._link.output.buffered_bytes + channels
 
 
 def _method_of(kind: int, payload: bytes) -> int:

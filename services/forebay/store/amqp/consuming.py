@@ -14,6 +14,7 @@ from forebay.store.amqp.frames import END, Method
 from forebay.store.amqp.link import Link
 from forebay.store.backing.run import Run, total
 from forebay.store.broker.subscription import UNLIMITED, Subscription
+from forebay.store.listeners.output import CHUNK_BYTES
 from forebay.store.queueing.delivery.consumers import Consumer, SharedPrefetch
 from forebay.store.queueing.queue_process import QueueProcess
 
@@ -136,7 +137,7 @@ class Consuming:
     @property
     def writable(self) -> bool:
         """See `Receiver`."""
-        return self._link.writable
+        return self._link.output.ready
 
     def deliver(self, subscription: Subscription, runs: Sequence[Run], first: int) -> None:
         """See `Receiver`."""
@@ -145,9 +146,9 @@ class Consuming:
         if not subscription.consumer.no_ack:
             self.unacked.update(zip(tags, repeat((subscription, first - tags.start))))
         self._link.delivered += len(tags)
-        self._link.write(self._encode(subscription, runs, tags.start))
+        self._write(subscription, runs, tags.start)
 
-    def _encode(self, subscription: Subscription, runs: Sequence[Run], tag: int) -> list[bytes]:
+    def _write(self, subscription: Subscription, runs: Sequence[Run], tag: int) -> None:
         queue, channel, frame_max = subscription.queue, self._channel, self._link.frame_max
         if name := subscription.consumer.name:
             method, remaining = LONG.pack(Method.BASIC_DELIVER) + short_string(name), b""
@@ -167,9 +168,14 @@ class Consuming:
                     limit = frame_max - frames.OVERHEAD - frames.CONTENT.size
                     encoded = properties.for_delivery(message, earlier * counted, limit)
                 parts += (before, _TAG.pack(tag, earlier), after, END)
-                parts += frames.content_frames(channel, encoded, message.body, frame_max)
+                if len(body := message.body) > CHUNK_BYTES:
+                    self._link.write([*parts, frames.content_header(channel, encoded, len(body))])
+                    self._link.write_body(channel, body)
+                    parts = []
+                else:
+                    parts += frames.content_frames(channel, encoded, body, frame_max)
                 tag += 1
-        return parts
+        self._link.write(parts)
 
     # Settlements
     def take(self, tag: int, *, multiple: bool) -> list[Delivery]:

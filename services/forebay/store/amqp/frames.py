@@ -158,8 +158,10 @@ def content_frames(channel: int, properties: bytes, body: bytes, frame_max: int)
     size, step = len(body), frame_max - OVERHEAD
     if 0 < size <= step:
         return [content_header(channel, properties, size), FRAME.pack(BODY, channel, size), body, END]
-    parts = [content_header(channel, properties, size)]
-    for start in range(0, size, step):
-        part = body[start : start + step]
-        parts += (FRAME.pack(BODY, channel, len(part)), part, END)
-    return parts
+    parts = (body_frame(channel, body[start : start + step]) for start in range(0, size, step))
+    return [content_header(channel, properties, size), *parts]
+
+
+def body_frame(channel: int, part: bytes) -> bytes:
+    """Encode a part of a body."""
+    return b"".join((FRAME.pack(BODY, channel, len(part)), part, END))

@@ -3,10 +3,13 @@
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from forebay.store.amqp.frames import Method, method_frame
+from forebay.store.amqp.frames import OVERHEAD, Method, body_frame, method_frame
+from forebay.store.broker.payloads import Payloads
 from forebay.store.listeners.client import Client
+from forebay.store.listeners.output import Output
 from forebay.util.qualified_names import qualify
 
 if TYPE_CHECKING:
@@ -20,20 +23,20 @@ MAX_UNREAD_REPLY_BYTES = 1 << 20
 class Link:
     """Output is gathered, and written once per read or iteration of the event loop."""
 
-    def __init__(self, transport: asyncio.Transport, client: Client) -> None:
+    def __init__(self, transport: asyncio.Transport, client: Client, payloads: Payloads) -> None:
         self.transport = transport
+        self.output = Output(transport, payloads)
         self.client = client
         self.session: Session
         self.virtual_host = ""
         self.frame_max = FRAME_MAX
         self.product = ""
         self.capabilities: frozenset[str] = frozenset()
-        self.writable = True
         self.has_written = False
         self.unread_replies = 0
         """Bytes other than deliveries since the transport's buffer became full."""
         self.published = self.delivered = 0
-        self._output: list[bytes] = []
+        self._gathered: list[bytes] = []
         self._held: list[bytes] | None = None
 
     def qualify(self, name: str) -> str:
@@ -46,10 +49,10 @@ class Link:
 
     def reply(self, data: bytes) -> None:
         """Send frames that no prefetch limits."""
-        if not self._output:
+        if not self._gathered:
             asyncio.get_running_loop().call_soon(self.flush)
-        self._output.append(data)
-        if not self.writable:
+        self._gathered.append(data)
+        if not self.output.ready:
             self.unread_replies += len(data)
 
     def notify(self, frame: bytes) -> None:
@@ -69,12 +72,17 @@ class Link:
 
     def write(self, parts: list[bytes]) -> None:
         """Send frames now."""
-        self._output += parts
+        self._gathered += parts
         self.flush()
+
+    def write_body(self, channel: int, body: bytes) -> None:
+        """Send the frames of a large body, as the client reads them."""
+        self.flush()
+        self.output.write_payload(body, self.frame_max - OVERHEAD, partial(body_frame, channel))
 
     def flush(self) -> None:
         """Write the gathered output."""
-        parts, self._output = self._output, []
-        if parts and not self.transport.is_closing():
+        parts, self._gathered = self._gathered, []
+        if parts:
             self.has_written = True
-            self.transport.write(b"".join(parts))
+            self.output.write(b"".join(parts))

@@ -17,6 +17,7 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
+from forebay.store.broker.payloads import Payloads
 from forebay.store.broker.requeue_delays import RequeueDelays
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.table import InternalQueue, Table
@@ -46,6 +47,7 @@ class Broker:
         self.hub = hub
         self.topology = hub.router.topology
         self.hosts = {DEFAULT_HOST}
+        self.payloads = Payloads()
         self.table = Table(hub, InternalQueue(hub, DEFINITIONS_QUEUE, lifecycle.allow_unmanaged), clock)
         self.delayed = InternalQueue(hub, DELAYED_QUEUE, lifecycle.allow_unmanaged)
         self.mqtt_state = InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged)

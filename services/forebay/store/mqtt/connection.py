@@ -12,6 +12,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnauthenticatedError
 from forebay.store.intake import SMALL_BYTES
 from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.store.listeners.output import Output
 from forebay.store.mqtt import handshake, packets, subscribing
 from forebay.store.mqtt.delivering import MAX_WINDOW, Delivering
 from forebay.store.mqtt.errors import MqttError, Reason, malformed, violation
@@ -60,6 +61,7 @@ class MqttConnection(ClientProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """See `asyncio.Protocol`."""
         self._link.transport = cast("asyncio.Transport", transport)
+        self._link.output = Output(self._link.transport, self._broker.payloads)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """See `asyncio.Protocol`. A client may close right after its last messages, so those still count."""
@@ -84,11 +86,11 @@ class MqttConnection(ClientProtocol):
 
     def pause_writing(self) -> None:
         """See `asyncio.Protocol`."""
-        self._link.writable = False
+        self._link.output.writable = False
 
     def resume_writing(self) -> None:
         """See `asyncio.Protocol`."""
-        self._link.writable, self._link.unread_replies = True, 0
+        self._link.output.writable = True
         if self._accepted:
             self._delivering.resume()
 
@@ -346,9 +348,9 @@ class MqttConnection(ClientProtocol):
         if link.closed:
             return
         if error and self._started:
-            link.write(link.codec.farewell(error) if self._accepted else link.codec.refusal(error))
+            link.output.write(link.codec.farewell(error) if self._accepted else link.codec.refusal(error))
         link.closed = True
-        link.flush()
+        link.output.discard()
         self._end_reservation()
         self._broker.publisher.cancel_wait(self._resume)
         if self._attached:
@@ -389,4 +391,4 @@ class MqttConnection(ClientProtocol):
         """See `ClientProtocol`."""
         shared = self._delivering.shared if self._attached else None
         unsent = sum(len(message.payload) for _, message in shared.unsent) if shared else 0
-        return len(self._input) + self._held_bytes + unsent + self._link.buffered_bytes
+        return len(self._input) + self._held_bytes + unsent + self._link.output.buffered_bytes

@@ -46,14 +46,13 @@ class Delivering:
     def send(self, *, has_turn: bool = False) -> None:
         """Send one batch. With `has_turn`, it does not wait for the Store's budget."""
         link, shared = self._link, self.shared
-        link.flush()
         if self._releases and not link.closed:
             releases, self._releases = b"".join(self._releases), []
             self._dispatcher.commit(self._session, partial(link.reply, releases))
         if (
             link.closed
             or self.paused
-            or not (link.writable and (self._assigned or self._outbox.has_unsent or (shared and shared.unsent)))
+            or not (link.output.ready and (self._assigned or self._outbox.has_unsent or (shared and shared.unsent)))
         ):
             return
         if not (has_turn or self._budget.available):
@@ -65,7 +64,7 @@ class Delivering:
         progressed |= bool(shared and self._add_shared(shared))
         link.write_messages(self._parts)
         size, self._parts, self._size, self._first_sent = self._first_sent, [], 0, 0
-        if not link.writable:
+        if not link.output.ready:
             self._budget.hold(self, size + link.transport.get_write_buffer_size())
         elif progressed and (self._assigned or self._outbox.has_unsent or self._releases or shared):
             self._send_soon()
@@ -77,8 +76,9 @@ class Delivering:
 
     def _send_scheduled(self) -> None:
         self._scheduled = False
-        self._link.flush()
-        if self._link.writable:
+        self._link.output.flush()
+        if self._link.output.ready:
+            self._link.unread_replies = 0
             self._budget.release(self)
         self.send()
 

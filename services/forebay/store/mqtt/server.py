@@ -1,7 +1,6 @@
 """Starts, runs and stops the MQTT state of a Store."""
 
 import asyncio
-from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from itertools import count
@@ -37,8 +36,6 @@ class MqttServer:
         self.sessions = Sessions(context, Wills(context, self._check_will))
         self.in_use = asyncio.Event()
         self.ready = asyncio.Event()
-        self.readers: Counter[int] = Counter()
-        """The number of connections that are sending each large payload, by its `id`."""
         self._find_user = find_user
         self._queue = context.broker.mqtt_log
         self._first_unused = 0

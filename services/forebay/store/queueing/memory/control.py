@@ -52,7 +52,9 @@ class MemoryControl:
         """Enforce the shares, and return the bytes that messages use."""
         self._grown = 0
         self.check_process()
-        return self.queues.check(self.shares)
+        used = self.queues.check(self.shares)
+        # The queues of a fanout share one body, which the intake has counted once.
+        return used - max(0, self.queues.uncommitted - self.intake.pinned)
 
     def check_process(self) -> None:
         """React to the size of the process. Under pressure, nothing comes in and deliveries go out one at a time."""

@@ -33,6 +33,8 @@ class QueueMemory(NamedTuple):
     """Contents, and the metadata of ready messages."""
     held: int = 0
     publishers: int = 0
+    uncommitted: int = 0
+    """The part of `cache` that cannot be paged out before its commit."""
 
     @classmethod
     def of(cls, queue: LiveQueue) -> "QueueMemory":
@@ -44,6 +46,7 @@ class QueueMemory(NamedTuple):
             backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels),
             MESSAGE_OVERHEAD * backing.unacked + HELD_RUN_OVERHEAD * sum(level.held_runs for level in levels),
             queue.sequences.memory_bytes,
+            queue.core.uncommitted_bytes,
         )
 
 
@@ -77,6 +80,8 @@ class MemoryMonitor:
         self._cache = self._held = 0
         self.publishers = 0
         """Bytes of deduplication state at the last measurement."""
+        self.uncommitted = 0
+        """Bytes that await their commit, counted once for each queue."""
         self.forgotten = 0
         """Number of times that a queue has forgotten a publisher."""
         self._changed: dict[LiveQueue, None] = {}
@@ -150,6 +155,7 @@ class MemoryMonitor:
             now = QueueMemory() if queue.ended else self._used.setdefault(queue, QueueMemory.of(queue))
             self._cache += now.cache - before.cache
             self._held += now.held - before.held
+            self.uncommitted += now.uncommitted - before.uncommitted
             self.forgotten += queue.sequences.take_forgotten()
             self.publishers += now.publishers - before.publishers
         return [queue for queue in queues if not queue.ended]
