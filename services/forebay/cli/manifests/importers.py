@@ -21,6 +21,7 @@ from forebay.api.v1alpha1 import API_VERSION
 from forebay.cli.errors import InputError
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
 from forebay.cli.manifests.rabbitmq.definitions import is_definitions
+from forebay.cli.manifests.rabbitmq.resources import DEFAULT_STORE
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
@@ -215,7 +216,7 @@ def _manifest_files(stem: str, manifests: Sequence[dict[str, Any]]) -> dict[str,
 
 
 IMPORTERS = (
-    Importer("RabbitMQ's definitions.json", lambda _, text: is_definitions(text), "main", _convert_rabbitmq),
+    Importer("RabbitMQ's definitions.json", lambda _, text: is_definitions(text), DEFAULT_STORE, _convert_rabbitmq),
     Importer("INN's innfeed.conf and newsfeeds", _is_inn_file, "hub", _convert_inn),
     Importer("lists of tracker URLs, and retracker's forwarders.yml", _is_forwarders_file, "lan", _convert_forwarders),
 )

@@ -102,3 +102,17 @@ def test_similar_and_unusual_names_become_distinct_resources(tmp_path):
 def test_malformed_export_is_refused_with_its_cause(text, problem):
     with pytest.raises(InputError, match=problem):
         convert_definitions(text, "main")
+
+
+def test_imports_for_different_stores_share_no_resource_name():
+    imports = [convert_definitions((EXPORTS / "definitions-4.2.json").read_text(), name) for name in ("main", "a", "b")]
+    names = [
+        (each["kind"], each["metadata"]["name"]) for one in imports for each in (*one.manifests.values(), *one.secrets)
+    ]
+    assert len(set(names)) == len(names)
+
+
+@pytest.mark.parametrize(("version", "noted"), [("3.13.0", False), ("4.2.0", True)])
+def test_implicit_priorities_of_a_quorum_queue_are_noted(version, noted):
+    _, notes = convert(rabbit_version=version, queues=[{"name": "q", "type": "quorum"}])
+    assert ("maxPriority" in notes) == noted

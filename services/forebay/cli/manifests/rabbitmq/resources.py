@@ -9,6 +9,7 @@ from forebay.api.v1alpha1 import API_VERSION
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 Manifest = dict[str, Any]
+DEFAULT_STORE = "main"
 MAX_STEM_LENGTH = 50
 
 
@@ -22,10 +23,9 @@ class Subject(NamedTuple):
     def __str__(self) -> str:
         return f"{self.kind} {qualify(self.vhost, self.name)}"
 
-    @property
-    def resource_name(self) -> str:
-        """A Kubernetes name that depends on no other object, so that it stays the same in a later import."""
-        qualified = qualify(self.vhost, self.name)
+    def resource_name(self, store: str = DEFAULT_STORE) -> str:
+        """Return a Kubernetes name that differs between Stores, and stays the same in a later import."""
+        qualified = ("" if store == DEFAULT_STORE else f"{store}\0") + qualify(self.vhost, self.name)
         stem = re.sub(r"[^a-z0-9]+", "-", qualified.lower())[:MAX_STEM_LENGTH].strip("-") or self.kind
         return stem if stem == qualified else f"{stem}-{hashlib.sha256(qualified.encode()).hexdigest()[:10]}"
 
@@ -63,7 +63,7 @@ class Resources:
         if problem := "only its first entry counts" if subject in self.manifests else self.problem(kind, spec):
             self.skip(subject, problem)
         else:
-            self.manifests[subject] = self._manifest(kind, subject.resource_name, spec)
+            self.manifests[subject] = self._manifest(kind, subject.resource_name(self.store), spec)
         return not problem
 
     def _manifest(self, kind: str, name: str, spec: Manifest) -> Manifest:

@@ -47,7 +47,7 @@ def convert_topology(definitions: Definitions, resources: Resources) -> None:
         if exchange.name and exchange.name not in BUILT_IN_EXCHANGES:
             _add_exchange(exchange, policies, resources)
     for queue in definitions.queues:
-        _add_queue(queue, policies, resources, limits_deliveries=version[:2] not in ("", "2.", "3."))
+        _add_queue(queue, policies, resources, version_4=version[:2] not in ("", "2.", "3."))
     for binding in definitions.bindings:
         if binding.source and (problem := _add_binding(binding, resources)):
             destination = Subject(binding.destination_type, binding.destination, binding.vhost)
@@ -75,7 +75,7 @@ def _add_exchange(exchange: Declaration, policies: Policies, resources: Resource
     return None
 
 
-def _add_queue(queue: Declaration, policies: Policies, resources: Resources, *, limits_deliveries: bool) -> None:
+def _add_queue(queue: Declaration, policies: Policies, resources: Resources, *, version_4: bool) -> None:
     subject = Subject("queue", queue.name, queue.vhost)
     stated = queue.arguments.get("x-queue-type")
     kind = queue.type or "classic" if stated in (None, "undefined") else stated
@@ -87,7 +87,7 @@ def _add_queue(queue: Declaration, policies: Policies, resources: Resources, *, 
     settings.pop("x-queue-type", None)
     if kind == "classic" and "x-delivery-limit" not in queue.arguments:
         settings.pop("x-delivery-limit", None)  # RabbitMQ does not apply it to a classic queue.
-    if kind == "quorum" and limits_deliveries and "x-delivery-limit" not in settings:
+    if kind == "quorum" and version_4 and "x-delivery-limit" not in settings:
         settings["x-delivery-limit"] = QUORUM_DELIVERY_LIMIT
         resources.note(subject, "deliveryLimit", f"set to {QUORUM_DELIVERY_LIMIT + 1}, like RabbitMQ 4's default")
     try:
@@ -100,8 +100,14 @@ def _add_queue(queue: Declaration, policies: Policies, resources: Resources, *, 
         if "expires" in spec:
             resources.note(subject, "x-expires", "an unused StoreQueue is emptied, not deleted")
         if kind == "quorum":
-            resources.note(subject, "x-queue-type", "set the Store's spec.mirrors, and publish with delivery mode 2")
+            _note_quorum_features(subject, resources, priorities=version_4 and "maxPriority" not in spec)
     return None
+
+
+def _note_quorum_features(subject: Subject, resources: Resources, *, priorities: bool) -> None:
+    resources.note(subject, "x-queue-type", "set the Store's spec.mirrors, and publish with delivery mode 2")
+    if priorities:
+        resources.note(subject, "maxPriority", "set it before the first apply if publishers use priorities")
 
 
 def _take_queue_fields(settings: dict[str, Any]) -> Manifest:

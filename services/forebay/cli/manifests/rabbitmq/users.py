@@ -23,7 +23,7 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
             resources.skip(subject, "no usable password hash: write a StoreUser with a password or certificateName")
             continue
         key, value = ("passwordHash", user.password_hash) if _has_usable_hash(user) else ("password", user.password)
-        secret = f"{resources.store}-user-{subject.resource_name}"
+        secret = f"{resources.store}-user-{subject.resource_name()}"
         spec = {
             "username": user.name,
             f"{key}From": {"secretRef": {"name": secret, "key": key}},
