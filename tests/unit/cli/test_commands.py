@@ -72,6 +72,12 @@ def test_validate_reports_every_error_with_its_location_and_a_suggestion(forebay
     assert "hub.yaml:7: Outfeed/hub: spec.listeners.grpc.prt: is an unknown field; did you mean port?" in err
 
 
+def test_validate_accepts_a_queue_for_the_store_of_another_namespace(forebay, tmp_path):
+    head = {"apiVersion": "forebay.dev/v1alpha1", "kind": "StoreQueue", "metadata": {"name": "jobs"}}
+    (tmp_path / "team.yaml").write_text(json.dumps(head | {"spec": {"storeRef": {"name": "a", "namespace": "b"}}}))
+    assert forebay("validate", "-f", tmp_path)[0] == 0
+
+
 def test_validate_lists_errors_in_json_output(forebay, invalid_manifests):
     status, out, _ = forebay("validate", "-f", invalid_manifests, "-o", "json")
     found = json.loads(out)

@@ -21,7 +21,7 @@ from forebay.spill.resource import placeholder_url
 def validate_files(files: Sequence[Path], output: Output) -> None:
     """Print the resources in the files and any warnings. Raises `ManifestError` with all errors."""
     try:
-        manifests = read_files(files, check=lambda manifests: asyncio.run(service_violations(manifests)))
+        manifests = read_files(files, teams=True, check=lambda manifests: asyncio.run(service_violations(manifests)))
     except ManifestError as error:
         if output is Output.JSON:
             print_json({"valid": False, "problems": error.problems, "warnings": [], "resources": []})

@@ -45,7 +45,8 @@ class Session:
             raise self._denied(permission, describe(kind, _permission_name(name)))
 
     def _denied(self, permission: Permission, subject: str) -> PermissionDeniedError:
-        problem = f"user '{self.principal.name}' has no {permission} access to {subject}: grant it in the StoreUser"
+        remedy = "grant it in the StoreUser and, for another namespace, in the Store's spec.grants"
+        problem = f"user '{self.principal.name}' has no {permission} access to {subject}: {remedy}"
         return PermissionDeniedError(problem, reason="ACCESS_DENIED")
 
     def check_topic(self, permission: Permission, exchange: ExchangeSpec, key: str) -> None:
