@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from datetime import timedelta
 from enum import StrEnum
 from pathlib import Path
-from typing import Any, NamedTuple, get_args, get_origin
+from typing import Any, Literal, NamedTuple, get_args, get_origin
 
 from generated_page import main
 from pydantic import BaseModel
@@ -152,6 +152,8 @@ def bounds(field: FieldInfo) -> str:
 
 def choices(field: FieldInfo) -> list[str]:
     """Return the values of an enum field, or an empty list."""
+    if get_origin(field.annotation) is Literal:
+        return list(get_args(field.annotation))
     kinds = (part for part in type_parts(field.annotation) if isinstance(part, type) and issubclass(part, StrEnum))
     return [str(member) for member in next(kinds, ())]
 
