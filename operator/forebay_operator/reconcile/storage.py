@@ -62,7 +62,22 @@ async def resize_claims(context: ReconcileContext, body: Body) -> list[ResourceI
         except (ForbiddenError, InvalidError) as error:
             warnings.append(not_resizable(small, size, error))
     # One refusal is enough: the claims of a StatefulSet usually fail for the same reason.
-    return warnings[:1] or not_shrinkable(claims, size)
+    return outdated_pending(claims, body["spec"][TEMPLATES][0]) or warnings[:1] or not_shrinkable(claims, size)
+
+
+def outdated_pending(claims: Sequence[Body], template: Body) -> list[ResourceIssue]:
+    """Warn of claims that still wait for an empty volume of an earlier size or class. They cannot be edited."""
+    wanted = template["spec"].get("storageClassName")
+    names = ", ".join(
+        name_of(each)
+        for each in claims
+        if each.get("status", {}).get("phase") == "Pending"
+        and each["spec"].keys().isdisjoint({"dataSource", "dataSourceRef", "selector", "volumeName"})
+        and (requested(each) != requested(template) or wanted not in (None, each["spec"].get("storageClassName")))
+    )
+    remedy = "if they are still Pending, delete them and then their pods"
+    message = f"these claims wait for a volume of an earlier size or class: {names}; {remedy}"
+    return [ResourceIssue("StoragePending", message)] if names else []
 
 
 def not_resizable(volume: Body, size: int, error: ForbiddenError | InvalidError) -> ResourceIssue:

@@ -214,3 +214,20 @@ async def test_new_default_storage_class_recreates_only_the_statefulset(section,
     spec = harness.kube.get(STATEFUL_SET, name)["spec"]
     assert spec["volumeClaimTemplates"][0]["spec"]["storageClassName"] == "fast"
     assert spec["template"] == template
+
+
+@pytest.mark.parametrize(
+    ("phase", "source", "storage", "reason"),
+    [
+        ("Pending", {}, {"size": "10GiB"}, "StoragePending"),
+        ("Pending", {}, {"storageClassName": "other"}, "StoragePending"),
+        ("Pending", {}, {"size": "20GiB"}, "AsExpected"),
+        ("Pending", {"dataSource": {"name": "snapshot"}}, {"size": "10GiB"}, "StorageShrunk"),
+        ("Bound", {}, {"size": "10GiB"}, "StorageShrunk"),
+    ],
+)
+async def test_only_an_outdated_claim_without_data_is_proposed_for_deletion(env, phase, source, storage, reason):
+    body = env.kube.get(VOLUME_CLAIM, "data-hub-outfeed-0")
+    env.apply(merged(body, {"spec": source, "status": {"phase": phase}}), outfeed(storage=storage))
+    await env.verify()
+    assert env.condition(OUTFEED, "hub", "Degraded")[1] == reason
