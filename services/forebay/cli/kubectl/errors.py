@@ -19,10 +19,12 @@ UNREACHABLE_PATTERN = re.compile(
     r"in configuration|context \S+ does not exist|i/o timeout|deadline exceeded|\(ServiceUnavailable\)|"
     r"stat \S+: no such file"
 )
+POLICY = re.compile(r"(failed|exceeded) quota|usage per |violates PodSecurity|denied (the )?request")
 NOISE = re.compile(r"[EWI]\d{4} |Warning: ")
 PREFIX = re.compile(r"^(error: |Error from server \(\w+\): )")
 INSTALL_REMEDY = "Install Forebay in this cluster: helm install forebay charts/forebay"
 RBAC_REMEDY = "Ask a cluster administrator for this permission; `kubectl auth can-i --list` shows yours."
+POLICY_REMEDY = "Change the request, or the namespace's quota or admission policy."
 CONTEXT_REMEDY = "Check that this is the right cluster: `kubectl config current-context`, --context and --kubeconfig."
 
 
@@ -52,6 +54,8 @@ def parse_failure(stderr: str) -> KubectlError:
     message = PREFIX.sub("", line)
     if UNKNOWN_KIND.search(line):
         return NotFoundError(message, INSTALL_REMEDY)
+    if POLICY.search(line):
+        return KubectlError(message, POLICY_REMEDY)
     if FORBIDDEN.search(line):
         return ForbiddenError(message, RBAC_REMEDY)
     if UNREACHABLE_PATTERN.search(line):

@@ -30,6 +30,8 @@ USER = 10001
 """The default user and group of the service's pods, which must own the restored files."""
 PART_OF = {"app.kubernetes.io/part-of": "forebay"}
 PLACEMENT = ("nodeSelector", "tolerations", "affinity", "priorityClassName")
+RESOURCES = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
+"""For users who cannot read the chart's values. A quota refuses a pod that states none."""
 MAX_SECONDS = 24 * 3600
 
 
@@ -218,7 +220,7 @@ def restore_pod(target: RestoreTarget, settings: Body, options: PodOptions | Non
         "image": image["name"],
         "imagePullPolicy": image.get("pullPolicy", "IfNotPresent"),
         "command": ["sleep", str(MAX_SECONDS)],
-        "resources": with_overrides(service.get("resources", {}), options.resources),
+        "resources": with_overrides(service.get("resources", RESOURCES), options.resources),
         "volumeMounts": [{"name": "data", "mountPath": DATA}],
         "securityContext": {
             "readOnlyRootFilesystem": True,

@@ -68,3 +68,8 @@ def test_kubectl_stderr_is_parsed_into_a_typed_error(stderr, kind, message):
 
 def test_missing_crd_error_suggests_helm_install():
     assert "helm install" in parse_failure('error: the server doesn\'t have a resource type "spills"').remedy
+
+
+def test_refusal_by_a_quota_is_not_a_missing_permission():
+    error = parse_failure('Error from server (Forbidden): pods "a" is forbidden: failed quota: q: must specify cpu')
+    assert "quota" in error.remedy

@@ -133,7 +133,7 @@ def test_restore_follows_the_manifest_of_the_service(kubectl, restore, tmp_path)
     [container] = made["containers"]
     assert (claim["storageClassName"], claim["resources"]["requests"]) == ("slow", {"storage": "2000000000"})
     assert (made["nodeSelector"], made["securityContext"]["runAsUser"]) == ({"zone": "b"}, 7)
-    assert (container["image"], container["resources"]) == ("own:2", {"limits": {"cpu": "1"}})
+    assert (container["image"], container["resources"]["limits"]) == ("own:2", {"cpu": "1", "memory": "256Mi"})
 
 
 def test_restore_chooses_among_services_of_one_name_by_namespace(kubectl, restore, tmp_path):
