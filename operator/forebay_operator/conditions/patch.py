@@ -57,4 +57,5 @@ def _urgent_part(status: Body) -> Body:
     """Return the part of a status whose changes are never throttled."""
     conditions = [{**condition, "message": ""} for condition in status.get("conditions", [])]
     urgent = {name: value for name, value in status.items() if name not in THROTTLED_FIELDS}
-    return urgent | {"conditions": conditions, "hasCommitted": "lastCommit" in status.get("archive", {})}
+    firsts = {"hasCommitted": "lastCommit" in status.get("archive", {}), "hasCounts": "ready" in status}
+    return urgent | firsts | {"conditions": conditions}

@@ -230,7 +230,6 @@ async def test_blocked_store_restricts_its_own_users(env):
 async def test_suspended_queue_outlives_the_configuration_and_no_other_enters(env, lost):
     uid = env.kube.objects["StoreQueue", "red", "red.jobs"]["metadata"]["uid"]
     env.service("shop", "store").queues = (QueueStatus(name="red.jobs", uid=uid),)
-    env.clock.advance(60)
     await env.verify()
     await env.applied(
         store(grants=[]), child("StoreQueue", "red.late"), child("StoreQueue", "red.jobs", bindings=["#"])
