@@ -5,10 +5,12 @@ import stat
 import pytest
 from cryptography.x509 import DNSName
 
+from forebay.cli.kubectl.cluster import PLURALS
 from forebay.cli.kubectl.main import app
 from forebay.runtime import CertificateDirectory
 from integration.kubectl.command import Result
 from integration.kubectl.conftest import condition, operator_labels, pod_spec
+from support.common.eventually import eventually
 from support.kube.access import program
 
 READY = condition("Ready", reason="Applied")
@@ -86,6 +88,17 @@ async def test_forbidden_error_suggests_kubectl_auth_can_i(read, hub, apiserver)
     assert status == 1
     assert "is forbidden" in err
     assert "kubectl auth can-i" in err
+
+
+async def test_status_command_works_without_access_to_forwarders(read, hub, apiserver):
+    kinds = ",".join(plural for kind, plural in PLURALS.items() if kind != "Forwarder")
+    create = ("create", "-n", hub.name)
+    apiserver.admin.kubectl(*create, "serviceaccount", "viewer")
+    apiserver.admin.kubectl(*create, "role", "viewer", "--verb=list", f"--resource=pods,{kinds}")
+    apiserver.admin.kubectl(*create, "rolebinding", "viewer", "--role=viewer", f"--serviceaccount={hub.name}:viewer")
+    command = "status", "-n", hub.name, "--kubeconfig", apiserver.account(hub.name, "viewer").kubeconfig
+    await eventually(lambda: "Outfeed/hub" in read(*command).out, within=120)
+    assert "Forwarders are not shown" in read(*command).err
 
 
 async def test_unreachable_cluster_error_mentions_the_kubeconfig_flag(read, tmp_path):

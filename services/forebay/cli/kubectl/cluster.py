@@ -8,9 +8,10 @@ from forebay.api import read_objects
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Service, Shovel, Store
 from forebay.api.violations import suggestion
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.errors import KubectlError
+from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import MANAGED, Pod, Resource
+from forebay.cli.terminal import echo
 
 GROUP = "forebay.dev"
 KINDS = {
@@ -58,7 +59,13 @@ class Inventory:
 
 def inventory(kubectl: Kubectl) -> Inventory:
     """List all resources and pods. Raises `KubectlError`."""
-    resources = [Resource(body) for body in kubectl.items(",".join(PLURALS.values()))]
+    try:
+        bodies = kubectl.items(",".join(PLURALS.values()))
+    except ForbiddenError:
+        # The role `view` omits them.
+        bodies = kubectl.items(",".join(plural for kind, plural in PLURALS.items() if kind != "Forwarder"))
+        echo("Warning: Forwarders are not shown, because you may not list them", err=True)
+    resources = [Resource(body) for body in bodies]
     pods = [Pod(body) for body in kubectl.items("pods", f"--selector={MANAGED}")]
     return Inventory(resources, pods)
 
