@@ -11,6 +11,8 @@ CAUSE_LINES = 3
 """Number of trailing log lines, or leading failures, quoted as the cause."""
 MAX_FAILURES = 100
 """Number of failures that are recorded individually."""
+EXECUTORS_FAILED = 11
+"""Spark's exit code after too many executor failures. The end of the log does not have their cause."""
 _LOG_NOISE = re.compile(r"^\d\d/\d\d/\d\d \d\d:\d\d:\d\d (INFO|WARN) |^WARNING: ")
 """Matches Spark log lines that never explain a failure."""
 
@@ -78,5 +80,8 @@ def _last_lines(message: str) -> list[str]:
 def _cause(terminated: Mapping[str, Any], lines: Sequence[str]) -> str:
     if terminated.get("reason") == "OOMKilled":
         return "out of memory: raise spec.driver.memory"
+    if terminated["exitCode"] == EXECUTORS_FAILED:
+        problem = "too many executor pods failed, or a quota or an admission policy refused them"
+        return f"exit code {EXECUTORS_FAILED}: {problem}; the driver's log has the reason"
     text = "; ".join(lines)
     return f"exit code {terminated['exitCode']}{': ' if text else ''}{text[-MAX_CAUSE_LENGTH:]}"

@@ -67,3 +67,12 @@ async def test_driver_that_needs_executors_and_gets_none_degrades_its_compaction
     assert await degraded_after(600) == "AsExpected"
     harness.delete(POD, f"{run}-executor-0")  # as at the end of every run
     assert await degraded_after(1) == "AsExpected"
+
+
+async def test_driver_that_gives_up_on_its_executors_names_them_in_the_status():
+    harness = CompactionHarness()
+    await harness.begin()
+    harness.compact()
+    await harness.settle()
+    await harness.finish("FAILED", "Error: Spark context stopped while waiting for backend", 11)
+    assert "a quota or an admission policy refused" in harness.status["lastRun"]["message"]
