@@ -1,11 +1,13 @@
 """Logins, fleets of devices, topic permissions and revocation."""
 
+import asyncio
 import ssl
 
 import pytest
 
 from integration.store_access.clients import SERVER_NAMES
 from integration.store_mqtt.calls import call, events, queued, wait_for_drops
+from integration.store_mqtt.clients import DISCONNECT, packet, string
 from support.common.certificate_authority import CertificateAuthority
 from support.common.ports import free_port
 
@@ -119,3 +121,21 @@ async def test_large_messages_pass_through_tls_in_both_directions(device):
     client, payloads = device("admin", in_fleet=False), [bytes(range(251)) * size for size in (20_000, 1, 300)]
     client.subscribe("a")
     assert ([client.publish("a", each) for each in payloads], client.payloads(3)) == ([0] * 3, payloads)
+
+
+@pytest.mark.usefixtures("device")
+async def test_tls_clients_that_publish_and_close_right_after_their_login_lose_nothing(server, paho):
+    context = ssl.create_default_context(cadata=server.secrets["tls"]["ca.crt"])
+    port, payloads = server.spec["listeners"]["mqtts"]["port"], [b"%02d" % number for number in range(40)]
+    (subscriber := paho()).subscribe("a")
+
+    async def publish(reader, writer, payload):
+        writer.write(packet(0x10, string("MQTT") + b"\4\0\0\0" + string(payload)))
+        await reader.readexactly(4)
+        writer.write(packet(0x30, string("a") + payload) + packet(DISCONNECT))
+        writer.transport.abort()
+
+    streams = await asyncio.gather(*(asyncio.open_connection("127.0.0.1", port, ssl=context) for _ in payloads))
+    await asyncio.gather(*(publish(*stream, payload) for stream, payload in zip(streams, payloads, strict=True)))
+    await asyncio.gather(*(writer.wait_closed() for _, writer in streams))
+    assert sorted(subscriber.payloads(len(payloads))) == payloads

@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
@@ -90,6 +90,9 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Read the client's certificate, and hand the transport to the protocol."""
+        if self.tls:
+            # While the protocol pauses, TLS would read ahead, and discard that data at the end of the stream.
+            cast("Any", transport).set_read_buffer_limits(high=1, low=0)
         if self.tls and transport.get_extra_info("peercert"):
             self._read_certificate(self.tls, transport)
         self.transport = cast("asyncio.Transport", transport)
