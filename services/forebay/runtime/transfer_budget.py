@@ -94,12 +94,16 @@ class TransferBudget:
 
     @contextmanager
     def holder(self) -> Iterator[Hashable]:
-        """Provide a new holder, whose reservation ends with the block."""
-        holder = object()
+        """Provide a new holder, whose reservation ends in the loop iteration after the block.
+
+        A read from the page cache does not yield, so any number could otherwise precede the next memory check.
+        """
+        holder, loop = object(), asyncio.get_running_loop()
         try:
             yield holder
         finally:
-            self.release(holder)
+            if not loop.is_closed():
+                loop.call_soon(self.release, holder)
 
     def _resume_soon(self) -> None:
         # Not at once: the caller may be in the middle of changing the state that a waiter reads.

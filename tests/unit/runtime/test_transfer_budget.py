@@ -66,3 +66,17 @@ async def test_raising_the_limit_resumes_waiters():
     assert not task.done()
     budget.limit = 1
     await task
+
+
+async def test_transfers_that_never_yield_are_still_limited_in_each_iteration():
+    budget, done = TransferBudget(200), []
+
+    async def read_cached():
+        with budget.holder() as holder:
+            await budget.acquire(holder, 100)
+            done.append(holder)
+
+    reads = asyncio.gather(*(read_cached() for _ in range(10)))
+    await asyncio.sleep(0)
+    assert len(done) == 2
+    await reads
