@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 
 from forebay.api.store_names import NAME_FIELDS
 from forebay.api.v1alpha1.store_grant import Grant
+from forebay.api.v1alpha1.storeuser import MAX_REVOKED
 from forebay.util.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of
 from forebay_operator.conditions import ResourceIssue, is_paused
@@ -159,7 +160,12 @@ def _with_restrictions(stored: Body, current: Body, hosts: Collection[str]) -> B
     if current.get("loopbackOnly"):
         spec["loopbackOnly"] = True
     if "devices" in stored and (revoked := current.get("devices", {}).get("revoked")):
-        spec["devices"] = stored["devices"] | {"revoked": revoked}
+        # The stored authority stays in use, so its revocations must stay too.
+        revoked = list(dict.fromkeys([*stored["devices"].get("revoked", ()), *revoked]))
+        if len(revoked) > MAX_REVOKED:
+            spec["permissions"] = []
+        else:
+            spec["devices"] = stored["devices"] | {"revoked": revoked}
     return spec
 
 

@@ -14,6 +14,8 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 Pattern = Annotated[str, RegularExpression()]
 
+MAX_REVOKED = 10_000
+
 
 class TopicPermission(Model):
     """Routing keys that a user may use on a topic exchange."""
@@ -56,7 +58,7 @@ class Devices(Model):
     ca_from: AuthoritySource
     """Source of the authority. The common name of a client's certificate is the device's name,
     for which `{device}` stands in topic patterns."""
-    revoked: Annotated[Items[AmqpName], Field(max_length=10_000)] = ()
+    revoked: Annotated[Items[AmqpName], Field(max_length=MAX_REVOKED)] = ()
     """Names of the devices that may not connect. A change does not affect the other devices."""
 
 

@@ -213,6 +213,15 @@ async def test_paused_store_without_a_revocation_gets_no_writes(env):
     assert (len(env.specs("StoreUser")), env.specs("StoreUser")["own"]["permissions"]) == (2, [{"read": ".*"}])
 
 
+async def test_paused_store_keeps_the_revocations_of_its_stored_authority(env):
+    def fleet(*revoked):
+        return child("StoreUser", "own", "news", devices={"caFrom": PASSWORD, "revoked": list(revoked)})
+
+    await env.applied(secret("login", password=1), fleet("a"))
+    await env.applied(paused(store()), fleet("b"))
+    assert env.specs("StoreUser")["own"]["devices"]["revoked"] == ["a", "b"]
+
+
 async def test_blocked_store_restricts_its_own_users(env):
     fleet = {"caFrom": PASSWORD}
     await env.applied(
