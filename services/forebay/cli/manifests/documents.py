@@ -5,6 +5,7 @@ from pathlib import Path
 
 from forebay.api import Manifests, references
 from forebay.msgstore import RealDisk, replace
+from forebay.msgstore.reserve import NO_SPACE
 from forebay.runtime import ConfigDocument, Secret
 
 REVISION_FILE = "revision"
@@ -30,5 +31,10 @@ def next_revision(directory: Path, above: int = 0) -> int:
         last = int(path.read_text())
     revision = max(last, above) + 1
     directory.mkdir(parents=True, exist_ok=True)
-    replace(RealDisk(directory), REVISION_FILE, f"{revision}\n".encode())
+    try:
+        replace(RealDisk(directory), REVISION_FILE, f"{revision}\n".encode())
+    except OSError as error:
+        # A full disk must not stop the services that can free it.
+        if error.errno not in NO_SPACE:
+            raise
     return revision

@@ -1,6 +1,10 @@
+import errno
+from unittest.mock import Mock
+
 import pytest
 
 from forebay.cli.manifests.documents import next_revision
+from forebay.msgstore.disk import RealFile
 
 
 def test_revisions_start_at_one_and_increase(tmp_path):
@@ -21,3 +25,9 @@ def test_next_revision_creates_a_missing_directory(tmp_path):
 def test_corrupt_revision_file_is_ignored(tmp_path, content):
     (tmp_path / "revision").write_text(content)
     assert next_revision(tmp_path, above=9) == 10
+
+
+def test_full_disk_does_not_prevent_a_new_revision(tmp_path, monkeypatch):
+    next_revision(tmp_path)
+    monkeypatch.setattr(RealFile, "append", Mock(side_effect=OSError(errno.ENOSPC, "fake full disk")))
+    assert [next_revision(tmp_path), next_revision(tmp_path, above=2)] == [2, 3]
