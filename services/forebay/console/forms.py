@@ -16,6 +16,7 @@ class Field(NamedTuple):
     required: bool = False
     multiline: bool = False
     choices: tuple[str, ...] = ()
+    keeps_spaces: bool = False
 
 
 ENCODING = Field("encoding", "Body encoding", "Use hex for binary data.", choices=("text", "hex"))
@@ -29,10 +30,10 @@ class Form:
     values: Mapping[str, str]
 
     def text(self, field: Field) -> str:
-        """Return a value. Line endings become line feeds, and a single line is stripped."""
+        """Return a value. Line endings become line feeds, and a single line is stripped by default."""
         value = self.values.get(field.name, "").replace("\r\n", "\n")
-        value = value if field.multiline else value.strip()
-        if field.required and not value.strip():
+        value = value if field.multiline or field.keeps_spaces else value.strip()
+        if field.required and not (value if field.keeps_spaces else value.strip()):
             raise ConsoleError(f"{field.label} is required")
         if field.choices and value and value not in field.choices:
             raise ConsoleError(f"{field.label}: {value!r} is not one of {', '.join(field.choices)}")

@@ -4,6 +4,7 @@ import pytest
 
 from forebay.console.formats import format_body, format_time, redact
 from forebay.console.forms import Field, Form
+from forebay.console.kinds.mqtt import CLIENT_ID, ONLY_CLIENT_ID
 from forebay.console.kinds.outfeed import article_bytes
 from forebay.console.source import ConsoleError
 from forebay.console.widgets import Number, Table
@@ -80,3 +81,7 @@ def test_a_table_sorts_by_value():
 @pytest.mark.parametrize("value", ["", "x", "-", "²", "0", "999", "9" * 5000], ids=range(7))
 def test_invalid_table_parameters_still_give_a_page(value):
     assert len(TABLE.page({"t.sort": value, "t.page": value}).rows) == 25
+
+
+def test_spaces_are_part_of_a_client_id():
+    assert [Form({"client_id": " "}).text(field) for field in (CLIENT_ID, ONLY_CLIENT_ID)] == [" ", " "]

@@ -11,9 +11,9 @@ from forebay.console.kinds.exchanges import listing_table
 from forebay.console.model import Item
 from forebay.console.widgets import Table
 
-ONLY_CLIENT_ID = Field("client_id", "Client ID", "Default: all sessions.")
+ONLY_CLIENT_ID = Field("client_id", "Client ID", "Default: all sessions.", keeps_spaces=True)
 FILTER = Field("filter", "Topic filter", "For example plant/+/state. Default: all topics.")
-CLIENT_ID = Field("client_id", "Client ID", required=True)
+CLIENT_ID = Field("client_id", "Client ID", required=True, keeps_spaces=True)
 USER = Field("user", "User", "Required if several sessions have the client ID.")
 
 
@@ -38,8 +38,7 @@ async def list_retained(call: Call) -> list[Table]:
 async def delete_session(call: Call) -> str:
     """End the sessions with a client ID."""
     store = call.session.client(Store)
-    client_id = call.form.text(CLIENT_ID) and call.form.values[CLIENT_ID.name]  # Spaces are part of an ID.
-    return tables.deletion_summary(await store.delete_session(client_id, user=call.form.text(USER)))
+    return tables.deletion_summary(await store.delete_session(call.form.text(CLIENT_ID), user=call.form.text(USER)))
 
 
 MQTT_ACTIONS = (
