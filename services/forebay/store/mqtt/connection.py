@@ -269,7 +269,6 @@ class MqttConnection(ClientProtocol):
             self._delivering.send()
 
     def _reserve(self) -> asyncio.Future[None]:
-        # Without a pause if possible: TLS discards its unread data when the client closes.
         if not self._broker.hub.blocked and self._broker.hub.intake.try_reserve(self, self._needed):
             (granted := asyncio.get_running_loop().create_future()).set_result(None)
             return granted
