@@ -6,6 +6,7 @@ import threading
 import time
 from contextlib import suppress
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 
@@ -377,3 +378,22 @@ async def test_prefetch_bytes_limits_buffered_but_not_unacknowledged_messages(st
             taken, largest = taken + batch, max(largest, len(batch))
     assert [int(job.body) for job in taken] == list(range(200))
     assert largest <= 6
+
+
+async def test_forced_exit_within_the_shutdown_abandons_the_job(store, monkeypatch):
+    await fill(store, 1)
+
+    def interrupt(*_args, **_options):
+        monkeypatch.undo()
+        raise worker_module.ForcedExit(130)
+
+    async def handle(_job):
+        worker.stop()
+        monkeypatch.setattr(worker_module, "asyncio", Mock(wraps=asyncio, wait=interrupt))
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+    worker = store.worker("jobs", handle)
+    with pytest.raises(worker_module.ForcedExit):
+        await worker.run()
+    assert await remaining(store) == [(0, 1)]

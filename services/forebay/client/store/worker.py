@@ -54,7 +54,7 @@ class Worker:
         self._running: asyncio.Task[object] | None = None
         self._earlier_cancellations = 0
         """Before Python 3.13, a `TaskGroup` that fails leaves a cancellation request on its task."""
-        self._timed_out = False
+        self._ended = False
         self._background: asyncio.Task[None]
 
     async def __aenter__(self) -> Self:
@@ -81,9 +81,11 @@ class Worker:
         self._earlier_cancellations = self._running.cancelling() if self._running else 0
         async with self._consumer:
             try:
-                await self._dispatch()
+                await self._work()
             finally:
-                await self._finish_jobs()
+                # Also after a `ForcedExit`, which a signal can raise at any line.
+                self._ended = True
+                await self._cancel_jobs()
         if self._exit is not None:
             raise self._exit
 
@@ -97,7 +99,7 @@ class Worker:
     @property
     def _abandoned(self) -> bool:
         """Whether the jobs in hand are given up, so that closing the consumer requeues them."""
-        return self._timed_out or bool(self._running and self._running.cancelling() > self._earlier_cancellations)
+        return self._ended or bool(self._running and self._running.cancelling() > self._earlier_cancellations)
 
     async def _run_logged(self) -> None:
         try:
@@ -122,20 +124,26 @@ class Worker:
         self._jobs.discard(job)
         self._wakeup.set()
 
-    async def _finish_jobs(self) -> None:
-        self.stop()
+    async def _work(self) -> None:
+        """Run jobs until the worker stops or fails, and then wait for those in hand."""
         try:
+            await self._dispatch()
+        except ForcedExit:
+            self._ended = True
+            raise
+        finally:
+            self.stop()
             if self._jobs and not self._abandoned:
                 await asyncio.wait(self._jobs, timeout=self._shutdown_timeout)
-                self._timed_out = bool(self._jobs)
-        finally:
-            if self._threads:
-                self._threads.close()
-            if self._jobs:
-                log.warning("stopping before all jobs have finished; they return to the queue", jobs=len(self._jobs))
-                for job in self._jobs:
-                    job.cancel()
-                await asyncio.wait(self._jobs)
+
+    async def _cancel_jobs(self) -> None:
+        if self._threads:
+            self._threads.close()
+        if self._jobs:
+            log.warning("stopping before all jobs have finished; they return to the queue", jobs=len(self._jobs))
+            for job in self._jobs:
+                job.cancel()
+            await asyncio.wait(self._jobs)
 
     async def _run_job(self, delivery: Delivery) -> None:
         job = ThreadSafeDelivery(delivery, asyncio.get_running_loop()) if self._threads else delivery
