@@ -43,8 +43,8 @@ CLOSE_SECONDS = 10.0
 """Time that a closing connection has to read its remaining data."""
 FAILURE_SECONDS = 0.25
 """Delay before a failed login is answered."""
-MAX_HANDSHAKES, EVICT_SECONDS = 1000, 2.0
-"""At the limit, a handshake that has taken this long gives way to a new one."""
+MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
+"""At the limit, one of the newest handshakes that has taken this long gives way to a new one."""
 PLAIN_BYTES, TLS_BYTES, HANDSHAKE_BYTES = 20 << 10, 48 << 10, 256 << 10
 """Memory set aside for each connection."""
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
@@ -246,11 +246,15 @@ class Connections:
 
     def make_room(self) -> bool:
         """Return whether a handshake may start. At the limit, drop a slow one of the address that has the most."""
-        limit = max(8, min(MAX_HANDSHAKES, self._budget() // HANDSHAKE_BYTES, connection_limit() * HANDSHAKE_FILES))
+        limit = max(
+            MIN_HANDSHAKES, min(MAX_HANDSHAKES, self._budget() // HANDSHAKE_BYTES, connection_limit() * HANDSHAKE_FILES)
+        )
         if len(self.pending) < limit:
             return True
-        [(host, _)] = Counter(each.address.host for each in self.pending).most_common(1)
-        oldest = next(each for each in self.pending if each.address.host == host)
+        # The others keep their full time, or a crowd of slow clients would displace each other forever.
+        newest = list(self.pending)[-max(MIN_HANDSHAKES, len(self.pending) // 10) :]
+        [(host, _)] = Counter(each.address.host for each in newest).most_common(1)
+        oldest = next(each for each in newest if each.address.host == host)
         if time.monotonic() - oldest.started < EVICT_SECONDS:
             return False
         oldest.refused("TOO_MANY_HANDSHAKES", f"{limit:.0f} connections have not logged in: check the client at {host}")

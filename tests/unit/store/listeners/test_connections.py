@@ -7,7 +7,7 @@ import pytest
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.runtime.network.address import Address
-from forebay.store.listeners.connections import EVICT_SECONDS, PLAIN_BYTES, Connection, Connections
+from forebay.store.listeners.connections import EVICT_SECONDS, HANDSHAKE_BYTES, PLAIN_BYTES, Connection, Connections
 
 
 @pytest.fixture
@@ -54,3 +54,14 @@ def test_failing_protocol_loses_only_its_own_connection(connections):
     broken.protocol.tick.side_effect = RuntimeError
     connections.tick()
     assert list(connections) == [healthy]
+
+
+def test_crowd_of_slow_clients_does_not_displace_the_oldest_handshakes():
+    connections = Connections(Mock(), lambda: 20 * HANDSHAKE_BYTES, SystemClock())
+    first = [accept(connections) for _ in range(10)]
+    for _ in range(40):
+        for each in connections:
+            each.started -= EVICT_SECONDS
+        assert connections.make_room()
+        accept(connections)
+    assert (list(connections)[:10], len(connections.pending)) == (first, 20)
