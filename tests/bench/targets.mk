@@ -1,0 +1,91 @@
+# Each benchmark installs its rivals first. ARGS passes options, e.g. `make bench-store ARGS='--rows confirm-1'`.
+BENCH := cd tests && $(abspath $(BIN))/python -m
+
+.PHONY: bench
+bench: venv ## Install the rivals and measure the throughput table of docs/performance.md (Debian 12, root, micromamba)
+	tests/bench/install.sh outfeed store announcer
+	$(BENCH) bench.store_bench --seconds 3 --rows store store-rabbitmq4 store-jetstream \
+		confirm-1 confirm-1-rabbitmq4 confirm-1-jetstream mirrors bare \
+		amqp amqp-rabbitmq4 amqp-confirm-1 amqp-confirm-1-rabbitmq4 amqp-mirrors connections
+	$(BENCH) bench.store_bench --seconds 3 --rows mqtt-20 mqtt-1 mqtt-memory mqtt-broadcast mqtt-failover
+	$(BENCH) bench.outfeed_bench --rows outfeed relay relay-20 backlog
+	$(BENCH) bench.queues_bench --rows start restart add memory descriptors
+	$(BENCH) bench.queues_bench --queues 10000 --rounds 1 --rows start restart memory descriptors
+	$(BENCH) bench.announcer_bench --seconds 3 --rivals opentracker --rows announcer http-close udp-swarms
+	$(BENCH) bench.router_bench --rows request router
+	$(BENCH) bench.conduit_bench --rows defaults
+	$(BENCH) bench.shovel_bench --messages 100000
+	$(BENCH) bench.verify_bench --gigabytes 7.5
+	$(BENCH) bench.cli_bench --rows publish queues offer
+
+.PHONY: bench-outfeed
+bench-outfeed: venv ## Measure outfeed against innd and innfeed (root; SCALE=10 for the full sizes)
+	@tests/bench/install.sh outfeed
+	$(BENCH) bench.outfeed_bench $(ARGS)
+
+.PHONY: bench-store
+bench-store: venv ## Measure store against RabbitMQ, NATS JetStream and Mosquitto (SCALE=10 for the full sizes)
+	@tests/bench/install.sh store
+	$(BENCH) bench.store_bench $(ARGS)
+
+.PHONY: bench-queues
+bench-queues: venv ## Measure a Store with 1,000 queues against one with 10
+	$(BENCH) bench.queues_bench $(ARGS)
+
+.PHONY: bench-consumers
+bench-consumers: venv ## Measure a Store with 10,000 idle consumers against one with 10
+	$(BENCH) bench.consumers_bench $(ARGS)
+
+.PHONY: bench-failover
+bench-failover: venv ## Measure handover, failover and catch-up of a Store with two mirrors and 1 GB queued
+	$(BENCH) bench.failover_bench $(ARGS)
+
+.PHONY: bench-announcer
+bench-announcer: venv ## Measure announcer against opentracker and bittorrent-tracker (root; SCALE=10 for the full sizes)
+	@tests/bench/install.sh announcer
+	$(BENCH) bench.announcer_bench $(ARGS)
+
+.PHONY: bench-conduit
+bench-conduit: venv ## Measure conduit against zenoh (SCALE=10 for ten times as many samples)
+	$(BENCH) bench.conduit_bench $(ARGS)
+
+.PHONY: bench-router
+bench-router: venv ## Measure router against nats-server (SCALE=10 for the full sizes)
+	$(BENCH) bench.router_bench $(ARGS)
+
+.PHONY: bench-shovel
+bench-shovel: venv ## Measure a Shovel against the slower of its two ends (SCALE=10 for the full sizes)
+	$(BENCH) bench.shovel_bench $(ARGS)
+
+.PHONY: bench-operator
+bench-operator: venv ## Measure the operator: many Peerfeeds at once (root; SCALE=10 for 500)
+	@tests/bench/install.sh operator
+	$(BENCH) bench.operator_bench $(ARGS)
+
+.PHONY: bench-spark
+bench-spark: venv ## Measure compact-spill against plain Python (SCALE=10 for the full sizes)
+	$(BENCH) bench.spark_bench $(ARGS)
+
+.PHONY: bench-verify
+bench-verify: venv ## Measure verify-messages against a plain read (SCALE=10 for the full size)
+	$(BENCH) bench.verify_bench $(ARGS)
+
+.PHONY: bench-pipeline
+bench-pipeline: venv ## Measure archive and replay against version 0.2.0 (SCALE=10 for the full sizes)
+	$(BENCH) bench.pipeline_bench $(ARGS)
+
+.PHONY: bench-links
+bench-links: venv ## Measure router and conduit through emulated slow and lossy links
+	$(BENCH) bench.link_bench $(ARGS)
+
+.PHONY: bench-bursts
+bench-bursts: venv ## Measure the bytes sent per byte delivered in bursts over slow links (root)
+	$(BENCH) bench.burst_bench $(ARGS)
+
+.PHONY: bench-cli
+bench-cli: venv ## Measure the CPU time of client commands against version 0.1.0
+	$(BENCH) bench.cli_bench $(ARGS)
+
+.PHONY: soak
+soak: venv ## Run the telemetry example, AMQP and MQTT clients and an Outfeed for 20 minutes; memory, descriptors and disk use must level off
+	$(BENCH) bench.soak $(ARGS)
