@@ -2,8 +2,8 @@ apiVersion: v2
 name: forebay
 description: The operator and CRDs of Forebay, a message distribution system for Kubernetes.
 type: application
-version: 0.3.0
-appVersion: "0.3.0"
+version: 0.4.0
+appVersion: "0.4.0"
 kubeVersion: ">=1.34.0-0"
 home: https://forebay.dev
 sources:
