@@ -45,19 +45,19 @@ from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
 from forebay.store.degradation_log import log_degradations
 from forebay.store.errors import DeposedError
+from forebay.store.grpc.servicer import RETRY_SECONDS, SERVICE, StoreServicer, add_to_server
 from forebay.store.listeners.connections import Connections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
 from forebay.store.management import ManagementConnection, QueueReports
+from forebay.store.memory_shares import STREAM_BYTES, MemoryShares
 from forebay.store.minimum_replicas import MinimumReplicas
 from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.queueing.hub import QueueHub, open_hub
-from forebay.store.queueing.memory.shares import STREAM_BYTES, MemoryShares
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.storage import INDEXES
 from forebay.store.replication import outdated
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.mirror import forwarding, state_file
@@ -66,7 +66,7 @@ from forebay.store.replication.pod import Pod
 from forebay.store.replication.primary.disk_monitor import DiskMonitor
 from forebay.store.replication.primary.role import Primary
 from forebay.store.service_metrics import service_metrics
-from forebay.store.servicer import RETRY_SECONDS, SERVICE, StoreServicer, add_to_server
+from forebay.store.storage import INDEXES
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -9,10 +9,10 @@ from forebay.cli.options import Output
 from forebay.cli.shovel.views import show_status
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import DEATH_REASON_EXPIRED
+from forebay.store.grpc.servicer import MAX_PREFETCH
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_process import QueueProcess
-from forebay.store.servicer import MAX_PREFETCH
 from integration.shovel.conftest import DEAD_LETTER, bodies, depth, messages, numbered, publish, until_depth
 from support.common.eventually import eventually
 from support.shovel.server import ShovelProcess

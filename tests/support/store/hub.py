@@ -15,8 +15,8 @@ from forebay.store.queueing import queue_process
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.storage import Storage
 from forebay.store.service import degradations
+from forebay.store.storage import Storage
 from support.common.eventually import eventually
 
 if TYPE_CHECKING:

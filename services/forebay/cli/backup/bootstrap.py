@@ -31,8 +31,8 @@ from forebay.pb.store.v1.mirror_pb2 import GetReplicaRequest, ReplicaState, Repl
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.runtime.data_directory import LOCK, DataDirectoryLock
 from forebay.store.backing.queue_directory import DATA, QUEUES
-from forebay.store.queueing.storage import INDEXES
 from forebay.store.replication.mirror import state_file
+from forebay.store.storage import INDEXES
 
 POLL_SECONDS, ANSWER_SECONDS = 1.0, 5.0
 POLLS_PER_LINE = 30

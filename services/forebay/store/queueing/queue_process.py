@@ -30,8 +30,8 @@ from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.storage import StoredQueue
 from forebay.store.replication.primary.followers import Followers
+from forebay.store.storage import StoredQueue
 
 if TYPE_CHECKING:
     from forebay.store.backing.protocol import BackingQueue

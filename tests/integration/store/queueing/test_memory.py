@@ -8,10 +8,10 @@ from forebay.runtime import transfer_budget
 from forebay.runtime.memory import Pressure, ProcessMemory
 from forebay.store.alarms import PressureAlarms
 from forebay.store.backing.queue_reader import LOAD_BYTES
+from forebay.store.memory_shares import MemoryShares
 from forebay.store.queueing import hub
 from forebay.store.queueing.memory import usage
-from forebay.store.queueing.memory.shares import MemoryShares
-from forebay.store.queueing.storage import CountedBodies
+from forebay.store.storage import CountedBodies
 from support.common.fake_clock import settle
 from support.store.hub import (
     CONFIRMED,

@@ -17,9 +17,8 @@ from forebay.msgstore import committer, disk
 from forebay.msgstore.bodies import garbage_collector
 from forebay.msgstore.disk_observers import OBSERVERS
 from forebay.runtime.tasks import Supervisor
-from forebay.store import configuration, service
+from forebay.store import configuration, service, storage
 from forebay.store.backing import registry
-from forebay.store.queueing import storage
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.lease import StoreLease
 from forebay.store.replication.mirror import replica, state_file, volume
@@ -38,7 +37,7 @@ SIZES = {
     "forebay.msgstore.queue_index.index.JOURNAL_LIMIT": 24,
     "forebay.store.replication.primary.catch_up.BATCH_MESSAGES": 3,
     "forebay.store.replication.primary.catch_up.WINDOW_FRACTION": 1 / 32_000,
-    "forebay.store.queueing.storage.UNSAVED_MEMORY_DIVISOR": 150_000,
+    "forebay.store.storage.UNSAVED_MEMORY_DIVISOR": 150_000,
     "forebay.msgstore.reserve.MIN_BYTES": 4096,
     "forebay.msgstore.queue_index.usage.MIN_GARBAGE_BYTES": 500,
     "forebay.msgstore.queue_index.usage.IDLE_GARBAGE_BYTES": 500,

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.store.backing.priority_queue import RANK
 from forebay.store.queueing.publishing.gaps import NOT_A_GAP
-from forebay.store.replication.ranges import intersect, subtract
+from forebay.store.ranges import intersect, subtract
 
 EXPIRED_MARK = NOT_A_GAP + b"expired:"
 """Followed by the bounds of a block. The value is its count."""

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from forebay.store.alarms import HYSTERESIS
 from forebay.store.backing.positions import get_levels
+from forebay.store.memory_shares import MemoryShares
 from forebay.store.queueing.live_queue import LiveQueue
-from forebay.store.queueing.memory.shares import MemoryShares
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD
 
 HELD_RUN_OVERHEAD = 900

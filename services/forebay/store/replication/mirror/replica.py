@@ -21,11 +21,11 @@ from forebay.runtime.tasks import finished
 from forebay.store.backing import queue_directory
 from forebay.store.backing.loader import batch_to_run
 from forebay.store.backing.queue_directory import in_thread
-from forebay.store.queueing.storage import Storage
+from forebay.store.ranges import chunks, held_by
 from forebay.store.replication.primary.catch_up import find_index, message_id
 from forebay.store.replication.primary.changes import EMBEDDED_ID, marks_digest
-from forebay.store.replication.ranges import chunks, held_by
 from forebay.store.replication.steps import ReceivedStep
+from forebay.store.storage import Storage
 
 ID_BYTES = len(EMBEDDED_ID)
 READ_MESSAGES = 1024

@@ -13,10 +13,10 @@ from forebay.store.backing.loader import MessageLoader, batch_to_run
 from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.run import Run, Span
 from forebay.store.backing.run_queue import RunQueue
+from forebay.store.ranges import Ranges, chunks, held_by, intersect, subtract
 from forebay.store.replication.primary import changes
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.link import Link, LinkError
-from forebay.store.replication.ranges import Ranges, chunks, held_by, intersect, subtract
 from forebay.store.replication.steps import Step
 
 BATCH_MESSAGES = 512

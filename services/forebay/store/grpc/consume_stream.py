@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator, AsyncIterator
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
-from forebay.store.sessions import ConsumerSession
+from forebay.store.grpc.sessions import ConsumerSession
 
 RETRY_SECONDS = 0.1
 """Short, because a mirror takes over at once when a primary stops."""

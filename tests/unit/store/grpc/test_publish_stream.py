@@ -6,12 +6,12 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
-from forebay.store import publish_stream
+from forebay.store.grpc import publish_stream
+from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.intake import Intake
-from forebay.store.publish_stream import PublishStream
 from forebay.store.queueing.publishing.messages import read_batch
 from support.common.fake_clock import settle
-from unit.store.streams import Reader, Requests
+from unit.store.grpc.streams import Reader, Requests
 
 
 class FakePublisherSession:

@@ -37,7 +37,7 @@ from forebay.store.backing.protocol import BackingQueue, get_damage
 from forebay.store.backing.queue_directory import DATA, in_thread
 from forebay.store.backing.registry import QueueEnvironment, open_queue
 from forebay.store.backing.scratch_disk import SCRATCH, ScratchDisk
-from forebay.store.queueing.claims.incarnation import OWNER_MARK, renew_after_restore
+from forebay.store.incarnation import OWNER_MARK, renew_after_restore
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -6,9 +6,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.response_size import split
+from forebay.store.grpc.sessions import PublisherSession
 from forebay.store.intake import Intake
 from forebay.store.queueing.publishing.messages import PublishBatch
-from forebay.store.sessions import PublisherSession
 
 RETRY_SECONDS = 0.1
 """Short, because a mirror takes over at once when a primary stops."""

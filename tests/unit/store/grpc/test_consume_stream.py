@@ -6,9 +6,9 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
-from forebay.store.consume_stream import ConsumeStream
+from forebay.store.grpc.consume_stream import ConsumeStream
 from support.common.fake_clock import settle
-from unit.store.streams import Reader, Requests
+from unit.store.grpc.streams import Reader, Requests
 
 
 class FakeConsumerSession:

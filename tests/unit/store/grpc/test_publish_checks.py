@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from forebay.store.broker.session import Session
-from forebay.store.publish_checks import CheckedBatches
+from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch
 
 

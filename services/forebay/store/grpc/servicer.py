@@ -16,10 +16,10 @@ from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.response_size import M, batches
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.broker.session import Session
-from forebay.store.consume_stream import ConsumeStream
+from forebay.store.grpc.consume_stream import ConsumeStream
+from forebay.store.grpc.publish_checks import CheckedBatches
+from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.mqtt import administration
-from forebay.store.publish_checks import CheckedBatches
-from forebay.store.publish_stream import PublishStream
 from forebay.store.queueing.publishing.messages import PublishBatch, read_batch
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 

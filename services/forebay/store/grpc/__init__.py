@@ -1,0 +1,1 @@
+"""gRPC: translates the calls of StoreService to calls of the broker core."""
