@@ -96,7 +96,7 @@ def queue_spec(queue: StoreQueue) -> QueueSpec:
     """Convert a StoreQueue resource to the settings of a queue process."""
     wanted, name, target = queue.spec, queue.qualified_name, queue.spec.dead_letter
     exchange = target.exchange if target else None
-    if target and exchange is None and wanted.virtual_host != DEFAULT_HOST:
+    if target and exchange is None:
         exchange = TOPIC_EXCHANGE
     return QueueSpec(
         name=name,
@@ -112,7 +112,6 @@ def queue_spec(queue: StoreQueue) -> QueueSpec:
         overflow=_OVERFLOWS[wanted.overflow],
         count_unacked=wanted.count_unacknowledged,
         max_priority=wanted.max_priority,
-        dead_letter_address=(target.address or "") if target else "",
         dead_letter_exchange=None if exchange is None else qualify(wanted.virtual_host, exchange),
         dead_letter_key=target.address if target and exchange is not None else None,
         delivery_limit=wanted.delivery_limit or 0,

@@ -4,9 +4,10 @@ from collections.abc import Callable, Mapping, Sequence
 from secrets import randbits
 from struct import pack, unpack
 
-from forebay.msgstore.queue_index.marks import REMOVED
-from forebay.store.queueing.publishing.gaps import NOT_A_GAP
+from forebay.msgstore.queue_index.marks import PINNED, REMOVED
 
+NOT_A_GAP = PINNED + bytes(16)
+"""Prefix of the pinned marks that are no gaps in a publisher's numbers. It would name an empty gap."""
 OWNER_MARK = NOT_A_GAP + b"owner:"
 """Followed by the owner's name. The value is the claim's token."""
 RESERVED_MARK = NOT_A_GAP + b"reserved:"

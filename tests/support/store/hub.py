@@ -11,6 +11,7 @@ from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.memory import ProcessMemory
 from forebay.runtime.tasks import Supervisor
+from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.queueing import queue_process
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.messages import Messages
@@ -38,8 +39,10 @@ CONFIRMED, UNROUTED, REFUSED, DUPLICATE = (
 )
 
 
-def queue(name: str, **spec: Any) -> QueueSpec:
+def queue(name: str, *, dead_letter_address: str = "", **spec: Any) -> QueueSpec:
     """Build a queue spec, bound to its own name by default."""
+    if dead_letter_address:
+        spec |= {"dead_letter_exchange": "amq.topic", "dead_letter_key": dead_letter_address}
     return QueueSpec(name, f"uid-{name}", **{"bindings": (name,), **spec})
 
 
@@ -80,7 +83,7 @@ class RecordingConsumer:
     """A consumer that reads its session as a gRPC stream does."""
 
     def __init__(self, hub: QueueHub, queue: str, *, credit: int = 1000, **start: Any) -> None:
-        self.session = hub.attach(pb.ConsumeStart(queue=queue, credit=credit, **start), "test")
+        self.session = attach(hub, queue, credit=credit, **start)
         self.received: list[pb.Delivery] = []
         self.used_bytes = 0
         self.settled: list[int] = []
@@ -226,3 +229,7 @@ class HubHarness:
 
 def restart_quickly(monkeypatch: Any) -> None:
     monkeypatch.setattr(queue_process, "RESTART", FAST_BACKOFF)
+
+
+def attach(hub, queue, **start):
+    return StreamConsumer(hub.queue(queue), pb.ConsumeStart(queue=queue, **start), "test", hub.memory.deliveries)

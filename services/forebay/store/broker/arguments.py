@@ -4,9 +4,9 @@ import json
 from collections.abc import Callable, Collection
 from typing import Any
 
+from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError
-from forebay.store.queueing.delivery.redelivery import MAX_DELAY_MS
 from forebay.store.queueing.publishing.topology import MATCH_MODES, TYPES, Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split

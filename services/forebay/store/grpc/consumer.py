@@ -1,22 +1,21 @@
-"""The hub's consumer session: applies settlements and builds Consume responses."""
+"""The consumer behind a Consume stream: applies settlements and builds Consume responses."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 
+from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing.delivery.consumers import MAX_OUTSTANDING, Consumer
-from forebay.store.queueing.delivery.redelivery import MAX_DELAY_MS
-from forebay.store.queueing.delivery.responses import deliveries
-from forebay.store.queueing.live_queue import LiveQueue
-from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.queue_process import QueueProcess, Settlement
 
 _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJECT}
 
 
-class HubConsumer:
+class StreamConsumer:
     """A `ConsumerSession` attached to one queue process."""
 
     def __init__(self, queue: QueueProcess, start: pb.ConsumeStart, peer: str, budget: TransferBudget) -> None:
@@ -62,31 +61,30 @@ class HubConsumer:
         """See `ConsumerSession`."""
         if self._consumer.failure:
             return
-        try:
-            with self._queue.running() as live:
-                try:
-                    for index, each in enumerate(settlements):
-                        self._settle(live, index, each)
-                finally:
-                    live.dispatcher.serve()
-        except UnavailableError:
-            # The stream reports this through `failure`.
-            return
+        index = 0
 
-    def _settle(self, live: LiveQueue, index: int, each: pb.Settlement) -> None:
+        def checked() -> Iterator[Settlement]:
+            nonlocal index
+            for index, each in enumerate(settlements):
+                yield self._check(index, each)
+
+        try:
+            self._queue.settle(self._consumer, checked())
+        except UnknownDeliveryError as error:
+            raise _invalid_settlement(index, "first", str(error)) from None
+        except UnavailableError:
+            pass  # The stream reports this through `failure`.
+
+    def _check(self, index: int, each: pb.Settlement) -> Settlement:
         if each.disposition not in _DISPOSITIONS:
             raise _invalid_settlement(index, "disposition", "is missing: set it to ack, requeue or reject")
         if each.delay_ms > (MAX_DELAY_MS if each.disposition == pb.DISPOSITION_REQUEUE else 0):
             raise _invalid_settlement(
                 index, "delay_ms", f"is {each.delay_ms}: use at most 10 years, and only to requeue"
             )
-        try:
-            if each.count > self._consumer.outstanding.count:
-                raise UnknownDeliveryError(each.first, each.count)
-            numbers = range(each.first, each.first + each.count)
-            live.dispatcher.settle(self._consumer, numbers, each.disposition, each.delay_ms)
-        except UnknownDeliveryError as error:
-            raise _invalid_settlement(index, "first", str(error)) from None
+        if each.count > self._consumer.outstanding.count:
+            raise UnknownDeliveryError(each.first, each.count)
+        return range(each.first, each.first + each.count), each.disposition, each.delay_ms
 
     def take(self) -> bytes | None:
         """See `ConsumerSession`."""
@@ -94,7 +92,8 @@ class HubConsumer:
         if not consumer.batch:
             self._budget.release(consumer)
             if not consumer.left:
-                self._request_batch()
+                with suppress(UnavailableError):
+                    self._queue.want(consumer)
         delivered = self._deliver() if consumer.batch and not consumer.removing else b""
         if len(delivered) > BATCH_BYTES // 2:
             return delivered  # Settlements could push it over the receive limit; they follow in the next response.
@@ -115,20 +114,13 @@ class HubConsumer:
             self._reported_active = response.active = consumer.active
         return response
 
-    def _request_batch(self) -> None:
-        try:
-            with self._queue.running() as live:
-                live.dispatcher.want(self._consumer)
-        except UnavailableError:
-            return
-
     def _deliver(self) -> bytes:
         consumer = self._consumer
-        runs, consumer.batch = consumer.batch, []
+        runs = consumer.batch
+        consumer.batch = []
+        used = sum(run.size_bytes for run in runs) if self._reports_bytes else 0
         try:
-            with self._queue.running() as live:
-                used = sum(run.size_bytes for run in runs) if self._reports_bytes else 0
-                return deliveries(runs, consumer.batch_first, live.core.backing.position, used)
+            return self._queue.serialize(runs, consumer.batch_first, used)
         except UnavailableError:
             return b""
 
@@ -136,9 +128,7 @@ class HubConsumer:
         """See `ConsumerSession`."""
         if not self._consumer.left:
             try:
-                with self._queue.running() as live:
-                    live.dispatcher.leave(self._consumer, last_seen)
-                    live.use()
+                self._queue.leave(self._consumer, last_seen)
             except UnavailableError:
                 self._consumer.left = True
 

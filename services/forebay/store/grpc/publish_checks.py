@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 
 from google.protobuf.message import DecodeError
 
+from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.amqp.errors import AmqpError
 from forebay.store.amqp.frames import CONTENT
@@ -12,7 +13,6 @@ from forebay.store.amqp.link import FRAME_MAX
 from forebay.store.amqp.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
-from forebay.store.queueing.delivery.redelivery import MAX_DELAY_MS
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 

@@ -17,6 +17,7 @@ from forebay.runtime.grpc.response_size import M, batches
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.broker.session import Session
 from forebay.store.grpc.consume_stream import ConsumeStream
+from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.mqtt import administration
@@ -100,8 +101,9 @@ class StoreServicer(GeneratedServicer):
         if (first_request := await read_first_request(requests, self._ending, shutdown_error)) is None:
             return
         check_start(first_request)
-        session.queue(first_request.start.queue)
-        stream = ConsumeStream(session.broker.hub.attach(first_request.start, peer_name(context)))
+        start = first_request.start
+        budget = session.broker.hub.memory.deliveries
+        stream = ConsumeStream(StreamConsumer(session.queue(start.queue), start, peer_name(context), budget))
         with _registered(self._consuming, stream):
             async with aclosing(stream.run(requests)) as responses:
                 async for response in responses:

@@ -199,9 +199,9 @@ class DeadLetterPublisher:
         spec, now = self._core.spec, self._core.now_ms
         if spec.delays:
             return list(map(dead_letters.end_delay, contents))
-        address = spec.dead_letter_key if spec.routes_letters else spec.dead_letter_address
+        exchange = None if spec.has_dead_letter_address else spec.dead_letter_exchange
         return [
-            dead_letters.make_dead_letter(content, spec.name, reason, address, now, spec.dead_letter_exchange)
+            dead_letters.make_dead_letter(content, spec.name, reason, spec.dead_letter_key, now, exchange)
             for content in contents
         ]
 

@@ -27,7 +27,6 @@ from forebay.runtime.memory import PROCESS, ProcessMemory, resident_bytes
 from forebay.runtime.tasks import Supervisor
 from forebay.store.alarms import Alarms, NullAlarms, PressureAlarms
 from forebay.store.backing.queue_directory import queue_path
-from forebay.store.grpc.consumer import HubConsumer
 from forebay.store.intake import Intake
 from forebay.store.memory_shares import MemoryShares
 from forebay.store.minimum_replicas import MinimumReplicas
@@ -225,15 +224,6 @@ class QueueHub:
 
     def _forward(self, source: QueueSpec, letters: Sequence[pb.Message], done: Callable[[Forwarded], None]) -> Accepted:
         return self.router.forward(source, letters, self._now_ms, done)
-
-    # Consuming
-    def attach(self, start: pb.ConsumeStart, peer: str) -> HubConsumer:
-        """Open a consumer session.
-
-        Raises `NotFoundError`, `FailedPreconditionError` on a conflict over exclusive access, or `UnavailableError`
-        while the queue is not running.
-        """
-        return HubConsumer(self.queue(start.queue), start, peer, self.memory.deliveries)
 
     # Inspection
     def list(self) -> Sequence[pb.QueueStatus]:

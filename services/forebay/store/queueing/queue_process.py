@@ -1,7 +1,7 @@
 """Supervises one queue: opens it, runs it, and restarts it after a crash without affecting other queues."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
 from math import inf
 from typing import TYPE_CHECKING
@@ -19,6 +19,7 @@ from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.protocol import QueueDamage, get_damage
 from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.registry import QueueEnvironment
+from forebay.store.backing.run import Run
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing import prequeue, queue_status
 from forebay.store.queueing.dead_letter_publisher import Forward
@@ -40,6 +41,9 @@ log = structlog.stdlib.get_logger(__name__)
 
 RESTART = BackoffSettings(first=0.1, max_delay=30.0)
 RETRY_SECONDS = 1.0
+
+Settlement = tuple[range, int, int]
+"""Delivery numbers, their `Disposition`, and the delay of a requeue in milliseconds."""
 
 
 class _CrashGuard:
@@ -278,6 +282,49 @@ class QueueProcess:
             live.use()
             live.core.wake()
 
+    def want(self, consumer: Consumer) -> None:
+        """Ask for a consumer's next batch."""
+        with self.running() as live:
+            live.dispatcher.want(consumer)
+
+    def settle(self, consumer: Consumer, settlements: Iterable[Settlement]) -> None:
+        """Apply settlements in order, and dispatch. Raises `UnknownDeliveryError` at one that is not outstanding."""
+        with self.running() as live:
+            try:
+                for numbers, disposition, delay_ms in settlements:
+                    live.dispatcher.settle(consumer, numbers, disposition, delay_ms)
+            finally:
+                if live.dispatcher.limited:
+                    consumer.wake()
+                live.dispatcher.serve()
+
+    def cancel(self, consumer: Consumer) -> None:
+        """See `DeliveryDispatcher.cancel`."""
+        with self.running() as live:
+            live.use()
+            live.dispatcher.cancel(consumer)
+
+    def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
+        """See `DeliveryDispatcher.leave`."""
+        with self.running() as live:
+            live.dispatcher.leave(consumer, last_seen)
+            live.use()
+
+    def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int) -> bytes:
+        """See `deliveries`."""
+        with self.running() as live:
+            return deliveries(runs, first, live.core.backing.position, credit_bytes)
+
+    def use(self) -> None:
+        """Restart the time after which an unused queue expires."""
+        with self.running() as live:
+            live.use()
+
+    async def flush_settlements(self) -> None:
+        """Wait until the settlements so far are durable."""
+        if self.live:
+            await self.live.committed(removals_only=True)
+
     # Calls
     async def get(self, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
         """Remove and return messages; the removal is durable on return."""
@@ -433,6 +480,11 @@ class QueueProcess:
     def ready_messages(self) -> int:
         """The number of messages that are ready for delivery; 0 unless the queue runs."""
         return len(self.live.core.backing) if self.live else 0
+
+    @property
+    def consumer_count(self) -> int:
+        """The number of consumers."""
+        return len(self.live.dispatcher.consumers) if self.live else 0
 
     @property
     def unhealthy(self) -> bool:

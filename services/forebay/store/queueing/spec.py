@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Literal
 
-from forebay.store.queueing.publishing.topology import Binding
+from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 
 Overflow = Literal["drop-head", "reject-publish", "reject-publish-dead-letter"]
 
@@ -33,8 +33,6 @@ class QueueSpec:
     count_unacked: bool = False
     """Whether unacknowledged messages count toward the limits."""
     max_priority: int = 0
-    dead_letter_address: str = ""
-    """Address of dead letters on `amq.topic`, unless `dead_letter_exchange` is set; empty for none."""
     delivery_limit: int = 0
     single_active_consumer: bool = False
     implementation: str = "variable"
@@ -61,11 +59,16 @@ class QueueSpec:
     """Whether it holds each message for its `delay_ms`, and then routes it."""
 
     @property
+    def has_dead_letter_address(self) -> bool:
+        """Whether all dead letters go to one address, so that they name no exchange and keep their order."""
+        return self.dead_letter_exchange == TOPIC_EXCHANGE and bool(self.dead_letter_key)
+
+    @property
     def routes_letters(self) -> bool:
         """Whether each message that it forwards can have other targets."""
-        return self.delays or self.dead_letter_exchange is not None
+        return self.has_dead_letter_target and not self.has_dead_letter_address
 
     @property
     def has_dead_letter_target(self) -> bool:
         """Whether it forwards the messages that it would otherwise discard."""
-        return self.routes_letters or bool(self.dead_letter_address)
+        return self.delays or self.dead_letter_exchange is not None

@@ -6,7 +6,17 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError
-from support.store.hub import ACK, CONFIRMED, REJECT, REQUEUE, RecordingConsumer, RecordingPublisher, message, queue
+from support.store.hub import (
+    ACK,
+    CONFIRMED,
+    REJECT,
+    REQUEUE,
+    RecordingConsumer,
+    RecordingPublisher,
+    attach,
+    message,
+    queue,
+)
 
 
 def numbered(count, first=0):
@@ -113,7 +123,7 @@ async def test_consumers_of_equal_priority_receive_equal_shares(queues):
 async def test_a_sole_consumer_gets_larger_batches_until_another_joins(queues):
     await queues.open(queue("q"))
     await queues.publish("q", *numbered(2000))
-    session = queues.hub.attach(pb.ConsumeStart(queue="q", credit=100_000), "test")
+    session = attach(queues.hub, "q", credit=100_000)
     assert len(pb.ConsumeResponse.FromString(session.take()).deliveries) == 800
     RecordingConsumer(queues.hub, "q", credit=0)
     assert len(pb.ConsumeResponse.FromString(session.take()).deliveries) == 200

@@ -3,7 +3,6 @@
 import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import transfer_budget
 from forebay.runtime.memory import Pressure, ProcessMemory
 from forebay.store.alarms import PressureAlarms
@@ -21,6 +20,7 @@ from support.store.hub import (
     REQUEUE,
     RecordingConsumer,
     RecordingPublisher,
+    attach,
     message,
     queue,
 )
@@ -107,7 +107,7 @@ async def test_unsent_batches_wait_for_the_budget_of_the_whole_store(small, monk
     monkeypatch.setattr(transfer_budget, "LAPSE_SECONDS", 3600)
     await small.open(queue("q"))
     await fill(small, 12)
-    sessions = [small.hub.attach(pb.ConsumeStart(queue="q", credit=1), "test") for _ in range(12)]
+    sessions = [attach(small.hub, "q", credit=1) for _ in range(12)]
     for session in sessions:
         session.take()
     await settle()

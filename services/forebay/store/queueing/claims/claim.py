@@ -16,9 +16,8 @@ from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.store.backing.positions import get_levels, merged, remove_before
 from forebay.store.backing.priority_queue import RANK
 from forebay.store.backing.run import Span
-from forebay.store.incarnation import OWNER_MARK, RESERVED_MARK, Incarnation, Periods
+from forebay.store.incarnation import NOT_A_GAP, OWNER_MARK, RESERVED_MARK, Incarnation, Periods
 from forebay.store.queueing.claims.expired_positions import MAX_BLOCKS, ExpiredPositions
-from forebay.store.queueing.publishing.gaps import NOT_A_GAP
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.ranges import intersect, subtract
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.store.backing.priority_queue import RANK
-from forebay.store.queueing.publishing.gaps import NOT_A_GAP
+from forebay.store.incarnation import NOT_A_GAP
 from forebay.store.ranges import intersect, subtract
 
 EXPIRED_MARK = NOT_A_GAP + b"expired:"

@@ -17,9 +17,6 @@ from forebay.store.queueing.spec import QueueSpec
 _MAX_DOUBLINGS = 32
 
 
-MAX_DELAY_MS = 3650 * 86_400_000
-
-
 class StoredDelays(Protocol):
     """The durable record of one queue's requeue delays."""
 

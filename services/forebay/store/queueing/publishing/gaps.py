@@ -6,14 +6,13 @@ from operator import attrgetter
 from struct import Struct
 
 from forebay.msgstore.queue_index.marks import PINNED, REMOVED
+from forebay.store.incarnation import NOT_A_GAP
 
 MAX_GAPS = 10_000
 """Gaps of a queue, not counting each publisher's first. Beyond it old gaps merge, which can only admit duplicates."""
 
 _KEY = Struct(">cQQ")
 """A mark's name: `PINNED`, start and stop, followed by the publisher's name."""
-NOT_A_GAP = _KEY.pack(PINNED, 0, 0)
-"""Prefix for a queue's other pinned marks. It would name an empty gap, which is never stored."""
 _START, _STOP = attrgetter("start"), attrgetter("stop")
 
 

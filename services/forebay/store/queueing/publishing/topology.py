@@ -1,6 +1,7 @@
 """Exchanges and bindings, and the queues that they select for a message. No I/O."""
 
 import json
+from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass
@@ -11,8 +12,14 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 TOPIC_EXCHANGE = "amq.topic"
 """The exchange of messages that name none."""
-TYPES = ("direct", "fanout", "topic", "headers")
-BUILT_IN_EXCHANGES = {"": "direct", "amq.match": "headers", **{f"amq.{kind}": kind for kind in TYPES}}
+BUILT_IN_EXCHANGES = {
+    "": "direct",
+    "amq.direct": "direct",
+    "amq.fanout": "fanout",
+    "amq.headers": "headers",
+    "amq.match": "headers",
+    TOPIC_EXCHANGE: "topic",
+}
 """The exchanges of every virtual host, with their types."""
 MAX_CACHED_ADDRESSES = 10_000
 """The cache of routes is cleared when it reaches this size."""
@@ -71,40 +78,97 @@ class _HeaderTest(NamedTuple):
         return any(results) if self.any_suffices else all(results)
 
 
-class _Matcher:
+class Matcher(ABC):
     """The bindings of one exchange, indexed for its type."""
 
-    def __init__(self, kind: str, bindings: Iterable[Binding]) -> None:
-        self._kind = kind
-        self._topics: RoutingTable[Binding] = RoutingTable()
-        self._by_key: dict[str, dict[Binding, _HeaderTest | None]] = {}
-        if kind == "topic":
-            self._topics.bind({binding: [binding.key] for binding in bindings})
-        else:
-            for binding in bindings:
-                self.add(binding)
+    reads_headers = False
 
-    def _key(self, key: str) -> str:
-        return key if self._kind == "direct" else ""
+    @abstractmethod
+    def add(self, binding: Binding) -> None:
+        """Index a new binding."""
+
+    def load(self, bindings: Iterable[Binding]) -> None:
+        """Index the bindings that a new exchange already has."""
+        for binding in bindings:
+            self.add(binding)
+
+    @abstractmethod
+    def remove(self, binding: Binding) -> None:
+        """Undo `add`."""
+
+    @abstractmethod
+    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
+        """Return the bindings that select a message."""
+
+
+class _DirectMatcher(Matcher):
+    def __init__(self) -> None:
+        self._by_key: dict[str, dict[Binding, None]] = {}
 
     def add(self, binding: Binding) -> None:
-        if self._kind == "topic":
-            self._topics.add(binding, binding.key)
-        else:
-            test = _HeaderTest.of(binding) if self._kind == "headers" else None
-            self._by_key.setdefault(self._key(binding.key), {})[binding] = test
+        self._by_key.setdefault(binding.key, {})[binding] = None
 
     def remove(self, binding: Binding) -> None:
-        if self._kind == "topic":
-            self._topics.remove(binding, binding.key)
-        else:
-            _discard(self._by_key, self._key(binding.key), binding)
+        _discard(self._by_key, binding.key, binding)
 
     def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
-        if self._kind == "topic":
-            return [each for each in self._topics.queues(key) if key or empty_is_word or "*" not in each.key]
-        candidates = self._by_key.get(self._key(key), {})
-        return [binding for binding, test in candidates.items() if test is None or test.passes(headers)]
+        return self._by_key.get(key, ())
+
+
+class _FanoutMatcher(Matcher):
+    def __init__(self) -> None:
+        self._bindings: dict[Binding, None] = {}
+
+    def add(self, binding: Binding) -> None:
+        self._bindings[binding] = None
+
+    def remove(self, binding: Binding) -> None:
+        del self._bindings[binding]
+
+    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
+        return self._bindings
+
+
+class _TopicMatcher(Matcher):
+    def __init__(self) -> None:
+        self._patterns: RoutingTable[Binding] = RoutingTable()
+
+    def add(self, binding: Binding) -> None:
+        self._patterns.add(binding, binding.key)
+
+    def load(self, bindings: Iterable[Binding]) -> None:
+        self._patterns.bind({binding: [binding.key] for binding in bindings})
+
+    def remove(self, binding: Binding) -> None:
+        self._patterns.remove(binding, binding.key)
+
+    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
+        return [each for each in self._patterns.queues(key) if key or empty_is_word or "*" not in each.key]
+
+
+class _HeadersMatcher(Matcher):
+    reads_headers = True
+
+    def __init__(self) -> None:
+        self._tests: dict[Binding, _HeaderTest] = {}
+
+    def add(self, binding: Binding) -> None:
+        self._tests[binding] = _HeaderTest.of(binding)
+
+    def remove(self, binding: Binding) -> None:
+        del self._tests[binding]
+
+    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
+        return [binding for binding, test in self._tests.items() if test.passes(headers)]
+
+
+TYPES: dict[str, Callable[[], Matcher]] = {
+    "direct": _DirectMatcher,
+    "fanout": _FanoutMatcher,
+    "topic": _TopicMatcher,
+    "headers": _HeadersMatcher,
+}
+"""The exchange types."""
 
 
 class Topology:
@@ -120,7 +184,7 @@ class Topology:
         self._queues = queues
         self._from: dict[str, dict[Binding, None]] = {}
         self._to: dict[tuple[str, bool], dict[Binding, None]] = {}
-        self._matchers: dict[str, _Matcher] = {}
+        self._matchers: dict[str, Matcher] = {}
         self._cache: dict[tuple[str | None, str], tuple[str, ...]] = {}
         self.add_host(DEFAULT_HOST)
 
@@ -138,7 +202,8 @@ class Topology:
         """Create or change an exchange."""
         if self.exchanges.get(spec.name) != spec:
             self.exchanges[spec.name] = spec
-            self._matchers[spec.name] = _Matcher(spec.type, self.bindings_from(spec.name))
+            self._matchers[spec.name] = TYPES[spec.type]()
+            self._matchers[spec.name].load(self.bindings_from(spec.name))
             self.changed()
 
     def remove_exchange(self, name: str) -> None:
@@ -201,7 +266,7 @@ class Topology:
             if (name := pending.pop()) in seen or not (spec := self.exchanges.get(name)):
                 continue
             seen.add(name)
-            cacheable &= spec.type != "headers"
+            cacheable &= not self._matchers[name].reads_headers
             host, local = split(name)
             # An empty address has always matched `*`; an empty routing key of AMQP does not.
             matches = self._matchers[name].match(key, headers, empty_is_word=exchange is None)

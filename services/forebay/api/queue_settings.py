@@ -1,0 +1,3 @@
+"""The settings of a queue."""
+
+MAX_DELAY_MS = 3650 * 86_400_000
