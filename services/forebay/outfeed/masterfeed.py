@@ -20,10 +20,10 @@ from forebay.outfeed.errors import ArticleError, HistoryFullError, IntakeFullErr
 from forebay.outfeed.incoming.article import Article, ArticleLimits, parse, printable_id, stated_message_id
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
 from forebay.outfeed.incoming.routing import Routing
-from forebay.outfeed.incoming.throttled_log import ThrottledLog
 from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
 from forebay.runtime.clock import Clock
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.peerfeed import Peerfeed

@@ -17,7 +17,7 @@ from forebay.outfeed.incoming.feeders import FeederStats, FeederTable, RejectedI
 from forebay.outfeed.incoming.intake import Intake, IntakeResult
 from forebay.outfeed.incoming.nntp_input import CommandReader
 from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer, ReplyBatch
-from forebay.outfeed.incoming.throttled_log import ThrottledLog
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.network.dual_stack import dualstack_socket
 
 MAX_PENDING_BYTES = 4 << 20

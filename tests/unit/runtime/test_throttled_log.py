@@ -2,7 +2,7 @@
 
 from structlog.testing import capture_logs
 
-from forebay.outfeed.incoming.throttled_log import INTERVAL_SECONDS, MAX_ENTRIES, ThrottledLog
+from forebay.runtime.monitoring.throttled_log import INTERVAL_SECONDS, MAX_ENTRIES, ThrottledLog
 
 
 def test_excess_warnings_are_suppressed_and_summarized_after_the_interval():
