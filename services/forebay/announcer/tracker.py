@@ -43,6 +43,7 @@ from forebay.api.v1alpha1 import QueueOverflow
 from forebay.runtime import Address
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.memory import PROCESS, Pressure
+from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -72,7 +73,7 @@ REPORT_INTERVAL = 10.0
 
 log = structlog.stdlib.get_logger(__name__)
 
-DEGRADATIONS = {"TRACKER_FULL": "TrackerFull"}
+DEGRADATIONS = {"TRACKER_FULL": "TrackerFull", TOO_MANY_CONNECTIONS: "ConnectionLimit"}
 
 
 class Tracker:
@@ -99,7 +100,7 @@ class Tracker:
         )
         self.refusals = Refusals(clock, DEGRADATIONS)
         self.handler.is_due, self.handler.on_refusal = self.dispatcher.is_due, self._record_refusal
-        self.listeners = Listeners(self.handler, {PATH: StatsPage(self.status, clock)}, clock)
+        self.listeners = Listeners(self.handler, {PATH: StatsPage(self.status, clock)}, self.refusals, clock)
         self.grpc_handler = GrpcHandler(self.handler)
         self.largest = LargestSwarms(self.table)
         self.jobs: JobStore | None = None

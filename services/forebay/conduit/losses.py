@@ -4,18 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import structlog
-
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.service import Degradation
 from forebay.spill.metrics import REPORT_SECONDS
 
 if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
-
-LOG_INTERVAL = 10.0
-"""Minimum seconds between two warnings."""
-
-log = structlog.stdlib.get_logger(__name__)
 
 
 class LossReport:
@@ -25,15 +19,15 @@ class LossReport:
         self._clock = clock
         self._samples = 0
         self._reason = ""
-        self._last = self._logged = float("-inf")
+        self._log = ThrottledLog("samples were lost", clock.monotonic)
+        self._last = float("-inf")
 
     def record(self, samples: int, reason: str) -> None:
         """Count lost samples."""
         self._samples += samples
-        self._reason, self._last = reason, self._clock.monotonic()
-        if self._last >= self._logged + LOG_INTERVAL:
-            self._logged = self._last
-            log.warning("samples were lost", samples=samples, reason=reason, total=self._samples)
+        self._reason = reason
+        self._last = self._clock.monotonic()
+        self._log.warn(samples=samples, reason=reason, total=self._samples)
 
     def degradations(self) -> list[Degradation]:
         """Return a degradation if there was a recent loss."""

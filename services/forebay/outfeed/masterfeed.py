@@ -23,7 +23,7 @@ from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
 from forebay.runtime.clock import Clock
-from forebay.runtime.monitoring.throttled_log import ThrottledLog
+from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.peerfeed import Peerfeed
@@ -111,9 +111,9 @@ class Masterfeed:
         self._judging = asyncio.Lock()
         self._peer_numbers: Mapping[str, int] = {}
         self._budget = ByteBudget(MAX_INTAKE_BYTES)
-        self._rejections = ThrottledLog("article rejected", clock.monotonic)
-        self._refusals = ThrottledLog("articles refused", clock.monotonic)
-        self._misaddressed = ThrottledLog("article addressed to an unknown peer", clock.monotonic)
+        self._rejections = ThrottledLog("article rejected", clock.monotonic, DETAILED)
+        self._refusals = ThrottledLog("articles refused", clock.monotonic, DETAILED)
+        self._misaddressed = ThrottledLog("article addressed to an unknown peer", clock.monotonic, DETAILED)
 
     def name_peers(self, numbers: Mapping[str, int]) -> None:
         """Set the peer numbers by name, for addressed articles."""

@@ -4,7 +4,9 @@ import asyncio
 import secrets
 import socket
 import sys
+import time
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import structlog
@@ -14,6 +16,13 @@ from forebay.protocols.router.endpoint.frames import FrameConnection, FrameError
 from forebay.runtime.errors import InsecureBindError, InvalidArgumentError, UnavailableError
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketContext
+from forebay.runtime.network.acceptor import (
+    BACKLOG,
+    Acceptor,
+    attach,
+    bind,
+    peer_name,
+)
 from forebay.runtime.network.address import Address, check_plaintext, parse_address
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import SocketTls
@@ -25,9 +34,9 @@ METHOD = "forebay.router.v1.RouterService/Attach"
 HANDSHAKE_SECONDS = 10.0
 """Time that a connection has for TLS, and then for its hello."""
 MAX_HANDSHAKES = 256
-"""TLS handshakes in progress per listener. Further connections wait in the kernel's backlog."""
-BACKLOG = 4096
-ACCEPT_RETRY_SECONDS = 1.0
+"""TLS handshakes in progress. Further connections wait in the kernel's backlog."""
+SLOW_HANDSHAKE_SECONDS = 2.0
+"""Age of the oldest handshake at which waiting for that limit is reported."""
 _WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
 
 log = structlog.stdlib.get_logger(__name__)
@@ -47,7 +56,9 @@ class SocketListeners:
         self._grpc = parse_address(server.settings.listen)
         # Not the host's instance, which reports each renewal only once, to gRPC.
         self._tls = SocketTls(CertificateDirectory(server.settings.tls), server=True) if server.settings.tls else None
-        self._listeners: dict[str, tuple[socket.socket, asyncio.Task[None]]] = {}
+        self._listeners: dict[str, Acceptor] = {}
+        self._handshakes: dict[socket.socket, float] = {}
+        """The start time of each handshake, oldest first."""
         self._tcp_address: Address | None = None
         self._connections: set[asyncio.Task[None]] = set()
 
@@ -55,7 +66,7 @@ class SocketListeners:
         """Return the sockets that processes may use, if any."""
         if not self._listeners:
             return None
-        port = self._listeners["tcp"][0].getsockname()[1] if "tcp" in self._listeners else 0
+        port = self._listeners["tcp"].port if "tcp" in self._listeners else 0
         return pb.SocketOffer(id=self._id, grpc_port=self._server.port, unix="unix" in self._listeners, tcp_port=port)
 
     async def configure(self, *, unix: bool, tcp: Address | None) -> str:
@@ -66,15 +77,16 @@ class SocketListeners:
         # Every program that can use loopback can reach the Unix socket, so it exists only if gRPC is as reachable.
         is_local = not self._grpc.is_unix and (self._grpc.is_loopback or self._grpc.host in _WILDCARDS)
         if not (unix and is_local and sys.platform == "linux"):
-            await self._close("unix")
+            self._close("unix")
         elif "unix" not in self._listeners:
             try:
-                self._open("unix", socket.create_server(unix_address(self._id), family=socket.AF_UNIX, backlog=BACKLOG))
+                listener = socket.create_server(unix_address(self._id), family=socket.AF_UNIX, backlog=BACKLOG)
+                self._open("unix", [listener])
             except OSError as error:
                 log.warning("cannot open the Unix socket; local processes use TCP or gRPC", problem=str(error))
         tcp = tcp and Address(tcp.host or self._grpc.host, tcp.port)
         if tcp != self._tcp_address:
-            await self._close("tcp")
+            self._close("tcp")
             self._tcp_address = None
             try:
                 if tcp:
@@ -86,25 +98,18 @@ class SocketListeners:
             self._tcp_address = tcp
         return ""
 
-    def _bind(self, address: Address) -> socket.socket:
+    def _bind(self, address: Address) -> list[socket.socket]:
         if self._tls is None:
             check_plaintext(address, self._server.settings.insecure)
-        family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
-        is_dual_stack = address.host == "::" and socket.has_dualstack_ipv6()
-        if address.host == "::" and not is_dual_stack:
-            family, address = socket.AF_INET, Address("", address.port)
-        return socket.create_server(tuple(address), family=family, backlog=BACKLOG, dualstack_ipv6=is_dual_stack)
+        return bind(address)
 
-    def _open(self, kind: str, listener: socket.socket) -> None:
-        listener.setblocking(False)
-        self._listeners[kind] = listener, asyncio.create_task(self._accept(kind, listener), name=f"{kind} listener")
+    def _open(self, kind: str, listeners: Sequence[socket.socket]) -> None:
+        refused = self._server.guard.refusals.record
+        self._listeners[kind] = Acceptor(listeners, partial(self._accept, kind), refused, self._has_room)
 
-    async def _close(self, kind: str) -> None:
+    def _close(self, kind: str) -> None:
         if kind in self._listeners:
-            listener, accepting = self._listeners.pop(kind)
-            accepting.cancel()
-            await asyncio.wait([accepting])
-            listener.close()
+            self._listeners.pop(kind).close()
 
     async def close(self) -> None:
         """Close the listeners and all connections."""
@@ -112,27 +117,31 @@ class SocketListeners:
         for task in self._connections:
             task.cancel()
         await asyncio.gather(*self._connections, return_exceptions=True)
+        for accepted in self._handshakes:  # Their tasks were cancelled before the first step.
+            accepted.close()
 
-    async def _accept(self, kind: str, listener: socket.socket) -> None:
-        loop, handshakes = asyncio.get_running_loop(), asyncio.Semaphore(min(MAX_HANDSHAKES, connection_limit() // 8))
-        while True:
-            await handshakes.acquire()
-            try:
-                accepted, _ = await loop.sock_accept(listener)
-            except OSError as error:
-                handshakes.release()
-                self._server.guard.refusals.record("ACCEPT_FAILED", f"cannot accept a connection: {error}", kind)
-                await asyncio.sleep(ACCEPT_RETRY_SECONDS)
-                continue
-            task = asyncio.create_task(self._serve(kind, accepted, handshakes))
-            self._connections.add(task)
-            task.add_done_callback(self._connections.discard)
+    def _has_room(self) -> bool:
+        limit = min(MAX_HANDSHAKES, connection_limit() // 8)
+        if len(self._handshakes) < limit:
+            return True
+        if time.monotonic() - next(iter(self._handshakes.values())) > SLOW_HANDSHAKE_SECONDS:
+            problem = f"{limit} connections have not finished their TLS handshake, so new ones wait"
+            self._server.guard.refusals.record("TOO_MANY_HANDSHAKES", problem, "")
+        return False
 
-    async def _serve(self, kind: str, accepted: socket.socket, handshakes: asyncio.Semaphore) -> None:
+    def _accept(self, kind: str, accepted: socket.socket, peer: Any) -> None:
+        self._handshakes[accepted] = time.monotonic()
+        task = asyncio.create_task(self._serve(kind, accepted, peer_name(peer)))
+        self._connections.add(task)
+        task.add_done_callback(self._connections.discard)
+
+    async def _serve(self, kind: str, accepted: socket.socket, peer: str) -> None:
         try:
-            connection = await self._handshake(kind, accepted)
+            connection = await self._handshake(accepted, peer)
         finally:
-            handshakes.release()
+            del self._handshakes[accepted]
+            for acceptor in self._listeners.values():
+                acceptor.resume()
         if connection is None:
             return
         try:
@@ -147,18 +156,13 @@ class SocketListeners:
             raise
         connection.finish(context.status)
 
-    async def _handshake(self, kind: str, accepted: socket.socket) -> Connection | None:
+    async def _handshake(self, accepted: socket.socket, peer: str) -> Connection | None:
         connection = FrameConnection(pb.AttachRequest.FromString, self._server.settings.receive_limit)
-        peer = kind
         try:
-            if kind == "tcp":
-                peer = str(Address(*accepted.getpeername()[:2]))
-                accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             options: dict[str, Any] = {}
             if self._tls:
                 options = {"ssl": self._tls.context(), "ssl_handshake_timeout": HANDSHAKE_SECONDS}
-            # With TLS, uvloop does not return our protocol.
-            await asyncio.get_running_loop().connect_accepted_socket(lambda: connection, accepted, **options)
+            await attach(connection, accepted, **options)
         except OSError as error:
             self._server.guard.refusals.record("HANDSHAKE_FAILED", f"the handshake failed: {error!r}", peer)
             accepted.close()

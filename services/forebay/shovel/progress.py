@@ -1,15 +1,13 @@
 """A shovel's counters, lag and current problems."""
 
 from collections import deque
-from math import inf
 
 import structlog
 
 from forebay.runtime.clock import Clock
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 
 MAX_PROBLEM_LENGTH = 1000
-WARNING_SECONDS = 10.0
-"""Minimum interval between warnings about dead letters, and between those about expired messages."""
 MAX_MARKS = 10_000
 """Polls that the lag is computed from. Later ones are skipped, which can only understate it."""
 
@@ -72,7 +70,8 @@ class Progress:
         self.acknowledged = 0
         self.backlog = 0
         self._clock = clock
-        self._warned_at: dict[str, float] = {}
+        self._dead_letter_log = ThrottledLog("undeliverable messages were dead-lettered", clock.monotonic)
+        self._expiry_log = ThrottledLog("messages expired before the destination took them", clock.monotonic)
         self._marks: deque[tuple[float, int]] = deque()
         """The time of a poll, and the value of `acknowledged` at which its backlog is gone."""
 
@@ -108,20 +107,14 @@ class Progress:
         self.dead_lettered += count
         self.dead_letters_waiting -= count
         self.dead_letter_reason, self.dead_lettered_at = reason[:MAX_PROBLEM_LENGTH], self._clock.monotonic()
-        self._warn("undeliverable messages were dead-lettered", total=self.dead_lettered, reason=reason)
+        self._dead_letter_log.warn(total=self.dead_lettered, reason=reason)
 
     def count_expired(self, count: int) -> None:
         """Count and log messages that expired while they waited in the shovel."""
         self.expired += count
         self.expired_at = self._clock.monotonic()
         self.acknowledge(count)
-        self._warn("messages expired before the destination took them", total=self.expired)
-
-    def _warn(self, event: str, **facts: object) -> None:
-        now = self._clock.monotonic()
-        if now - self._warned_at.get(event, -inf) >= WARNING_SECONDS:
-            self._warned_at[event] = now
-            log.warning(event, **facts)
+        self._expiry_log.warn(total=self.expired)
 
     @property
     def lag(self) -> float:

@@ -8,13 +8,13 @@ from forebay.client.router import Process, ProcessSettings, RouterClient
 from forebay.router.configuration import RouterEnvironment
 from forebay.router.service import RouterService
 from forebay.runtime import BackoffSettings
-from support.common.harness import NAMESPACE, Factory, InProcessHarness
+from support.common.harness import NAMESPACE, Factory, InProcessHarness, ServiceHarness
 
 KEY = {"keyFrom": {"secretRef": {"name": "links", "key": "key"}}}
 SETTINGS = ProcessSettings(farewell=2.0, backoff=BackoffSettings(0.05, 0.2))
 
 
-class RouterServer(InProcessHarness):
+class RouterProcess(ServiceHarness):
     """One Router with its links, each given by name with its spec."""
 
     kind, child_kind = "Router", "RouterLink"
@@ -50,3 +50,7 @@ class RouterServer(InProcessHarness):
     async def link_of(self, name: str):
         """Return the status of a link, or None if it does not exist."""
         return next((link for link in (await self.view()).links if link.name == name), None)
+
+
+class RouterServer(RouterProcess, InProcessHarness):
+    """A Router on the test's event loop."""

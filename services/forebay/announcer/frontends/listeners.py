@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from forebay.announcer.frontends.http_server import HttpLimits
     from forebay.announcer.frontends.proxies import TrustedProxies
     from forebay.runtime import Address, Clock
+    from forebay.runtime.grpc.refusals import Refusals
 
 SECRET_BYTES = 32
 """Length of the key that signs UDP connection ids."""
@@ -51,7 +52,9 @@ class _ListenConfig(NamedTuple):
 class Listeners:
     """Manages the HTTP and UDP servers. Request counters survive a rebind."""
 
-    def __init__(self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]], clock: Clock) -> None:
+    def __init__(
+        self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]], refusals: Refusals, clock: Clock
+    ) -> None:
         """`pages` maps additional HTTP paths to functions that take the query string."""
         self.http_handler = HttpHandler(handler, pages)
         self.connection_ids = ConnectionIds(token_bytes(SECRET_BYTES))
@@ -62,6 +65,7 @@ class Listeners:
         """None while UDP is not served."""
         self.problems: dict[str, str] = {}
         """Current bind errors by protocol."""
+        self._refusals = refusals
         self._clock = clock
         self._http: HttpServer | None = None
         self._udp: UdpServer | None = None
@@ -121,7 +125,7 @@ class Listeners:
             await self._http.stop()
             self._http = self.http_port = None
         if addresses.http:
-            server = HttpServer(self.http_handler, proxies, limits, self._clock)
+            server = HttpServer(self.http_handler, proxies, limits, self._refusals, self._clock)
             self.http_port = await server.start(addresses.http)
             self._http = server
             log.info("listening for announces", protocol="http", address=addresses.http.host, port=self.http_port)

@@ -1,8 +1,8 @@
 """The NNTP listener, which accepts articles from news servers and other feeders."""
 
 import asyncio
+import socket
 import ssl
-import time
 from collections import Counter, deque
 from dataclasses import dataclass, field
 from functools import partial
@@ -17,8 +17,11 @@ from forebay.outfeed.incoming.feeders import FeederStats, FeederTable, RejectedI
 from forebay.outfeed.incoming.intake import Intake, IntakeResult
 from forebay.outfeed.incoming.nntp_input import CommandReader
 from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer, ReplyBatch
-from forebay.runtime.monitoring.throttled_log import ThrottledLog
-from forebay.runtime.network.dual_stack import dualstack_socket
+from forebay.runtime.clock import SystemClock
+from forebay.runtime.grpc.refusals import Refusals
+from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
+from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS, Acceptor, attach, bind, peer_name
+from forebay.runtime.network.address import Address
 
 MAX_PENDING_BYTES = 4 << 20
 """Bytes of articles awaiting verdicts at which a connection stops reading."""
@@ -34,10 +37,9 @@ GATHER_BYTES = 128 << 10
 """Gathered input that is worth a commit of its own."""
 CLOSE_SECONDS = 10.0
 """Time that a feeder has to read the last replies of a closing connection."""
-REFUSAL_SECONDS = 60.0
-"""Time for which a connection that was refused at a limit is reported."""
 TLS_SHUTDOWN_SECONDS = 5.0
 """Time that a feeder has to confirm the end of a TLS session."""
+DEGRADATIONS = {TOO_MANY_CONNECTIONS: "FeedersRefused", "MEMORY_EXHAUSTED": "FeedersRefused"}
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -91,17 +93,21 @@ class ListenerContext:
     claims: MessageIdClaims = field(default_factory=MessageIdClaims)
     feeders: "set[FeederConnection]" = field(default_factory=set)
     rejected: RejectedIds = field(default_factory=RejectedIds)
-    last_refusal: tuple[float, str] = (float("-inf"), "")
-    """When a limit last refused a connection, and a description."""
+    refusals: Refusals = field(default_factory=lambda: Refusals(SystemClock(), DEGRADATIONS, "feeder refused"))
     pending_bytes: int = 0
     """Bytes of articles awaiting verdicts."""
     partial_bytes: int = 0
     """Bytes of incomplete articles."""
     takes: set[asyncio.Task[list[IntakeResult]]] = field(default_factory=set)
     """Batches being stored. They run to completion even if their connection closes."""
-    denials: ThrottledLog = field(default_factory=lambda: ThrottledLog("feeder denied"))
+    denials: ThrottledLog = field(default_factory=lambda: ThrottledLog("feeder denied", rate=DETAILED))
     draining: str = ""
     """Reason for which the listener is closing, if it is. A TLS handshake may still complete meanwhile."""
+
+    def refused(self, reason: str, problem: str, peer: str) -> None:
+        """Count and report a connection that exceeds a limit."""
+        self.counts.refused_connections += 1
+        self.refusals.record(reason, problem, peer)
 
 
 class FeederConnection(asyncio.Protocol):
@@ -178,9 +184,7 @@ class FeederConnection(asyncio.Protocol):
 
     def _refuse(self, problem: str, setting: str) -> None:
         reason = f"{problem}: raise spec.listeners.nntp.{setting}"
-        self._context.counts.refused_connections += 1
-        self._context.last_refusal = time.monotonic(), reason
-        self._log_denial(reason)
+        self._context.refused(TOO_MANY_CONNECTIONS, reason, self._peer[0])
 
     def data_received(self, data: bytes) -> None:  # noqa: D102
         if self._closing:
@@ -241,8 +245,7 @@ class FeederConnection(asyncio.Protocol):
         """Free the incomplete article and close with 400, so that the feeder offers it again."""
         remedy = "lower spec.listeners.nntp.maxConnections or spec.articles.maxSize"
         reason = f"incoming articles take over {MAX_BUFFERED_BYTES >> 20} MiB of memory: {remedy}"
-        self._context.last_refusal = time.monotonic(), reason
-        self._log_denial(reason)
+        self._context.refusals.record("MEMORY_EXHAUSTED", reason, self._peer[0])
         self.reader.discard()
         self._count_partial()
         self._finish(ReplyBatch.ending("too many articles are arriving at once, try again later"))
@@ -430,7 +433,10 @@ class Listener:
         self.port = settings.port
         """The bound port, once started."""
         self._context = ListenerContext(intake, settings)
-        self._server: asyncio.Server | None = None
+        self._acceptor: Acceptor | None = None
+        self._handshakes: set[asyncio.Task[None]] = set()
+        self._implicit_tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self._implicit_tls.sni_callback = self._select_certificate
 
     @property
     def settings(self) -> ListenerSettings:
@@ -455,28 +461,31 @@ class Listener:
     @property
     def refusal(self) -> str:
         """Why a connection was recently refused at a limit; empty if none was."""
-        refused_at, reason = self._context.last_refusal
-        return reason if time.monotonic() - refused_at < REFUSAL_SECONDS else ""
+        return "; ".join(each.message for each in self._context.refusals.degradations())
 
     async def start(self) -> None:
         """Start listening. Raises `OSError` if the address is unavailable."""
-        context, loop = self._context, asyncio.get_running_loop()
-        address, _, implicit_tls = context.settings.endpoint
+        listeners = await asyncio.to_thread(bind, Address(self.settings.address, self.port))
+        self._acceptor = Acceptor(listeners, self._accept, self._context.refused)
+        self.port = self._acceptor.port
+
+    def _accept(self, accepted: socket.socket, peer: Any) -> None:
+        task = asyncio.create_task(self._connect(accepted, peer))
+        self._handshakes.add(task)
+        task.add_done_callback(self._handshakes.discard)
+
+    async def _connect(self, accepted: socket.socket, peer: Any) -> None:
         options: dict[str, Any] = {}
-        if implicit_tls:
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            tls.sni_callback = self._select_certificate
+        if self.settings.access.implicit_tls:
             options = {
-                "ssl": tls,
-                "ssl_handshake_timeout": context.settings.login_seconds,
+                "ssl": self._implicit_tls,
+                "ssl_handshake_timeout": self.settings.login_seconds,
                 "ssl_shutdown_timeout": TLS_SHUTDOWN_SECONDS,
             }
-        if sock := dualstack_socket(address, self.port):
-            options["sock"] = sock
-        else:
-            options |= {"host": address, "port": self.port}
-        self._server = await loop.create_server(lambda: FeederConnection(context), **options)
-        self.port = self._server.sockets[0].getsockname()[1]
+        try:
+            await attach(FeederConnection(self._context), accepted, **options)
+        except OSError as error:
+            self._context.refusals.record("HANDSHAKE_FAILED", f"the handshake failed: {error!r}", peer_name(peer))
 
     def _select_certificate(self, connection: ssl.SSLSocket | ssl.SSLObject, *_: object) -> None:
         """Give each handshake the current certificate, so that a renewal needs no new socket."""
@@ -499,9 +508,9 @@ class Listener:
 
         Returns once all connections are closed and all articles are settled. If cancelled, aborts the remaining ones.
         """
-        if self._server is None:
+        if self._acceptor is None:
             return
-        self._server.close()
+        self._acceptor.close()
         self._context.draining = reason
         feeders = list(self._context.feeders)
         for feeder in feeders:

@@ -39,7 +39,7 @@ class Peer:
         self.spool = spill.spool(options.data_id, options.spool)
         self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, options.deferral, context.now)
         self.supervisor = SpoolSupervisor(self.feed, self.backlog, context.feedlog)
-        self.losses = LossReporter(options.name, self.feed.counters)
+        self.losses = LossReporter(options.name, self.feed.counters, clock.monotonic)
         self.paused_by_call = False
         self._clock = clock
         self._reason = ""
@@ -90,7 +90,7 @@ class Peer:
         if self._reason_to_hold() != self._reason:
             self._hold()
         self.feed.poll()
-        self.losses.poll(self._clock.monotonic())
+        self.losses.poll()
 
     def _reason_to_hold(self) -> str:
         if self.options.problem:

@@ -27,6 +27,12 @@ def connection_limit() -> int:
     return max(files - RESERVED_FILES, files // 4)
 
 
+def descriptor_limit() -> int:
+    """Return the number of open files at which listeners refuse connections. Half of the reserve is then left."""
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    return max(files - RESERVED_FILES // 2, files * 3 // 4)
+
+
 def close_connections(port: int, peers: Collection[str]) -> None:
     """Shut down the connections to a local port from these peers, given as gRPC names them: `ipv4:10.0.0.1:4711`.
 

@@ -1,42 +1,43 @@
 """Makes the calls that a service refuses or ends visible: in a metric, a rate-limited log line and a degradation."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 
-import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 
 from forebay.runtime.clock import Clock
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.service import Degradation
 
-LOG_SECONDS = 10.0
-"""Minimum interval between two log lines with the same reason."""
 LASTING_SECONDS = 30.0
 """Time for which a refusal that the administrator can remedy is reported as a degradation."""
-DEGRADATIONS = {"TOO_MANY_STREAMS": "StreamLimit", "TOO_MANY_CALLS": "CallLimit", "NOT_READING": "ClientsNotReading"}
-
-log = structlog.stdlib.get_logger(__name__)
+DEGRADATIONS = {
+    "TOO_MANY_CONNECTIONS": "ConnectionLimit",
+    "TOO_MANY_HANDSHAKES": "HandshakeLimit",
+    "TOO_MANY_STREAMS": "StreamLimit",
+    "TOO_MANY_CALLS": "CallLimit",
+    "NOT_READING": "ClientsNotReading",
+}
 
 
 class Refusals:
     """Counts refusals by reason."""
 
-    def __init__(self, clock: Clock, degradations: Mapping[str, str] = DEGRADATIONS) -> None:
+    def __init__(
+        self, clock: Clock, degradations: Mapping[str, str] = DEGRADATIONS, event: str = "call refused"
+    ) -> None:
         """`degradations` has the reasons that are reported as a degradation, each with the name of that."""
         self._degradations = degradations
         self._clock = clock
         self._counts: Counter[str] = Counter()
-        self._log_at: dict[str, float] = {}
+        self._logs = defaultdict[str, ThrottledLog](lambda: ThrottledLog(event, clock.monotonic))
         self._latest: dict[str, tuple[float, str]] = {}
 
     def record(self, reason: str, problem: str, peer: str) -> None:
         """Record one refusal."""
-        now = self._clock.monotonic()
         self._counts[reason] += 1
-        self._latest[reason] = now, problem
-        if now >= self._log_at.get(reason, now):
-            self._log_at[reason] = now + LOG_SECONDS
-            log.warning("call refused", reason=reason, problem=problem, peer=peer, total=self._counts[reason])
+        self._latest[reason] = self._clock.monotonic(), problem
+        self._logs[reason].warn(reason=reason, problem=problem, peer=peer, total=self._counts[reason])
 
     def degradations(self) -> list[Degradation]:
         """Return a degradation for each limit that has recently refused a call."""

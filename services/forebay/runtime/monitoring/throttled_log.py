@@ -2,37 +2,55 @@
 
 import time
 from collections.abc import Callable
+from typing import NamedTuple
 
 import structlog
-
-MAX_ENTRIES = 100
-"""Maximum number of entries per interval."""
-INTERVAL_SECONDS = 60.0
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class ThrottledLog:
-    """Logs one kind of warning up to a limit per interval, and then how many were left out."""
+class LogRate(NamedTuple):
+    """The maximum number of entries per interval."""
 
-    def __init__(self, event: str, now: Callable[[], float] = time.monotonic) -> None:
+    entries: int
+    seconds: float
+
+
+SUMMARY = LogRate(1, 10.0)
+"""For warnings that state a total."""
+DETAILED = LogRate(100, 60.0)
+"""For warnings that each have a subject of their own, such as an article."""
+
+
+class ThrottledLog:
+    """Logs one kind of warning up to a limit per interval."""
+
+    def __init__(self, event: str, now: Callable[[], float] = time.monotonic, rate: LogRate = SUMMARY) -> None:
         self._event = event
         self._now = now
-        self._started = 0.0
-        self._count = 0
+        self._rate = rate
+        self._interval_end = float("-inf")
+        self._logged = 0
+        self._suppressed = 0
+        self._summary_at = 0.0
 
-    def warn(self, **fields: object) -> None:
-        """Log the warning, unless the limit is reached."""
-        self.poll()
-        if not self._count:
-            self._started = self._now()
-        self._count += 1
-        if self._count <= MAX_ENTRIES:
-            log.warning(self._event, **fields)
+    def warn(self, **fields: object) -> bool:
+        """Log the warning unless the limit is reached, and return whether it was logged."""
+        now = self._now()
+        if now >= self._interval_end:
+            self._interval_end = now + self._rate.seconds
+            self._logged = 0
+        if self._logged >= self._rate.entries:
+            if not self._suppressed:
+                self._summary_at = self._interval_end
+            self._suppressed += 1
+            return False
+        self._logged += 1
+        log.warning(self._event, **fields)
+        return True
 
     def poll(self) -> None:
-        """End the interval if it is over. Call periodically, so that the summary does not wait for the next warning."""
-        if self._count and self._now() - self._started >= INTERVAL_SECONDS:
-            if self._count > MAX_ENTRIES:
-                log.warning("log entries were suppressed", entry=self._event, suppressed=self._count - MAX_ENTRIES)
-            self._count = 0
+        """Log how many entries were left out, once their interval is over. Warnings with a total do not need this."""
+        if self._suppressed and self._now() >= self._summary_at:
+            log.warning("log entries were suppressed", entry=self._event, suppressed=self._suppressed)
+            self._suppressed = 0

@@ -13,12 +13,3 @@ def dualstack_socket(host: str, port: int) -> socket.socket | None:
     if host != "::" or not socket.has_dualstack_ipv6():
         return None
     return socket.create_server((host, port), family=socket.AF_INET6, dualstack_ipv6=True)
-
-
-def listening_socket(host: str, port: int, backlog: int) -> socket.socket:
-    """Return a non-blocking TCP listener. `::` means all addresses, with or without IPv6. Raises `OSError`."""
-    host = EVERYWHERE if host == "::" else host
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    listener = socket.create_server((host, port), family=family, backlog=backlog, dualstack_ipv6=host == "::")
-    listener.setblocking(False)
-    return listener

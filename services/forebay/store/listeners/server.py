@@ -16,8 +16,9 @@ from forebay.runtime.errors import FieldError, FieldViolation, ServiceError, Una
 from forebay.runtime.grpc.server import GrpcSettings
 from forebay.runtime.grpc.stream_monitor import MIN_UNREAD
 from forebay.runtime.memory import PROCESS, headroom
+from forebay.runtime.network.acceptor import Acceptor, attach, bind, peer_address
 from forebay.runtime.network.address import Address, parse_address
-from forebay.runtime.network.dual_stack import EVERYWHERE, listening_socket
+from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.store.listeners.connections import HANDSHAKE_SECONDS, Connection, Connections
@@ -28,8 +29,6 @@ if TYPE_CHECKING:
     from forebay.store.listeners.client import Client, ClientProtocol
 
 RELAY = "relay"
-BACKLOG = 4096
-ACCEPTS_PER_TURN = 64
 POLL_SECONDS, POLLS_PER_TICK = 0.1, 5
 HOLD_SECONDS = 15.0
 """Time that a new connection waits for a primary."""
@@ -48,7 +47,7 @@ class Listeners:
         """The protocol of each listener. Empty until this pod serves."""
         self._connections = connections
         self._relay = relay
-        self._sockets: dict[str, tuple[Address, socket.socket]] = {}
+        self._acceptors: dict[str, tuple[Address, Acceptor]] = {}
         self._tls: dict[str, ListenerTls] = {}
         self._violations: list[FieldViolation] = []
         self._monitor: asyncio.Task[None] | None = None
@@ -86,24 +85,22 @@ class Listeners:
         return tls.context is not None
 
     def _listen(self, wanted: Mapping[str, Address], reason: ServiceError) -> None:
-        for name, (address, listener) in list(self._sockets.items()):
+        for name, (address, _) in list(self._acceptors.items()):
             if wanted.get(name) != address:
-                asyncio.get_running_loop().remove_reader(listener)
-                self._sockets.pop(name)[1].close()
+                self._acceptors.pop(name)[1].close()
         for connection in self._connections:
             if connection.listener not in wanted:
                 connection.end(reason)
         for name, address in wanted.items():
             try:
-                if name not in self._sockets:
-                    self._sockets[name] = address, listening_socket(*address, BACKLOG)
-                    self._resume(name)
+                if name not in self._acceptors:
+                    self._acceptors[name] = address, self._open(name, address)
                     log.info("listening", listener=name, address=str(address))
             except OSError as error:
                 problem = f"cannot listen on {address}: {error.strerror}; choose another port or address"
                 self._violations.append(FieldViolation(f"spec.listeners.{name}", problem))
         if self._relay:
-            self._relay.port = wanted[RELAY].port if RELAY in self._sockets else 0
+            self._relay.port = wanted[RELAY].port if RELAY in self._acceptors else 0
 
     def degradations(self) -> list[Degradation]:
         """Return the listeners that do not work as configured, and the limits that were reached."""
@@ -134,33 +131,15 @@ class Listeners:
                 tls.refresh()
             self._connections.tick()
 
-    def _resume(self, name: str) -> None:
-        if name in self._sockets:
-            listener = self._sockets[name][1]
-            asyncio.get_running_loop().add_reader(listener, self._accept, name, listener)
+    def _open(self, name: str, address: Address) -> Acceptor:
+        refused = self._connections.refusals.record
+        return Acceptor(bind(address), partial(self._accept, name), refused, self._connections.make_room)
 
-    def _accept(self, name: str, listener: socket.socket) -> None:
-        """Accept connections. While there is no room, they wait in the kernel's backlog."""
-        loop = asyncio.get_running_loop()
-        for _ in range(ACCEPTS_PER_TURN):
-            if not self._connections.make_room():
-                break
-            try:
-                accepted, (host, port, *_) = listener.accept()
-            except (BlockingIOError, ConnectionAbortedError):
-                return
-            except OSError as error:
-                self._connections.refusals.record("TOO_MANY_CONNECTIONS", f"cannot accept a connection: {error}", name)
-                break
-            host = host.removeprefix("::ffff:") if "." in host else host
-            connection = Connection(self._connections, name, Address(host, port))
-            self._connections.pending[connection] = None
-            connection.task = loop.create_task(self._start(connection, accepted))
-            connection.task.add_done_callback(partial(_started, connection, accepted))
-        else:
-            return
-        loop.remove_reader(listener)
-        loop.call_later(POLL_SECONDS, self._resume, name)
+    def _accept(self, name: str, accepted: socket.socket, peer: Any) -> None:
+        connection = Connection(self._connections, name, peer_address(peer))
+        self._connections.pending[connection] = None
+        connection.task = asyncio.create_task(self._start(connection, accepted))
+        connection.task.add_done_callback(partial(_started, connection, accepted))
 
     async def _start(self, connection: Connection, accepted: socket.socket) -> None:
         try:
@@ -204,26 +183,20 @@ class Listeners:
         try:
             with upstream:
                 self._connections.admit(connection, files=2)
-                await _attach(relayed.other, upstream)
-            await _attach(connection, accepted)
+                await attach(relayed.other, upstream)
+            await attach(connection, accepted)
         except BaseException:
             relayed.abort()
             raise
 
     async def _serve(self, connection: Connection, accepted: socket.socket) -> None:
         name = connection.listener
-        if name not in self._sockets:
+        if name not in self._acceptors:
             raise UnavailableError(f"spec.listeners.{name} is not open on the primary", reason="LISTENER_REMOVED")
         connection.deadline = time.monotonic() + HANDSHAKE_SECONDS
         connection.tls = self._tls.get(name)
         connection.protocol = self.protocols[name](connection)
-        await _attach(connection, accepted, ssl=connection.tls.context if connection.tls else None)
-
-
-async def _attach(protocol: asyncio.Protocol, connected: socket.socket, **options: Any) -> None:
-    """Move a socket's descriptor to a new transport, which alone closes it from now on."""
-    owned = socket.socket(fileno=connected.detach())
-    await asyncio.get_running_loop().connect_accepted_socket(lambda: protocol, owned, **options)
+        await attach(connection, accepted, ssl=connection.tls.context if connection.tls else None)
 
 
 def _started(connection: Connection, accepted: socket.socket, task: asyncio.Task[None]) -> None:

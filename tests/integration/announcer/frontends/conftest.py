@@ -13,6 +13,7 @@ from forebay.announcer.frontends.udp_handler import UdpHandler
 from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.announcer.wire.connection_id import ConnectionIds
 from forebay.runtime import Address
+from forebay.runtime.grpc.refusals import Refusals
 from support.announcer.swarms import make_announce_handler
 from support.common.fake_clock import FakeClock, settle
 
@@ -35,7 +36,9 @@ def announce_handler():
 async def http(announce_handler, clock):
     """Run an HTTP frontend that listens on `port` on all addresses."""
     proxies = TrustedProxies([ip_network("127.0.0.2/32")])
-    frontend = HttpServer(HttpHandler(announce_handler, {}), proxies, HttpLimits(max_connections=10, idle=60.0), clock)
+    frontend = HttpServer(
+        HttpHandler(announce_handler, {}), proxies, HttpLimits(max_connections=10, idle=60.0), Refusals(clock), clock
+    )
     frontend.port = await frontend.start(Address("::", 0))
     yield frontend
     await frontend.stop()

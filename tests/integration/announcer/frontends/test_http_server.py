@@ -4,12 +4,12 @@ import socket
 
 import pytest
 
-from forebay.announcer.frontends import http_server
 from forebay.announcer.frontends.http_connection import READ_BYTES
 from forebay.announcer.frontends.http_server import HttpLimits, HttpServer
 from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.wire.bencode import decode
 from forebay.runtime import Address, AddressError
+from forebay.runtime.grpc.refusals import Refusals
 from support.announcer.swarms import NOW, announce, split
 from support.common.eventually import eventually
 from support.common.http_client import parse
@@ -117,7 +117,6 @@ async def test_accepting_resumes_after_the_file_descriptors_ran_out(connect, mon
         return accept(listener)
 
     monkeypatch.setattr(socket.socket, "accept", fake_accept)
-    monkeypatch.setattr(http_server, "ACCEPT_PAUSE", 0.01)
     assert (await (await connect()).exchange(request(1))).status == 200
     assert not errors
 
@@ -191,7 +190,7 @@ async def test_stopping_the_http_server_closes_the_listener_and_all_connections(
 
 
 async def test_http_server_start_fails_when_the_port_is_in_use(http):
-    frontend = HttpServer(http.handler, TrustedProxies(), HttpLimits(), http.clock)
+    frontend = HttpServer(http.handler, TrustedProxies(), HttpLimits(), Refusals(http.clock), http.clock)
     with pytest.raises(AddressError, match="HTTP announces"):
         await frontend.start(Address("::", http.port))
     await frontend.stop()

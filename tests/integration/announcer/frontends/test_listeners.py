@@ -10,6 +10,7 @@ from forebay.announcer.frontends.http_server import HttpLimits
 from forebay.announcer.frontends.listeners import BIND_BACKOFF, ListenAddresses, Listeners
 from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.runtime import Address
+from forebay.runtime.grpc.refusals import Refusals
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 from support.common.ports import free_port
@@ -20,7 +21,7 @@ LISTEN_OPTIONS = (TrustedProxies([]), HttpLimits(max_connections=10, idle=60.0))
 @pytest.fixture
 async def listeners(announce_handler, clock):
     """Run the listeners with their bind retry loop."""
-    instance = Listeners(announce_handler, {}, clock)
+    instance = Listeners(announce_handler, {}, Refusals(clock), clock)
     running = asyncio.create_task(instance.run())
     yield instance
     running.cancel()

@@ -131,12 +131,16 @@ async def test_byte_counts_survive_a_restart_with_dead_letters_counted_separatel
 
 
 async def test_losses_are_logged_once_a_minute_and_reported_for_a_while(peer):
-    reporter = LossReporter("east", peer.feed.counters)
+    now = 0
+    reporter = LossReporter("east", peer.feed.counters, lambda: now)
     with capture_logs() as logs:
-        for now in (0, 1, 2):
+        for _ in range(3):
             peer.feed.counters.drop(2, "disk-full")
-            reporter.poll(now)
-        reporter.poll(60)
+            reporter.poll()
+            now += 1
+        now = 60
+        reporter.poll()
     assert ([entry["articles"] for entry in logs], reporter.reasons) == ([2, 4], {"disk-full"})
-    reporter.poll(2 + REPORT_SECONDS)
+    now = 2 + REPORT_SECONDS
+    reporter.poll()
     assert not reporter.reasons
