@@ -44,10 +44,10 @@ from forebay.runtime.errors import ServiceError
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.redis.address import parse_url
 from forebay.store import management
-from forebay.store.amqp import fields as amqp_fields
-from forebay.store.amqp.errors import AmqpError
-from forebay.store.amqp.frames import Method, decode_method, method_frame
-from forebay.store.amqp.properties import Properties, for_delivery
+from forebay.store.amqp_codec import fields as amqp_fields
+from forebay.store.amqp_codec.errors import AmqpError
+from forebay.store.amqp_codec.frames import Method, decode_method, method_frame
+from forebay.store.amqp_codec.properties import Properties, for_delivery
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.fields import read_varint
 from forebay.store.mqtt.messages import ClientKey, Publication, stored_message

@@ -4,8 +4,8 @@ import asyncio
 from contextlib import closing
 from functools import reduce
 
-from forebay.store.amqp import frames
-from forebay.store.amqp.frames import END, FRAME, Method, method_frame
+from forebay.store.amqp_codec import frames
+from forebay.store.amqp_codec.frames import END, FRAME, Method, method_frame
 
 OPENING = b"".join(
     [

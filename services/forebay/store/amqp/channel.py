@@ -8,14 +8,14 @@ from struct import Struct
 from typing import Any
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp import frames
 from forebay.store.amqp.consuming import Consuming, Delivery
 from forebay.store.amqp.declarations import Declarations, Reply, Table
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import LONG
-from forebay.store.amqp.frames import Method
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.publishing import DIRECT_REPLY_TO, Envelope, Publishing
+from forebay.store.amqp_codec import frames
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import LONG
+from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.arguments import integer
 
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)

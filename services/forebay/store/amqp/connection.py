@@ -10,13 +10,13 @@ import structlog
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
-from forebay.store.amqp import frames
 from forebay.store.amqp.channel import PUBLISH, Channel, Pending
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import LONG
-from forebay.store.amqp.frames import FRAME, METHOD, Method
 from forebay.store.amqp.handshake import Handshake
 from forebay.store.amqp.link import MAX_UNREAD_REPLY_BYTES, Link
+from forebay.store.amqp_codec import frames
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import LONG
+from forebay.store.amqp_codec.frames import FRAME, METHOD, Method
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.client import Client, ClientProtocol
 

@@ -7,11 +7,11 @@ from struct import Struct
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import NotFoundError, ServiceError
-from forebay.store.amqp import frames, properties
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import LONG, short_string
-from forebay.store.amqp.frames import END, Method
 from forebay.store.amqp.link import Link
+from forebay.store.amqp_codec import frames, properties
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import LONG, short_string
+from forebay.store.amqp_codec.frames import END, Method
 from forebay.store.backing.run import Run, total
 from forebay.store.broker.subscription import UNLIMITED, Subscription
 from forebay.store.listeners.output import CHUNK_BYTES

@@ -3,11 +3,11 @@
 from typing import Any
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import as_json
-from forebay.store.amqp.frames import Method
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.publishing import DIRECT_REPLY_TO
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import as_json
+from forebay.store.amqp_codec.frames import Method
 from forebay.util.qualified_names import split
 
 Table = dict[str, Any]

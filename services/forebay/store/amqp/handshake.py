@@ -4,10 +4,10 @@ from importlib.metadata import version
 from typing import Any
 
 from forebay.runtime.errors import ServiceError
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import Reader, long_string
-from forebay.store.amqp.frames import Method
 from forebay.store.amqp.link import FRAME_MAX, MIN_FRAME_MAX, Link
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import Reader, long_string
+from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from forebay.store.amqp.frames import OVERHEAD, Method, body_frame, method_frame
+from forebay.store.amqp_codec.frames import OVERHEAD, Method, body_frame, method_frame
 from forebay.store.broker.payloads import Payloads
 from forebay.store.listeners.client import Client
 from forebay.store.listeners.output import Output

@@ -6,12 +6,12 @@ from typing import Any, NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.proto_wire import field_header
-from forebay.store.amqp import frames
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import LONG_LONG, short_string
-from forebay.store.amqp.frames import Method
 from forebay.store.amqp.link import Link
-from forebay.store.amqp.properties import Properties, exchange_of, milliseconds
+from forebay.store.amqp_codec import frames
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import LONG_LONG, short_string
+from forebay.store.amqp_codec.frames import Method
+from forebay.store.amqp_codec.properties import Properties, exchange_of, milliseconds
 from forebay.store.broker.arguments import short_text
 from forebay.store.queueing.publishing.topology import ExchangeSpec
 

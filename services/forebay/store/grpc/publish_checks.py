@@ -7,10 +7,10 @@ from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.runtime.errors import PermissionDeniedError
-from forebay.store.amqp.errors import AmqpError
-from forebay.store.amqp.frames import CONTENT
 from forebay.store.amqp.link import FRAME_MAX
-from forebay.store.amqp.properties import Properties
+from forebay.store.amqp_codec.errors import AmqpError
+from forebay.store.amqp_codec.frames import CONTENT
+from forebay.store.amqp_codec.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch

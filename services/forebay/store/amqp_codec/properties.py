@@ -5,9 +5,9 @@ from typing import Any
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp import fields
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import BYTE, SHORT, Reader, Timestamp, short_string
+from forebay.store.amqp_codec import fields
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import BYTE, SHORT, Reader, Timestamp, short_string
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, header_text
 from forebay.util.qualified_names import split
 

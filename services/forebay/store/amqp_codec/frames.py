@@ -6,9 +6,9 @@ from functools import partial
 from struct import Struct
 from typing import Any
 
-from forebay.store.amqp import fields
-from forebay.store.amqp.errors import AmqpError, Code
-from forebay.store.amqp.fields import BYTE, LONG, LONG_LONG, SHORT, Reader
+from forebay.store.amqp_codec import fields
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import BYTE, LONG, LONG_LONG, SHORT, Reader
 
 PROTOCOL_HEADER = b"AMQP\x00\x00\x09\x01"
 METHOD, HEADER, BODY, HEARTBEAT = 1, 2, 3, 8

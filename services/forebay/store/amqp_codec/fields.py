@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from struct import Struct
 from typing import Any
 
-from forebay.store.amqp.errors import AmqpError, Code
+from forebay.store.amqp_codec.errors import AmqpError, Code
 
 MAX_DEPTH = 64
 """Maximum nesting of tables and arrays."""
