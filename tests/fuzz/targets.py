@@ -43,11 +43,11 @@ from forebay.runtime import AddressError, parse_address
 from forebay.runtime.errors import ServiceError
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.redis.address import parse_url
-from forebay.store import management
 from forebay.store.amqp_codec import fields as amqp_fields
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import Method, decode_method, method_frame
 from forebay.store.amqp_codec.properties import Properties, for_delivery
+from forebay.store.management.server import parse_credentials
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.fields import read_varint
 from forebay.store.mqtt.messages import ClientKey, Publication, stored_message
@@ -279,10 +279,10 @@ def mqtt_packets(data):
         assert (again.address, again.mqtt) == (stored.address, stored.mqtt)
 
 
-@target(b"GET /api/queues/%2F?page=1 HTTP/1.1\r\nAuthorization: Basic YTpi\r\n\r\n")
-def management_requests(data):
+@target(b"Basic YTpi")
+def management_logins(data):
     with suppress(ServiceError):
-        management.parse_request(data)
+        parse_credentials(data.decode(errors="surrogateescape"))
 
 
 @target(b'{"queues": [{"name": "q", "vhost": "/", "durable": true, "arguments": {"x-max-length": 1}}], "users": []}')

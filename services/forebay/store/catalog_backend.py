@@ -15,11 +15,12 @@ from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotFoundError
 from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
-from forebay.store.broker.broker import INTERNAL_NAMES, Broker
+from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings, saved_declaration
 from forebay.store.configuration import Implementations, Selection, queue_spec
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
+from forebay.store.serving import ServingStore
 
 if TYPE_CHECKING:
     from forebay.pb.store.v1 import store_pb2 as pb
@@ -41,29 +42,29 @@ def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[Queue
 
 
 class QueueBackend(LifecycleBackend):
-    """Lifecycle backend for queues. It opens the broker on the first call to `serve`."""
+    """Lifecycle backend for queues. It opens the queues on the first call to `serve`."""
 
     kind = KIND
 
     def __init__(
-        self, directory: Path, open_broker: Callable[[StoreSpec, Sequence[QueueSpec]], Awaitable[Broker]]
+        self, directory: Path, open_store: Callable[[StoreSpec, Sequence[QueueSpec]], Awaitable[ServingStore]]
     ) -> None:
         self.store: Store
         """Set before each configuration is applied."""
         self.followers: Followers | None = None
-        self.broker: Broker | None = None
+        self._serving: ServingStore | None = None
         self.exchange_violations: dict[str, FieldViolation] = {}
         """By resource name, as of the last `serve`."""
         self._directory = directory
-        self._open_broker = open_broker
+        self._open_store = open_store
         self._specs = BatchCache(self._queue)
         self._exchanges: dict[str, ConfiguredExchange] = {}
         self._handovers: dict[str, CatalogEntry] = {}
 
     @property
     def _hub(self) -> QueueHub:
-        assert self.broker  # noqa: S101 - `serve` is called first
-        return self.broker.hub
+        assert self._serving  # noqa: S101 - `serve` is called first
+        return self._serving.hub
 
     def select_exchanges(self, selection: Selection) -> None:
         """Set the StoreExchanges for the next `serve`. An invalid one keeps its last valid settings."""
@@ -85,13 +86,14 @@ class QueueBackend(LifecycleBackend):
         """See `LifecycleBackend`."""
         installed = Implementations()
         queues = [queue for queue in self._specs.map(entries) if queue and queue.implementation in installed]
-        broker = self.broker = self.broker or await self._open_broker(self.store.spec, queues)
+        self._serving = self._serving or await self._open_store(self.store.spec, queues)
+        broker = self._serving.broker
         broker.set_hosts(host.name for host in self.store.spec.virtual_hosts)
         self.exchange_violations = broker.exchanges.configure(self._exchanges)
         await broker.queues.reserve({queue.name for queue in queues})
         served, violations = self._resolve_names(queues, broker.queues)
-        violations |= await broker.hub.apply(self.store.spec, served)
-        broker.hub.router.loading = False
+        violations |= await self._hub.apply(self.store.spec, served)
+        self._hub.router.loading = False
         return {_resource_name(queue): violations[queue.uid] for queue in queues if queue.uid in violations}
 
     def _resolve_names(
@@ -99,7 +101,8 @@ class QueueBackend(LifecycleBackend):
     ) -> tuple[list[QueueSpec], dict[str, FieldViolation]]:
         """Return the StoreQueues that can have their names now, and the violations by uid."""
         served: dict[str, QueueSpec] = {}
-        violations, self._handovers = {}, {}
+        violations = {}
+        self._handovers = {}
         running = {process.spec.uid for process in self._hub.router.queues.values()}
         by_uid = {each.process.spec.uid: each for each in declared.by_name.values()}
         for queue in sorted(queues, key=lambda each: each.uid not in running):
@@ -128,8 +131,8 @@ class QueueBackend(LifecycleBackend):
 
     async def restore(self, entry: CatalogEntry, name: str, *, swap: bool) -> bool:
         """See `LifecycleBackend`."""
-        assert self.broker  # noqa: S101 - `serve` is called first
-        queues = self.broker.queues
+        assert self._serving  # noqa: S101 - `serve` is called first
+        queues = self._serving.broker.queues
         if name in INTERNAL_NAMES:
             raise FailedPreconditionError(f"{name} belongs to the Store: use another name", reason="RESERVED_NAME")
         await queues.idle(name)
@@ -182,7 +185,8 @@ def _resource_name(queue: QueueSpec) -> str:
 
 def _takeover_conflict(queue: QueueSpec, declared: QueueSpec) -> FieldViolation | None:
     """Return why a StoreQueue cannot take over a declared queue."""
-    subject, remedy = f"a client has declared {declared.name}", "delete that queue and apply this resource again"
+    subject = f"a client has declared {declared.name}"
+    remedy = "delete that queue and apply this resource again"
     if declared.temporary:
         return FieldViolation("spec", f"{subject} as a temporary queue: {remedy}")
     for name, value in immutable_settings(declared).items():

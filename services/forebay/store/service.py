@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import socket
 import sys
 from collections.abc import Iterable, Iterator, Sequence, Sized
 from contextlib import suppress
@@ -28,6 +27,7 @@ from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult, with_violations
 from forebay.runtime.errors import FieldViolation, UnavailableError
+from forebay.runtime.grpc.connections import disconnect_sockets
 from forebay.runtime.grpc.handlers import Handler
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
 from forebay.runtime.memory import headroom
@@ -35,12 +35,9 @@ from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor, finished
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.grpc_callers import GrpcCallers
-from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.access.users import Users
-from forebay.store.amqp.connection import AmqpConnection
 from forebay.store.backing.queue_directory import DATA, in_thread
 from forebay.store.backing.scratch_disk import SCRATCH
-from forebay.store.broker.broker import Broker
 from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
 from forebay.store.degradation_log import log_degradations
@@ -49,13 +46,8 @@ from forebay.store.grpc.servicer import RETRY_SECONDS, SERVICE, StoreServicer, a
 from forebay.store.listeners.connections import Connections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
-from forebay.store.management import ManagementConnection, QueueReports
 from forebay.store.memory_shares import STREAM_BYTES, MemoryShares
 from forebay.store.minimum_replicas import MinimumReplicas
-from forebay.store.mqtt import administration
-from forebay.store.mqtt.connection import MqttConnection
-from forebay.store.mqtt.context import Context
-from forebay.store.mqtt.server import MqttServer
 from forebay.store.queueing.hub import QueueHub, open_hub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication import outdated
@@ -65,7 +57,7 @@ from forebay.store.replication.mirror.volume import RETAINED, Volume, leave_clus
 from forebay.store.replication.pod import Pod
 from forebay.store.replication.primary.disk_monitor import DiskMonitor
 from forebay.store.replication.primary.role import Primary
-from forebay.store.service_metrics import service_metrics
+from forebay.store.serving import ServingStore
 from forebay.store.storage import INDEXES
 
 log = structlog.stdlib.get_logger(__name__)
@@ -93,7 +85,6 @@ class StoreService(BaseService[Store, Selection]):
     ) -> None:
         """`identity` is the Store's namespace and name. `cluster` is required for a Store with mirrors."""
         super().__init__(identity, directory, clock)
-        self._servicer = StoreServicer()
         self._disk = DiskMonitor(directory)
         self._minimum = MinimumReplicas(self._clock)
         volume = Volume(directory, self.resource, self._clock, self._disk)
@@ -104,18 +95,21 @@ class StoreService(BaseService[Store, Selection]):
         """Runs until this pod is the primary and serves. None if the Store has no mirrors."""
         self._handover: asyncio.Task[None] | None = None
         self._backups = BackupServicer(directory, self._backup_source)
-        self._hub: QueueHub | None = None
-        self._broker: Broker | None = None
-        """Set once this pod serves clients."""
-        self._mqtt: MqttServer | None = None
+        self._serving: ServingStore | None = None
+        """Set once this pod has opened the queues."""
         self._desired: DesiredState
         self._backend = QueueBackend(directory, self._open)
         self._lifecycle = LifecycleManager(directory, self.resource, self._backend, self._clock, self.data_changed)
         self._authenticator = Authenticator(self._clock)
         self._callers = GrpcCallers(self._authenticator, cluster.certified if cluster else "")
         self._connections = Connections(self._authenticator, self._connection_budget, self._clock)
-        self._servicer.principal, self._servicer.connections = self._callers.principal, self._connections.statuses
-        self._servicer.events = self._connections.events.newest_first
+        self._servicer = StoreServicer(
+            lambda: self._require_serving().broker,
+            lambda: self._require_serving().mqtt_administration,
+            self._callers.principal,
+            self._connections,
+            self._members,
+        )
         self._streams: Sized = ()
         relay = None
         if cluster and (pod := self._pod):
@@ -126,7 +120,8 @@ class StoreService(BaseService[Store, Selection]):
     def listening(self, server: GrpcServerInfo) -> None:
         """See `SocketService`."""
         self._callers.attach(server)
-        self._listeners.grpc, self._streams = server.settings, server.guard.calls.streams
+        self._listeners.grpc = server.settings
+        self._streams = server.guard.calls.streams
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Add the gRPC services, and return their names."""
@@ -195,7 +190,6 @@ class StoreService(BaseService[Store, Selection]):
         if self._pod:
             await self._pod.configure(store.spec)
             if store.spec.mirrors and not self._lifecycle.active and self._election is None:
-                self._servicer.standby, self._servicer.members = self._pod.unavailable, self._pod.members
                 self._election = self._tasks.spawn("election", partial(self._become_primary, self._pod))
         if self._election and self._backend.followers is None:
             return {}
@@ -203,7 +197,6 @@ class StoreService(BaseService[Store, Selection]):
             self._refusal = await in_thread(
                 partial(outdated.refusal, self.directory, store.spec.accept_outdated_replica)
             )
-            self._servicer.standby = partial(_refused, self._refusal) if self._refusal else None
             if self._refusal:
                 log.error("the data is not served", problem=self._refusal.message)
                 return {}
@@ -213,37 +206,39 @@ class StoreService(BaseService[Store, Selection]):
 
     async def _apply_data(self) -> dict[str, FieldViolation]:
         violations = await self._lifecycle.apply(self._desired)
-        if self._mqtt:
-            self._mqtt.context.settings = self._backend.store.spec.mqtt
-        if self._broker is None and self._backend.broker and self._mqtt:
-            self._serve(self._backend.broker, self._mqtt)
+        if self._serving:
+            self._serving.serve(self._backend.store.spec)
+            self._listeners.protocols = self._serving.protocols()
         return violations
 
-    def _serve(self, broker: Broker, server: MqttServer) -> None:
-        self._servicer.broker = self._broker = broker
-        self._servicer.mqtt = server
-        server.start(self._tasks)
-        amqp, mqtt = partial(AmqpConnection, broker), partial(MqttConnection, server)
-        management = partial(ManagementConnection, QueueReports(broker.list_queues))
-        self._listeners.protocols = {"amqp": amqp, "amqps": amqp, "mqtt": mqtt, "mqtts": mqtt, "management": management}
+    @property
+    def _replica(self) -> Pod | None:
+        """This pod's part in the replication; None if the Store has no mirrors."""
+        return self._pod if self._election else None
+
+    def _members(self) -> Sequence[str]:
+        return self._replica.members() if self._replica else ()
+
+    def _require_serving(self) -> ServingStore:
+        if self._serving and self._serving.started:
+            return self._serving
+        raise self._unavailable()
 
     def _unavailable(self) -> UnavailableError:
-        return self._servicer.standby() if self._servicer.standby else not_configured()
+        if self._replica:
+            return self._replica.unavailable()
+        return _refused(self._refusal) if self._refusal else not_configured()
 
-    async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> Broker:
+    async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> ServingStore:
         followers = self._backend.followers
         storage = self._pod.volume.replica.storage if self._pod and followers else None
         hub = await open_hub(self.directory, spec, queues, self._tasks, self._clock, followers, storage)
         hub.require_replicas(self._minimum)
         hub.on_blocked = self._servicer.block
         self._servicer.block(hub.blocked)
-        self._hub, broker = hub, Broker(hub, self._lifecycle, self._clock)
-        await broker.load(self._tasks)
-        self._mqtt = MqttServer(
-            Context(broker, self._clock, self._connections.refusals.record), self._authenticator.principal
-        )
-        await self._mqtt.load()
-        return broker
+        self._serving = ServingStore(hub, self._lifecycle, self._connections, self._tasks, self._clock)
+        await self._serving.load()
+        return self._serving
 
     async def _become_primary(self, pod: Pod) -> None:
         primary = await pod.elected()
@@ -260,23 +255,21 @@ class StoreService(BaseService[Store, Selection]):
         """Return whether calls succeed here. With mirrors, rollouts and evictions rely on it to mean "in sync"."""
         if self._refusal or self._disk.stalled:
             return False
-        return self._pod.ready() if self._pod and self._election else True
+        return self._replica.ready() if self._replica else True
 
     async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
         """Forward client calls to the primary, if that is another pod."""
-        return await self._pod.forwarder.route(call, handler) if self._pod and self._election else handler
+        return await self._replica.forwarder.route(call, handler) if self._replica else handler
 
     def _backup_source(self) -> BackupSource | None:
-        if self._hub is None and self._servicer.standby:
-            raise self._servicer.standby()
-        return backup_source(self._applied) if self._hub and self._applied else None
+        if self._serving is None and (self._replica or self._refusal):
+            raise self._unavailable()
+        return backup_source(self._applied) if self._serving and self._applied else None
 
     def quiesce(self) -> None:
         """Stop accepting work, and end streams once their pending responses have been sent."""
-        if self._broker:
-            self._broker.queues.stopping = True
-        if self._mqtt:
-            self._mqtt.stop()
+        if self._serving:
+            self._serving.quiesce()
         self._listeners.end()
         self._minimum.end()
         self._servicer.end()
@@ -289,12 +282,10 @@ class StoreService(BaseService[Store, Selection]):
 
     async def _hand_over(self, pod: Pod) -> None:
         """Let a mirror take over now: closing the queues, and slow clients, can take seconds."""
-        if self._hub:
+        if self._serving:
             with suppress(TimeoutError):
                 async with asyncio.timeout(FLUSH_SECONDS):
-                    if self._mqtt and self._broker:
-                        await self._mqtt.context.table.flush()
-                    await self._hub.flush()
+                    await self._serving.flush()
         if pod.primary:
             await pod.primary.hand_over()
 
@@ -306,24 +297,17 @@ class StoreService(BaseService[Store, Selection]):
             if self._pod.primary:
                 self._pod.primary.in_sync.close()
             await asyncio.wait([self._election])
-        if self._mqtt:
-            await self._mqtt.close()
-        if self._backend.broker:
-            await self._backend.broker.close()
-        await self._lifecycle.close()
-        if self._hub:
-            await self._hub.close()
+        if self._serving:
+            await self._serving.close()
+        else:
+            await self._lifecycle.close()
         if self._pod:
             await self._pod.close()
         await super().drain()
 
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
-        metrics: Iterable[Metric] = ()
-        if broker := self._broker:
-            metrics = chain(service_metrics(broker.hub.snapshot(), broker.list_queues(UNRESTRICTED)), broker.collect())
-        if self._mqtt:
-            metrics = chain(metrics, administration.collect(self._mqtt))
+        metrics: Iterable[Metric] = self._serving.collect() if self._serving else ()
         sync = GaugeMetricFamily(
             "forebay_store_disk_sync_seconds",
             "Duration of the slowest recent test sync, including one that has not returned.",
@@ -335,9 +319,9 @@ class StoreService(BaseService[Store, Selection]):
     def degradations(self) -> Sequence[Degradation]:
         """Return the problems that currently degrade the service."""
         found = [*self._slowness(), *self._listeners.degradations()]
-        mirrors = self._pod.degradations() if self._pod and self._election else ()
-        if self._hub:
-            return [*found, *degradations(self._hub), *mirrors, *self._lifecycle.report.degradations()]
+        mirrors = self._replica.degradations() if self._replica else ()
+        if self._serving:
+            return [*found, *degradations(self._serving.hub), *mirrors, *self._lifecycle.report.degradations()]
         return [*found, *mirrors] if self._election else [*found, self._refusal or NOT_CONFIGURED]
 
     def _slowness(self) -> list[Degradation]:
@@ -354,7 +338,7 @@ class StoreService(BaseService[Store, Selection]):
         if self._applied is None:
             return None
         reserved = self._connections.reserved_bytes
-        if self._election and not self._hub:
+        if self._election and not self._serving:
             return (headroom(self.memory_limit()) - reserved) // forwarding.STREAM_BYTES
         return MemoryShares.of(self._applied.spec).streams - reserved // STREAM_BYTES
 
@@ -391,20 +375,8 @@ def exit_immediately(problem: str) -> NoReturn:
     """
     log.critical("no longer the primary; exiting", problem=problem)
     sys.stderr.flush()
-    disconnect_sockets()
+    disconnect_sockets()  # Exiting does not, for as long as a thread waits for a stalled disk in the kernel.
     os._exit(1)
-
-
-def disconnect_sockets() -> None:
-    """End all connections. Exiting does not, for as long as a thread waits for a stalled disk in the kernel."""
-    with suppress(OSError):
-        for descriptor in map(int, os.listdir("/proc/self/fd")):
-            with suppress(OSError):
-                connection = socket.socket(fileno=descriptor)
-                try:
-                    connection.shutdown(socket.SHUT_RDWR)
-                finally:
-                    connection.detach()
 
 
 _RESTORE = "check the disk, and restore a backup or republish the messages"
@@ -431,7 +403,8 @@ def degradations(hub: QueueHub) -> list[Degradation]:
 
 def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     """Yield each problem of a queue."""
-    counters, subject = queue.counters, ("StoreQueue", queue.resource or queue.name)
+    counters = queue.counters
+    subject = ("StoreQueue", queue.resource or queue.name)
     if queue.state == store_pb2.QUEUE_STATE_CRASHED:
         yield Degradation("QueueCrashed", f"the queue crashed and is restarting: {queue.reason}", *subject)
     if counters.lost or counters.index_damage:

@@ -1,5 +1,7 @@
 """The management routes, as KEDA and Flower request them."""
 
+import asyncio
+
 import aiohttp
 import pytest
 
@@ -52,6 +54,23 @@ async def test_bad_requests_get_their_status(store):
         ("queues/%2F/orders", "guest:guest@", "DELETE"): 405,
     }
     assert {request: (await get(store, *request))[0] for request in expected} == expected
+
+
+async def test_raw_requests_are_answered_after_a_half_close_and_never_logged(store):
+    login = b"Host: x\r\nAuthorization: Basic Z3Vlc3Q6Z3Vlc3Q="
+    requests = {
+        b"GET /api/queues/%2f/ HTTP/1.1\r\n" + login: b" 200 OK",
+        b"GET /api/queues/%2F/%7Bx%7D HTTP/1.1\r\n" + login: b"'{x}' does not exist",
+        b"GET /api/queues/%2F HTTP/1.1\r\n" + login + b"\0": b"expected an HTTP request",
+    }
+    for request, expected in requests.items():
+        reader, writer = await asyncio.open_connection("127.0.0.1", store.listen("management"))
+        writer.write(request + b"\r\n\r\n")
+        writer.write_eof()
+        response = await reader.read()
+        writer.close()
+        assert expected in response
+    assert "Z3Vlc3Q" not in store.log_text()
 
 
 @pytest.mark.slow

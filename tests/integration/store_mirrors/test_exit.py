@@ -6,7 +6,7 @@ import sys
 
 PROGRAM = """
 import sys
-from forebay.store.service import disconnect_sockets
+from forebay.runtime.grpc.connections import disconnect_sockets
 
 disconnect_sockets()
 sys.stdin.read()

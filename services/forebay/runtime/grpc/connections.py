@@ -3,7 +3,7 @@
 import os
 import resource
 import socket
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from urllib.parse import unquote
 
@@ -39,6 +39,19 @@ def close_connections(port: int, peers: Collection[str]) -> None:
     Blocks for a time that grows with the number of open files.
     """
     wanted = {unquote(peer).partition(":")[2] for peer in peers}
+
+    def is_wanted(connection: socket.socket) -> bool:
+        if connection.family not in (socket.AF_INET, socket.AF_INET6) or connection.getsockname()[1] != port:
+            return False
+        host, peer_port, *_ = connection.getpeername()
+        host = host.removeprefix("::ffff:")
+        return (f"[{host}]:{peer_port}" if ":" in host else f"{host}:{peer_port}") in wanted
+
+    disconnect_sockets(is_wanted)
+
+
+def disconnect_sockets(is_wanted: Callable[[socket.socket], bool] = lambda _: True) -> None:
+    """Shut down sockets of this process, whoever owns them: by default, all."""
     names: list[str] = []
     with suppress(OSError):  # without a free descriptor; the next attempt may have one
         names = os.listdir("/proc/self/fd")
@@ -46,10 +59,10 @@ def close_connections(port: int, peers: Collection[str]) -> None:
         with suppress(OSError):
             # Closing any descriptor of a file would release the process's locks on it, so only sockets are duplicated.
             if os.readlink(f"/proc/self/fd/{name}").startswith("socket:"):
-                _close_if_wanted(int(name), port, wanted)
+                _close_if_wanted(int(name), is_wanted)
 
 
-def _close_if_wanted(descriptor: int, port: int, wanted: Collection[str]) -> None:
+def _close_if_wanted(descriptor: int, is_wanted: Callable[[socket.socket], bool]) -> None:
     # The duplicate keeps referring to the same socket, even if gRPC closes its own and the number is reused.
     duplicate = os.dup(descriptor)
     try:
@@ -58,8 +71,5 @@ def _close_if_wanted(descriptor: int, port: int, wanted: Collection[str]) -> Non
         os.close(duplicate)
         raise
     with connection:
-        if connection.family in (socket.AF_INET, socket.AF_INET6) and connection.getsockname()[1] == port:
-            host, peer_port, *_ = connection.getpeername()
-            host = host.removeprefix("::ffff:")
-            if (f"[{host}]:{peer_port}" if ":" in host else f"{host}:{peer_port}") in wanted:
-                connection.shutdown(socket.SHUT_RDWR)
+        if is_wanted(connection):
+            connection.shutdown(socket.SHUT_RDWR)

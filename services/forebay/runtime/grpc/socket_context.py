@@ -1,6 +1,8 @@
 """Presents a stream on a plain socket as a gRPC call, so that the same `CallGuard` authorizes and limits it."""
 
 import asyncio
+import ssl
+import sys
 from dataclasses import dataclass
 from typing import Any, Protocol, runtime_checkable
 
@@ -80,6 +82,13 @@ def _auth_context(tls: Any) -> dict[str, list[bytes]]:
     kinds = {"peer_dns": "DNS", "peer_uri": "URI", "x509_common_name": "commonName"}
     context = {key: [name.encode() for kind, name in names if kind == wanted] for key, wanted in kinds.items()}
     del context["x509_common_name"][1:]
-    # The public form of this method exists only from Python 3.13.
-    chain = [each.public_bytes().encode() for each in tls._sslobj.get_unverified_chain()]
+    chain = [ssl.DER_cert_to_PEM_cert(each).encode() for each in certificate_chain(tls, verified=False)]
     return context | {"transport_security_type": [b"ssl"], "x509_pem_cert_chain": chain}
+
+
+def certificate_chain(tls: Any, *, verified: bool) -> list[bytes]:
+    """Return the peer's certificates of an `SSLObject` in DER: those that it sent, or those that verified it."""
+    if sys.version_info >= (3, 13):
+        return list(tls.get_verified_chain() if verified else tls.get_unverified_chain())
+    chain = tls._sslobj.get_verified_chain() if verified else tls._sslobj.get_unverified_chain()
+    return [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in chain]

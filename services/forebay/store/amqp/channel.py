@@ -17,6 +17,7 @@ from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.arguments import integer
+from forebay.store.broker.broker import Broker
 
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
 _ACK_FIELDS = Struct(">4xQB")
@@ -41,16 +42,16 @@ class Transaction:
 class Channel:
     """One open channel. Methods raise `AmqpError` or `ServiceError`, and `fail` reports an error at any other time."""
 
-    def __init__(self, link: Link, number: int, fail: Callable[[AmqpError], None]) -> None:
-        self.publishing = Publishing(link, number)
-        self.consuming = Consuming(link, number, fail)
+    def __init__(self, link: Link, broker: Broker, number: int, fail: Callable[[AmqpError], None]) -> None:
+        self.publishing = Publishing(link, broker, number)
+        self.consuming = Consuming(link, number, broker.subscription, fail)
         self.transaction: Transaction | None = None
         self.closed = False
         self._link = link
         self._number = number
         self._fail = fail
-        self._broker = link.session.broker
-        self._declarations = Declarations(link)
+        self._broker = broker
+        self._declarations = Declarations(link, broker)
         self._acknowledged: list[Delivery] = []
         self._reply_tag: str | None = None
 
@@ -62,10 +63,11 @@ class Channel:
     def close(self) -> None:
         """Stop the consumers, and drop what is uncommitted."""
         self.flush()
-        self.closed, self.transaction = True, None
+        self.closed = True
+        self.transaction = None
         self.publishing.close()
         self.consuming.close()
-        self._broker.hub.intake.end_read(self, 0)
+        self._broker.intake.end_read(self, 0)
 
     async def finish(self) -> None:
         """Close, once the messages so far have their outcomes."""
@@ -77,7 +79,8 @@ class Channel:
     def flush(self) -> None:
         """Apply the gathered acknowledgements."""
         if self._acknowledged:
-            deliveries, self._acknowledged = self._acknowledged, []
+            deliveries = self._acknowledged
+            self._acknowledged = []
             self._settle(deliveries, pb.DISPOSITION_ACK)
 
     def frame(self, kind: int, payload: bytes) -> Pending:
@@ -126,11 +129,11 @@ class Channel:
 
     # Publishing
     def _header(self, payload: bytes) -> Pending:
-        envelope, hub = self.publishing.header(payload), self._broker.hub
+        envelope = self.publishing.header(payload)
         size = self.publishing.size + len(envelope.serialized)
-        if size > hub.max_message_bytes:
-            raise AmqpError(Code.PRECONDITION_FAILED, f"the message is too large: {hub.too_large(size)}")
-        if self.publishing.size >= LARGE_BYTES or (not self._broker.delayed.process and envelope.attributes.delay_ms):
+        if problem := self._broker.size_problem(size):
+            raise AmqpError(Code.PRECONDITION_FAILED, f"the message is too large: {problem}")
+        if self.publishing.size >= LARGE_BYTES or (envelope.attributes.delay_ms and not self._link.session.can_delay):
             return self._send_later(self._prepare(envelope))
         if not self.publishing.size:
             self._body(b"")
@@ -138,9 +141,9 @@ class Channel:
 
     async def _prepare(self, envelope: Envelope) -> None:
         if envelope.attributes.delay_ms:
-            await self._broker.delayed.open()
+            await self._link.session.prepare_delay()
         if self.publishing.size >= LARGE_BYTES:
-            await self._broker.hub.intake.begin_read(self, self.publishing.size, self._out_of_memory)
+            await self._broker.intake.begin_read(self, self.publishing.size, self._out_of_memory)
         elif not (self.publishing.size or self.closed):
             self._body(b"")
 
@@ -153,13 +156,13 @@ class Channel:
             return
         envelope, body = message
         if len(body) >= LARGE_BYTES:
-            self._broker.hub.intake.end_read(self, 0)
+            self._broker.intake.end_read(self, 0)
         if self.transaction is None:
             self.publishing.publish(envelope, body)
             return
         self.transaction.messages.append(message)
         self.transaction.size_bytes += len(body) + 2 * len(envelope.serialized) + TRANSACTION_OVERHEAD
-        if self.transaction.size_bytes > (limit := self._broker.hub.memory.shares.largest_message):
+        if self.transaction.size_bytes > (limit := self._broker.shares.largest_message):
             raise AmqpError(Code.PRECONDITION_FAILED, f"the transaction exceeds {limit} bytes: commit more often")
 
     def _confirm_select(self, no_wait: bool) -> Reply:
@@ -205,7 +208,9 @@ class Channel:
         """Accept the answer to a cancel notification, which some clients send."""
 
     def _set_reply_queue(self, tag: str | None, name: str) -> None:
-        self._reply_tag, self.publishing.reply_queue, self.publishing.envelope = tag, name, None
+        self._reply_tag = tag
+        self.publishing.reply_queue = name
+        self.publishing.envelope = None
 
     async def _basic_get(self, name: str, no_ack: bool) -> Reply:
         queue = self._link.session.queue(self._declarations.queue_name(name))
@@ -261,8 +266,7 @@ class Channel:
         for settlement in transaction.settlements:
             self.consuming.settle(*settlement)
         for queue in {each.queue for deliveries, _ in transaction.settlements for _, (each, _) in deliveries}:
-            if queue.live:
-                await queue.live.committed(removals_only=True)
+            await queue.flush_settlements()
         return (Method.TX_COMMIT_OK,)
 
     def _tx_rollback(self) -> Reply:
@@ -272,5 +276,6 @@ class Channel:
     def _end_transaction(self) -> Transaction:
         if self.transaction is None:
             raise AmqpError(Code.PRECONDITION_FAILED, "the channel is not transactional: send tx.select first")
-        transaction, self.transaction = self.transaction, Transaction()
+        transaction = self.transaction
+        self.transaction = Transaction()
         return transaction

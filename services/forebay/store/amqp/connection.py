@@ -56,7 +56,8 @@ class AmqpConnection(ClientProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """See `asyncio.Protocol`."""
-        self._lost, self._input = True, b""
+        self._lost = True
+        self._input = b""
         self._link.output.discard()
         self._release()
         self._client.closed()
@@ -89,7 +90,8 @@ class AmqpConnection(ClientProtocol):
     def _read_protocol_header(self) -> bool:
         header = frames.PROTOCOL_HEADER
         if self._input.startswith(header):
-            self._started, self._input = True, self._input[len(header) :]
+            self._started = True
+            self._input = self._input[len(header) :]
             self._handshake.start()
         elif not header.startswith(self._input):
             self._client.refused(
@@ -119,8 +121,12 @@ class AmqpConnection(ClientProtocol):
 
     def _handle_frames(self, data: bytes) -> int:
         """Return the number of bytes that were handled."""
-        at, available, limit = 0, len(data), self._link.frame_max
-        congested, channels, unpack = self._broker.publisher.congested, self._channels, FRAME.unpack_from
+        at = 0
+        available = len(data)
+        limit = self._link.frame_max
+        congested = self._broker.publisher.congested
+        channels = self._channels
+        unpack = FRAME.unpack_from
         while available - at > FRAME.size and not self._closing:
             kind, number, size = unpack(data, at)
             end = at + FRAME.size + size
@@ -129,7 +135,8 @@ class AmqpConnection(ClientProtocol):
                 self._fail(0, 0, AmqpError(Code.FRAME_ERROR, f"a frame of {size} bytes {problem}"))
             if end >= available or self._closing:
                 break
-            payload, channel = data[at + FRAME.size : end], channels.get(number)
+            payload = data[at + FRAME.size : end]
+            channel = channels.get(number)
             if congested and channel and kind == METHOD and payload.startswith(PUBLISH):
                 self._wait_for_capacity()
                 break
@@ -193,7 +200,7 @@ class AmqpConnection(ClientProtocol):
             if number > (limit := self._handshake.channel_max):
                 raise AmqpError(Code.NOT_ALLOWED, f"channel {number} exceeds channel_max {limit}: close unused ones")
             self._closing_channels.discard(number)
-            self._channels[number] = Channel(self._link, number, partial(self._fail, number, 0))
+            self._channels[number] = Channel(self._link, self._broker, number, partial(self._fail, number, 0))
             self._link.send(number, Method.CHANNEL_OPEN_OK, b"")
         elif number not in self._closing_channels:
             raise AmqpError(
@@ -205,7 +212,7 @@ class AmqpConnection(ClientProtocol):
     def _wait_for_capacity(self) -> None:
         self._congested = True
         self._broker.publisher.wait(self._resume)
-        self._report_blocked(self._broker.hub.blocked)
+        self._report_blocked(self._broker.blocked)
 
     def _resume(self) -> None:
         self._congested = False
@@ -219,24 +226,27 @@ class AmqpConnection(ClientProtocol):
 
     def tick(self, now: float) -> None:
         """See `ClientProtocol`."""
-        link, interval = self._link, self._handshake.heartbeat
+        link = self._link
+        interval = self._handshake.heartbeat
         if self._closing:
             self._abort_at = min(self._abort_at, now + (FLUSH_SECONDS if link.output.closing else CLOSE_SECONDS))
             if now >= self._abort_at:
                 link.transport.abort()
             return
         if self._congested:
-            self._report_blocked(self._broker.hub.blocked)
+            self._report_blocked(self._broker.blocked)
             self._broker.publisher.resume()
         if self._has_read or self._pending or self._congested:
-            self._has_read, self._read_at = False, now
+            self._has_read = False
+            self._read_at = now
         if interval and now - self._read_at > 2 * interval:
             self._client.refused("HEARTBEAT_TIMEOUT", f"nothing was received for two heartbeats of {interval} s")
             link.transport.abort()
         elif link.has_written or (interval and now - self._written_at >= interval / 2 - 0.25):
             if not link.has_written and link.output.ready:
                 link.write([frames.HEARTBEAT_FRAME])
-            link.has_written, self._written_at = False, now
+            link.has_written = False
+            self._written_at = now
 
     # Closing
     def _fail(self, number: int, method: int, error: Exception) -> None:
@@ -271,7 +281,8 @@ class AmqpConnection(ClientProtocol):
 
     def _look_for_close(self) -> None:
         """Discard the input, in which frames may no longer be recognizable, until the client closes too."""
-        data, self._input = self._input, self._input[-frames.OVERHEAD :]
+        data = self._input
+        self._input = self._input[-frames.OVERHEAD :]
         if _CONNECTION_CLOSE in data:
             self._link.send(0, Method.CONNECTION_CLOSE_OK)
         if _CONNECTION_CLOSE in data or _CONNECTION_CLOSE_OK + frames.END in data:
@@ -303,7 +314,8 @@ class AmqpConnection(ClientProtocol):
         self._closing = True
         self._broker.publisher.cancel_wait(self._resume)
         self._broker.publisher.flush()
-        channels, self._channels = self._channels.values(), {}
+        channels = self._channels.values()
+        self._channels = {}
         for channel in channels:
             channel.consuming.stop()
         for channel in channels:
@@ -314,8 +326,12 @@ class AmqpConnection(ClientProtocol):
     # Inspection
     def describe(self, status: pb.ConnectionStatus) -> None:
         """See `ClientProtocol`."""
-        status.protocol, status.name, status.client = "AMQP 0-9-1", self._handshake.name, self._handshake.client
-        status.published, status.delivered, status.blocked = self._link.published, self._link.delivered, self._blocked
+        status.protocol = "AMQP 0-9-1"
+        status.name = self._handshake.name
+        status.client = self._handshake.client
+        status.published = self._link.published
+        status.delivered = self._link.delivered
+        status.blocked = self._blocked
         status.channels = len(self._channels)
         status.consumers = sum(len(each.consuming.consumers) for each in self._channels.values())
         status.unacked = sum(len(each.consuming.unacked) for each in self._channels.values())

@@ -12,8 +12,7 @@ from forebay.store.amqp_codec import frames, properties
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG, short_string
 from forebay.store.amqp_codec.frames import END, Method
-from forebay.store.backing.run import Run, total
-from forebay.store.broker.subscription import UNLIMITED, Subscription
+from forebay.store.broker.subscription import UNLIMITED, Subscription, SubscriptionFactory
 from forebay.store.listeners.output import CHUNK_BYTES
 from forebay.store.queueing.delivery.consumers import Consumer, SharedPrefetch
 from forebay.store.queueing.queue_process import QueueProcess
@@ -29,7 +28,9 @@ Delivery = tuple[int, tuple[Subscription, int]]
 class Consuming:
     """A `Receiver`. `fail` closes the channel."""
 
-    def __init__(self, link: Link, channel: int, fail: Callable[[AmqpError], None]) -> None:
+    def __init__(
+        self, link: Link, channel: int, subscribe: SubscriptionFactory, fail: Callable[[AmqpError], None]
+    ) -> None:
         self.consumers: dict[str, Subscription] = {}
         """By consumer tag."""
         self.unacked: OrderedDict[int, tuple[Subscription, int]] = OrderedDict()
@@ -37,6 +38,7 @@ class Consuming:
         """The limit of each new consumer."""
         self._link = link
         self._channel = channel
+        self._subscribe = subscribe
         self._fail = fail
         self._shared = SharedPrefetch()
         self._holders: dict[Subscription, None] = {}
@@ -54,9 +56,10 @@ class Consuming:
 
     def consume(self, queue: QueueProcess, tag: str, *, no_ack: bool, exclusive: bool, priority: int) -> None:
         """Start a consumer. Its deliveries begin in the next iteration of the event loop."""
-        peer, prefetch = self._link.client.peer, (not no_ack and self.prefetch) or UNLIMITED
+        peer = self._link.client.peer
+        prefetch = (not no_ack and self.prefetch) or UNLIMITED
         consumer = Consumer(tag, peer, prefetch=prefetch, exclusive=exclusive, no_ack=no_ack, priority=priority)
-        subscription = self._subscription(queue, consumer)
+        subscription = self._subscribe(queue, consumer, self)
         subscription.start()
         self.consumers[tag] = subscription
         if not no_ack:
@@ -67,7 +70,7 @@ class Consuming:
         """Send the first message of a queue, and return whether it had one."""
         getter = None if no_ack else self._getters.get(queue)
         if getter is None or getter.consumer.left:
-            getter = self._subscription(queue, Consumer("", self._link.client.peer, no_ack=no_ack))
+            getter = self._subscribe(queue, Consumer("", self._link.client.peer, no_ack=no_ack), self)
             self._holders[getter] = None
             if not no_ack:
                 self._getters[queue] = getter
@@ -75,9 +78,6 @@ class Consuming:
             return await getter.get()
         finally:
             self._close_if_done(getter)
-
-    def _subscription(self, queue: QueueProcess, consumer: Consumer) -> Subscription:
-        return Subscription(queue, consumer, self, self._link.session.broker.hub.memory.deliveries)
 
     def cancel(self, tag: str) -> None:
         """Stop a consumer, if it exists."""
@@ -139,42 +139,48 @@ class Consuming:
         """See `Receiver`."""
         return self._link.output.ready
 
-    def deliver(self, subscription: Subscription, runs: Sequence[Run], first: int) -> None:
+    def deliver(
+        self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], first: int
+    ) -> None:
         """See `Receiver`."""
-        tags = range(self._next_tag, self._next_tag + total(runs))
+        tags = range(self._next_tag, self._next_tag + len(contents))
         self._next_tag = tags.stop
         if not subscription.consumer.no_ack:
             self.unacked.update(zip(tags, repeat((subscription, first - tags.start))))
         self._link.delivered += len(tags)
-        self._write(subscription, runs, tags.start)
+        self._write(subscription, contents, earlier, tags.start)
 
-    def _write(self, subscription: Subscription, runs: Sequence[Run], tag: int) -> None:
-        queue, channel, frame_max = subscription.queue, self._channel, self._link.frame_max
+    def _write(self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], tag: int) -> None:
+        queue = subscription.queue
+        channel = self._channel
+        frame_max = self._link.frame_max
         if name := subscription.consumer.name:
-            method, remaining = LONG.pack(Method.BASIC_DELIVER) + short_string(name), b""
+            method = LONG.pack(Method.BASIC_DELIVER) + short_string(name)
+            remaining = b""
         else:
-            method, remaining = LONG.pack(Method.BASIC_GET_OK), LONG.pack(queue.ready_messages)
+            method = LONG.pack(Method.BASIC_GET_OK)
+            remaining = LONG.pack(queue.ready_messages)
         counted = bool(queue.spec.always_persistent or queue.spec.delivery_limit)
         parts: list[bytes] = []
-        origin, before, after = None, b"", b""
-        for run in runs:
-            messages = map(pb.Message.FromString, run.contents or ())
-            for message, earlier in zip(messages, run.deliveries or repeat(0), strict=False):
-                if origin != (origin := (message.exchange or message.HasField("exchange"), message.address)):
-                    after = short_string(properties.exchange_of(message)) + short_string(message.address) + remaining
-                    before = frames.FRAME.pack(frames.METHOD, channel, len(method) + _TAG.size + len(after)) + method
-                encoded = message.amqp_properties
-                if not encoded or message.deaths or (earlier and counted):
-                    limit = frame_max - frames.OVERHEAD - frames.CONTENT.size
-                    encoded = properties.for_delivery(message, earlier * counted, limit)
-                parts += (before, _TAG.pack(tag, earlier), after, END)
-                if len(body := message.body) > CHUNK_BYTES:
-                    self._link.write([*parts, frames.content_header(channel, encoded, len(body))])
-                    self._link.write_body(channel, body)
-                    parts = []
-                else:
-                    parts += frames.content_frames(channel, encoded, body, frame_max)
-                tag += 1
+        origin = None
+        before = b""
+        after = b""
+        for message, count in zip(map(pb.Message.FromString, contents), earlier, strict=True):
+            if origin != (origin := (message.exchange or message.HasField("exchange"), message.address)):
+                after = short_string(properties.exchange_of(message)) + short_string(message.address) + remaining
+                before = frames.FRAME.pack(frames.METHOD, channel, len(method) + _TAG.size + len(after)) + method
+            encoded = message.amqp_properties
+            if not encoded or message.deaths or (count and counted):
+                limit = frame_max - frames.OVERHEAD - frames.CONTENT.size
+                encoded = properties.for_delivery(message, count * counted, limit)
+            parts += (before, _TAG.pack(tag, count), after, END)
+            if len(body := message.body) > CHUNK_BYTES:
+                self._link.write([*parts, frames.content_header(channel, encoded, len(body))])
+                self._link.write_body(channel, body)
+                parts = []
+            else:
+                parts += frames.content_frames(channel, encoded, body, frame_max)
+            tag += 1
         self._link.write(parts)
 
     # Settlements
@@ -195,7 +201,8 @@ class Consuming:
         """Settle taken deliveries, in as few ranges as possible."""
         ranges: dict[Subscription, list[list[int]]] = {}
         for tag, (subscription, offset) in deliveries:
-            own, number = ranges.setdefault(subscription, []), tag + offset
+            own = ranges.setdefault(subscription, [])
+            number = tag + offset
             if own and own[-1][1] == number:
                 own[-1][1] += 1
             else:

@@ -8,6 +8,7 @@ from forebay.store.amqp.publishing import DIRECT_REPLY_TO
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import as_json
 from forebay.store.amqp_codec.frames import Method
+from forebay.store.broker.broker import Broker
 from forebay.util.qualified_names import split
 
 Table = dict[str, Any]
@@ -18,10 +19,11 @@ Reply = tuple[Any, ...] | None
 class Declarations:
     """Each handler is named after its method, and takes its fields in order."""
 
-    __slots__ = ("_last_queue", "_link", "_session")
+    __slots__ = ("_broker", "_last_queue", "_link", "_session")
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: Link, broker: Broker) -> None:
         self._link = link
+        self._broker = broker
         self._session = link.session
         self._last_queue = ""
 
@@ -44,9 +46,11 @@ class Declarations:
     ) -> Reply:
         """Create or check an exchange."""
         exchange = pb.Exchange(name=self._link.qualify(name), type=kind, arguments=as_json(arguments))
-        exchange.durable, exchange.auto_delete, exchange.internal = durable, auto_delete, internal
+        exchange.durable = durable
+        exchange.auto_delete = auto_delete
+        exchange.internal = internal
         if passive:
-            self._session.broker.exchanges.get(exchange.name)
+            self._broker.exchanges.get(exchange.name)
         else:
             await self._session.declare_exchange(exchange)
         return None if no_wait else (Method.EXCHANGE_DECLARE_OK,)
@@ -79,19 +83,20 @@ class Declarations:
         """Create or check a queue."""
         if name.startswith(DIRECT_REPLY_TO):  # RPC servers check in this way that their client is still there.
             if name != DIRECT_REPLY_TO:
-                self._session.broker.hub.queue(self.queue_name(name))
+                self._broker.queue(self.queue_name(name))
             return None if no_wait else (Method.QUEUE_DECLARE_OK, name, 0, 1)
         if passive:
             queue = self._session.queue(self.queue_name(name), None)
         else:
             declaration = pb.QueueDeclaration(name=self._link.qualify(name), arguments=as_json(arguments))
-            declaration.durable, declaration.exclusive, declaration.auto_delete = durable, exclusive, auto_delete
+            declaration.durable = durable
+            declaration.exclusive = exclusive
+            declaration.auto_delete = auto_delete
             queue = await self._session.declare_queue(declaration)
         self._last_queue = split(queue.spec.name)[1]
         await queue.catch_up()
-        with queue.running() as live:
-            live.use()
-            counts = queue.ready_messages, len(live.dispatcher.consumers)
+        queue.use()
+        counts = queue.ready_messages, queue.consumer_count
         return None if no_wait else (Method.QUEUE_DECLARE_OK, self._last_queue, *counts)
 
     async def queue_bind(self, queue: str, exchange: str, key: str, no_wait: bool, arguments: Table) -> Reply:

@@ -4,10 +4,10 @@ from importlib.metadata import version
 from typing import Any
 
 from forebay.runtime.errors import ServiceError
-from forebay.store.amqp.link import FRAME_MAX, MIN_FRAME_MAX, Link
+from forebay.store.amqp.link import Link
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import Reader, long_string
-from forebay.store.amqp_codec.frames import Method
+from forebay.store.amqp_codec.frames import FRAME_MAX, MIN_FRAME_MAX, Method
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 
@@ -72,7 +72,8 @@ class Handshake:
     def _tune(self, channel_max: int, frame_max: int, heartbeat: int) -> None:
         if frame_max and not MIN_FRAME_MAX <= frame_max <= FRAME_MAX:
             raise AmqpError(Code.NOT_ALLOWED, f"frame_max is {frame_max}: use {MIN_FRAME_MAX} to {FRAME_MAX}")
-        self.channel_max, self.heartbeat = min(channel_max or CHANNEL_MAX, CHANNEL_MAX), heartbeat
+        self.channel_max = min(channel_max or CHANNEL_MAX, CHANNEL_MAX)
+        self.heartbeat = heartbeat
         self._link.frame_max = frame_max or FRAME_MAX
         self.expected = Method.CONNECTION_OPEN
 
@@ -81,7 +82,8 @@ class Handshake:
             self._link.client.opened(virtual_host)
         except ServiceError as error:
             raise AmqpError(Code.NOT_ALLOWED, error.message) from None
-        self._link.virtual_host, self.expected = virtual_host, None
+        self._link.virtual_host = virtual_host
+        self.expected = None
         self._link.send(0, Method.CONNECTION_OPEN_OK, "")
 
 

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from forebay.store.amqp_codec.frames import OVERHEAD, Method, body_frame, method_frame
+from forebay.store.amqp_codec.frames import FRAME_MAX, OVERHEAD, Method, body_frame, method_frame
 from forebay.store.broker.payloads import Payloads
 from forebay.store.listeners.client import Client
 from forebay.store.listeners.output import Output
@@ -15,7 +15,6 @@ from forebay.util.qualified_names import qualify
 if TYPE_CHECKING:
     from forebay.store.broker.session import Session
 
-FRAME_MAX, MIN_FRAME_MAX = 131_072, 4096
 MAX_UNREAD_REPLY_BYTES = 1 << 20
 """Replies that a client may leave unread before its requests are no longer read."""
 
@@ -82,7 +81,8 @@ class Link:
 
     def flush(self) -> None:
         """Write the gathered output."""
-        parts, self._gathered = self._gathered, []
+        parts = self._gathered
+        self._gathered = []
         if parts:
             self.has_written = True
             self.output.write(b"".join(parts))

@@ -5,6 +5,7 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.proto_wire import field_header
 from forebay.store.amqp.link import Link
 from forebay.store.amqp_codec import frames
@@ -13,6 +14,7 @@ from forebay.store.amqp_codec.fields import LONG_LONG, short_string
 from forebay.store.amqp_codec.frames import Method
 from forebay.store.amqp_codec.properties import Properties, exchange_of, milliseconds
 from forebay.store.broker.arguments import short_text
+from forebay.store.broker.broker import Broker
 from forebay.store.queueing.publishing.topology import ExchangeSpec
 
 DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"
@@ -41,7 +43,7 @@ class Envelope(NamedTuple):
 class Publishing:
     """A `Sender`. Methods raise `AmqpError` or `ServiceError`."""
 
-    def __init__(self, link: Link, channel: int) -> None:
+    def __init__(self, link: Link, broker: Broker, channel: int) -> None:
         self.expected = frames.METHOD
         """The type of the channel's next frame."""
         self.confirming = False
@@ -52,7 +54,7 @@ class Publishing:
         self.envelope: Envelope | None = None
         self._link = link
         self._channel = channel
-        self._broker = link.session.broker
+        self._broker = broker
         self._method = self._properties = b""
         self._fields: list[Any] = []
         self._parts = bytearray()
@@ -67,7 +69,8 @@ class Publishing:
         """Handle `basic.publish`."""
         if method != self._method:
             self._fields = frames.decode_method(method)[1]
-            self._method, self.envelope = method, None
+            self._method = method
+            self.envelope = None
         self.expected = frames.HEADER
 
     def header(self, payload: bytes) -> Envelope:
@@ -77,7 +80,8 @@ class Publishing:
         class_id, _, self.size = frames.CONTENT.unpack_from(payload)
         if class_id != frames.BASIC:
             raise AmqpError(Code.UNEXPECTED_FRAME, f"the content header is of class {class_id}, not {frames.BASIC}")
-        envelope, properties = self.envelope, payload[frames.CONTENT.size :]
+        envelope = self.envelope
+        properties = payload[frames.CONTENT.size :]
         if (
             envelope is None
             or properties != self._properties
@@ -97,22 +101,28 @@ class Publishing:
             self._parts += payload
             if self.received < self.size:
                 return None
-            payload, self._parts = bytes(self._parts), bytearray()
-        envelope, self.expected, self.received = self.envelope, frames.METHOD, 0
+            payload = bytes(self._parts)
+            self._parts = bytearray()
+        envelope = self.envelope
+        self.expected = frames.METHOD
+        self.received = 0
         if len(self._properties) > MAX_CACHED_BYTES:
-            self.envelope, self._properties = None, b""
+            self.envelope = None
+            self._properties = b""
         return (envelope, payload) if envelope else None
 
     def _read_envelope(self, properties: Properties) -> Envelope:
-        link, session = self._link, self._link.session
+        link = self._link
+        session = self._link.session
         exchange, key, mandatory, immediate = self._fields
         if immediate:
             raise AmqpError(Code.NOT_IMPLEMENTED, "immediate=true")  # py-amqp compares the whole text
-        spec, headers = session.check_publish(link.qualify(exchange), key), properties.headers()
-        if (user := properties.text("user_id")) not in (None, session.principal.name):
-            raise AmqpError(
-                Code.PRECONDITION_FAILED, f"user_id is '{user}', but the login is '{session.principal.name}'"
-            )
+        spec = session.check_publish(link.qualify(exchange), key)
+        headers = properties.headers()
+        try:
+            session.check_user_id(properties.text("user_id"))
+        except PermissionDeniedError as error:
+            raise AmqpError(Code.PRECONDITION_FAILED, error.message) from None
         if properties.text("reply_to") == DIRECT_REPLY_TO:
             if not self.reply_queue:
                 raise AmqpError(Code.PRECONDITION_FAILED, f"consume from {DIRECT_REPLY_TO} on this channel first")
@@ -123,16 +133,19 @@ class Publishing:
         if headers.pop("BCC", None) is not None:
             properties.change_headers({}, ["BCC"])
         message = properties.message(headers)
-        message.address, message.exchange, message.delay_ms = key, spec.name, _delay(headers, spec)
+        message.address = key
+        message.exchange = spec.name
+        message.delay_ms = _delay(headers, spec)
         if copies and message.delay_ms:
             raise AmqpError(Code.PRECONDITION_FAILED, "a delayed message cannot have CC or BCC: publish each copy")
         return Envelope(message, message.SerializeToString(), spec, mandatory, copies)
 
     def publish(self, envelope: Envelope, body: bytes) -> None:
         """Route a message, and pass it on for the next commit."""
-        broker, link = self._broker, self._link
+        broker = self._broker
+        link = self._link
         message, serialized, exchange, mandatory, copies = envelope
-        targets = broker.hub.router.route(message)
+        targets = broker.route(message)
         if copies:
             further = (name for key in copies for name in broker.topology.route(exchange.name, key, message.headers))
             targets = tuple(dict.fromkeys((*targets, *further)))
@@ -149,19 +162,26 @@ class Publishing:
 
         Returns the offset after them. This is the same as handling their frames, but faster.
         """
-        envelope, broker, channel, properties = self.envelope, self._broker, self._channel, self._properties
+        envelope = self.envelope
+        broker = self._broker
+        channel = self._channel
+        properties = self._properties
         if not envelope or envelope.copies or not data.startswith(self._method, at + frames.FRAME.size):
             return at
-        message, serialized = envelope.attributes, envelope.serialized
+        message = envelope.attributes
+        serialized = envelope.serialized
         if broker.topology.exchanges.get(envelope.exchange.name) is not envelope.exchange or not (
-            targets := broker.hub.router.route(message)
+            targets := broker.route(message)
         ):
             return at
         prefix = frames.FRAME.pack(frames.METHOD, channel, len(self._method)) + self._method + frames.END
         prefix += frames.content_header(channel, properties, 0)[: frames.FRAME.size + 4]
         skip = len(prefix) + LONG_LONG.size + len(properties) + _BODY_FRAME.size
-        limit, contents = min(self._link.frame_max, broker.hub.max_message_bytes - len(serialized)), []
-        size, before_body, fields = 0, b"", b""
+        limit = min(self._link.frame_max, broker.max_message_bytes - len(serialized))
+        contents = []
+        size = 0
+        before_body = b""
+        fields = b""
         while at + skip < len(data):
             if not (size and data.startswith(before_body, at)):
                 if not 0 < (size := LONG_LONG.unpack_from(data, at + len(prefix))[0]) <= limit:
@@ -188,7 +208,8 @@ class Publishing:
     def start_confirms(self) -> None:
         """Confirm the messages that follow."""
         if not self.confirming:
-            self.confirming, self._confirmed = True, -self._unconfirmed
+            self.confirming = True
+            self._confirmed = -self._unconfirmed
 
     def confirm(self, count: int, refusal: str | None) -> None:
         """See `Sender`."""
@@ -212,7 +233,9 @@ class Publishing:
 
     def close(self) -> None:
         """Drop an incomplete message, and send no more confirms."""
-        self.confirming, self._parts, self.received = False, bytearray(), 0
+        self.confirming = False
+        self._parts = bytearray()
+        self.received = 0
         if self._drained:
             self._drained.set()
 

@@ -15,6 +15,8 @@ METHOD, HEADER, BODY, HEARTBEAT = 1, 2, 3, 8
 """Frame types."""
 FRAME = Struct(">BHI")
 """The start of a frame: type, channel and size of the payload."""
+FRAME_MAX = 131_072
+MIN_FRAME_MAX = 4096
 END = b"\xce"
 OVERHEAD = FRAME.size + len(END)
 HEARTBEAT_FRAME = FRAME.pack(HEARTBEAT, 0, 0) + END
@@ -36,7 +38,8 @@ class Method(IntEnum):
     def __new__(cls, class_id: int, method_id: int, layout: str = "") -> "Method":
         """Create a member."""
         member = int.__new__(cls, class_id << 16 | method_id)
-        member._value_, member.layout = int(member), layout
+        member._value_ = int(member)
+        member.layout = layout
         return member
 
     CONNECTION_START = 10, 10, "BBFSS"
@@ -120,7 +123,8 @@ _WRITERS |= {letter: form.pack for letter, form in _NUMBERS.items()}
 
 def decode_method(payload: bytes) -> tuple[Method, list[Any]]:
     """Return the method of a frame and its fields. Raises `AmqpError`."""
-    reader, values = Reader(payload), list[Any]()
+    reader = Reader(payload)
+    values = list[Any]()
     if (method := _METHODS.get(number := reader.number(LONG))) is None:
         raise AmqpError(Code.FRAME_ERROR, f"class {number >> 16} has no method {number & 0xFFFF}")
     for letter in method.layout:
@@ -137,7 +141,8 @@ def decode_method(payload: bytes) -> tuple[Method, list[Any]]:
 
 def method_frame(channel: int, method: Method, *values: Any) -> bytes:
     """Encode a method."""
-    payload, remaining = LONG.pack(method), iter(values)
+    payload = LONG.pack(method)
+    remaining = iter(values)
     for letter in method.layout:
         if letter == "_":
             payload += b"\0\0"
@@ -155,7 +160,8 @@ def content_header(channel: int, properties: bytes, size: int) -> bytes:
 
 def content_frames(channel: int, properties: bytes, body: bytes, frame_max: int) -> list[bytes]:
     """Return the parts of a content header and of its body frames."""
-    size, step = len(body), frame_max - OVERHEAD
+    size = len(body)
+    step = frame_max - OVERHEAD
     if 0 < size <= step:
         return [content_header(channel, properties, size), FRAME.pack(BODY, channel, size), body, END]
     parts = (body_frame(channel, body[start : start + step]) for start in range(0, size, step))

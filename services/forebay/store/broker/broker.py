@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import cached_property, partial
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -17,14 +17,21 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
+from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.payloads import Payloads
 from forebay.store.broker.requeue_delays import RequeueDelays
 from forebay.store.broker.shared_publisher import SharedPublisher
-from forebay.store.broker.table import InternalQueue, Table
+from forebay.store.broker.subscription import Receiver, Subscription
+from forebay.store.broker.table import Table
+from forebay.store.memory_shares import MemoryShares
+from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.publishing.router import DELAYED, MQTT_LOG
+from forebay.store.queueing.publishing.session import HubPublisher
+from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
+from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
@@ -44,13 +51,21 @@ class Broker:
     """The core of a Store that serves clients. They act through a `Session`."""
 
     def __init__(self, hub: QueueHub, lifecycle: LifecycleManager, clock: Clock) -> None:
-        self.hub = hub
+        self._hub = hub
         self.topology = hub.router.topology
+        self.route = hub.router.route
+        """Returns the names of the queues that take a message now."""
+        self.intake = hub.intake
+        """The memory for messages that are arriving or unconfirmed."""
+        self.deliveries = hub.memory.deliveries
+        """The memory for messages that are being sent."""
         self.hosts = {DEFAULT_HOST}
+        self.publisher = SharedPublisher(hub)
+        """The publisher of the protocols other than gRPC."""
         self.payloads = Payloads()
-        self.table = Table(hub, InternalQueue(hub, DEFINITIONS_QUEUE, lifecycle.allow_unmanaged), clock)
+        self.table = Table(InternalQueue(hub, DEFINITIONS_QUEUE, lifecycle.allow_unmanaged), clock)
         self.delayed = InternalQueue(hub, DELAYED_QUEUE, lifecycle.allow_unmanaged)
-        self.mqtt_state = InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged)
+        self.mqtt_state = Table(InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged), clock)
         self.mqtt_log = InternalQueue(hub, MQTT_LOG_QUEUE, lifecycle.allow_unmanaged)
         self.exchanges = Exchanges(hub, self.table)
         self.queues = DeclaredQueues(hub, self.table, self.exchanges, lifecycle, clock)
@@ -58,18 +73,13 @@ class Broker:
         self._delays: dict[str, RequeueDelays] = {}
         self._running: list[asyncio.Task[None]] = []
 
-    @cached_property
-    def publisher(self) -> SharedPublisher:
-        """The publisher of the protocols other than gRPC."""
-        return SharedPublisher(self.hub)
-
     async def load(self, tasks: Supervisor) -> None:
         """Recover what clients have declared, once the hub has opened the StoreQueues."""
-        self.hub.router.loading = True
-        configured = list(self.hub.router.queues.values())
+        self._hub.router.loading = True
+        configured = list(self._hub.router.queues.values())
         await self.table.load()
         self._delays = RequeueDelays.load(self.table)
-        self.hub.on_started = self._on_started
+        self._hub.on_started = self._on_started
         for process in configured:
             if process.live:
                 self._on_started(process.live)
@@ -103,14 +113,64 @@ class Broker:
     async def _sweep(self) -> None:
         while True:
             await self._clock.sleep(SWEEP_SECONDS)
-            running = {process.spec.uid for process in self.hub.router.queues.values()}
+            running = {process.spec.uid for process in self._hub.router.queues.values()}
             for uid in list(self._delays):
-                if uid in running or self.hub.is_stored(uid):
+                if uid in running or self._hub.is_stored(uid):
                     self._delays[uid].forget_until(self._clock.wall() * 1000)
                 else:
                     self._delays.pop(uid).forget_until(inf)
 
+    # Limits
+    @property
+    def shares(self) -> MemoryShares:
+        """The present division of the memory limit."""
+        return self._hub.memory.shares
+
+    @property
+    def blocked(self) -> str:
+        """The reason why publishers are blocked; empty if they are not."""
+        return self._hub.blocked
+
+    @property
+    def disk_full(self) -> bool:
+        """Whether messages of durable queues are waiting for disk space."""
+        return self._hub.disk_full
+
+    def size_problem(self, size: int) -> str:
+        """Return the reason and remedy for refusing a message of this size; empty if it is allowed."""
+        return self._hub.too_large(size) if size > self._hub.max_message_bytes else ""
+
+    @property
+    def max_message_bytes(self) -> int:
+        """The size of the largest message."""
+        return self._hub.max_message_bytes
+
+    # Publishing and consuming
+    def open_publisher(self) -> HubPublisher:
+        """Return a publisher for a client that sends batches of its own."""
+        return self._hub.publisher("")
+
+    async def last_number(self, publisher: str) -> int | None:
+        """Return the highest number that a queue has durably accepted from a publisher, or None."""
+        return await self._hub.last_number(publisher)
+
+    def has_queue(self, name: str) -> bool:
+        """Return whether a queue exists."""
+        return name in self._hub.router.queues
+
+    def queue(self, name: str) -> QueueProcess:
+        """Return a queue, without checking any permission. Raises `NotFoundError`."""
+        return self._hub.queue(name)
+
+    def subscription(self, queue: QueueProcess, consumer: Consumer, receiver: Receiver) -> Subscription:
+        """Return a subscription that has not started yet."""
+        return Subscription(queue, consumer, receiver, self.deliveries)
+
     # Inspection
+    def snapshot(self) -> StoreSnapshot:
+        """Return the statistics of the whole Store."""
+        return self._hub.snapshot()
+
     def with_declaration(self, status: pb.QueueStatus) -> pb.QueueStatus:
         """Complete the status of a queue."""
         if declared := self.queues.by_name.get(status.name):
@@ -119,7 +179,7 @@ class Broker:
 
     def list_queues(self, principal: Principal) -> list[pb.QueueStatus]:
         """Return the queues on which a principal has any permission, sorted by name."""
-        statuses = (each for each in self.hub.list() if not (each.internal and principal.restricted))
+        statuses = (each for each in self._hub.list() if not (each.internal and principal.restricted))
         return [self.with_declaration(each) for each in statuses if _may_see(principal, each.name)]
 
     def list_exchanges(self, principal: Principal, offset: int) -> Iterator[pb.Exchange]:

@@ -68,6 +68,21 @@ class Session:
         self.check_topic(WRITE, spec, key)
         return spec
 
+    def check_user_id(self, user_id: str | None) -> None:
+        """Raise `PermissionDeniedError` if a message claims to be from another user."""
+        if self.principal.restricted and user_id not in (None, self.principal.name):
+            raise PermissionDeniedError(f"user_id is '{user_id}', but the login is '{self.principal.name}': omit it")
+
+    @property
+    def can_delay(self) -> bool:
+        """Whether a delayed message may be published without `prepare_delay`."""
+        return self.broker.delayed.process is not None
+
+    async def prepare_delay(self) -> None:
+        """Create the queue in which delayed messages wait, unless it exists."""
+        if not self.can_delay:
+            await asyncio.shield(self.broker.delayed.open())
+
     def publisher_name(self, name: str) -> str:
         """Return the name for deduplication. A user must not turn the messages of another into duplicates."""
         return f"{quote(self.principal.name, safe='')}/{name}" if name and self.principal.restricted else name
@@ -80,13 +95,13 @@ class Session:
         declared = self.broker.queues.by_name.get(name)
         if declared and declared.owned is not None and declared.owned is not self._owned:
             raise _locked(name, "is exclusive to another connection: use another name")
-        return self.broker.hub.queue(name)
+        return self.broker.queue(name)
 
     def inspect(self, name: str) -> QueueProcess:
         """Like `queue`. An unrestricted client also gets exclusive queues, and that of the delayed messages."""
         if self.principal.restricted:
             return self.queue(name)
-        return (name == DELAYED and self.broker.delayed.process) or self.broker.hub.queue(name)
+        return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
 
     async def declare_queue(self, declaration: pb.QueueDeclaration) -> QueueProcess:
         """Create a queue, or check that the existing one is equivalent. An empty name is replaced by a random one."""
@@ -95,7 +110,7 @@ class Session:
         self.check(CONFIGURE, "queue", name)
         queues = self.broker.queues
         await queues.idle(name)
-        if name in self.broker.hub.router.queues:
+        if self.broker.has_queue(name):
             self._check_existing(declaration)
         else:
             _check_not_reserved("queue", local)
@@ -103,7 +118,7 @@ class Session:
             await queues.create(declaration, self._owned if declaration.exclusive else None)
         process = self.queue(name, None)
         if process.live:
-            process.live.use()
+            process.use()
         return process
 
     async def create_private_queue(self, name: str) -> QueueProcess:
@@ -112,7 +127,8 @@ class Session:
         return self.queue(name, None)
 
     def _check_existing(self, declaration: pb.QueueDeclaration) -> None:
-        process, declared = self.queue(declaration.name, None), self.broker.queues.by_name.get(declaration.name)
+        process = self.queue(declaration.name, None)
+        declared = self.broker.queues.by_name.get(declaration.name)
         if declaration.exclusive != bool(declared and declared.declaration.exclusive):
             raise _locked(declaration.name, "was declared with another value of exclusive: declare the same")
         if declared:
@@ -134,19 +150,20 @@ class Session:
         """Delete a declared queue, and return the number of its ready messages."""
         self.check(CONFIGURE, "queue", name)
         queues = self.broker.queues
-        if process := self.broker.hub.router.queues.get(name):
-            await process.catch_up()
+        if self.broker.has_queue(name):
+            await self.broker.queue(name).catch_up()
         await queues.idle(name)
-        if name not in self.broker.hub.router.queues:
+        if not self.broker.has_queue(name):
             return 0
-        status, subject = self.queue(name, None).status(), describe("queue", name)
+        status = self.queue(name, None).status()
+        subject = describe("queue", name)
         if name not in queues.by_name or queues.by_name[name].handing_over:
             raise PermissionDeniedError(f"{subject} is a StoreQueue: delete that resource", reason="CONFIGURED")
         if status.claimed_by or (if_unused and status.consumers):
             raise FailedPreconditionError(f"{subject} is in use: stop its consumers first", reason="IN_USE")
         if if_empty and status.ready:
             raise FailedPreconditionError(f"{subject} is not empty: consume or purge it first", reason="NOT_EMPTY")
-        if status.durable and self.broker.hub.disk_full:
+        if status.durable and self.broker.disk_full:
             problem = f"the disk is full, and deleting {subject} would retain its messages: purge it first"
             raise FailedPreconditionError(problem, reason="DISK_FULL")
         await asyncio.shield(queues.delete(queues.by_name[name], "deleted"))
@@ -190,7 +207,8 @@ class Session:
     # Bindings
     async def bind(self, request: pb.Binding) -> None:
         """Create a binding. It is durable if both of its ends are."""
-        binding, exchanges = self._checked_binding(request), self.broker.exchanges
+        binding = self._checked_binding(request)
+        exchanges = self.broker.exchanges
         source = exchanges.get(binding.source)
         if source.type == "headers":
             arguments.check_match_mode(binding)
@@ -209,7 +227,7 @@ class Session:
     async def unbind(self, request: pb.Binding) -> None:
         """Remove a binding that a client has created."""
         binding = self._checked_binding(request)
-        if not binding.to_exchange and binding.destination in self.broker.hub.router.queues:
+        if not binding.to_exchange and self.broker.has_queue(binding.destination):
             self.queue(binding.destination, None)
         self.broker.exchanges.unbind([binding])
         await self.broker.table.flush()

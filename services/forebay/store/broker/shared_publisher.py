@@ -4,6 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cached_property
 from itertools import groupby
 from typing import NamedTuple, Protocol
 
@@ -11,6 +12,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.session import HubPublisher
 
 MAX_BATCH_BYTES = 1 << 20
 
@@ -49,8 +51,6 @@ class SharedPublisher:
 
     def __init__(self, hub: QueueHub) -> None:
         self._hub = hub
-        self._session = hub.publisher("")
-        self._session.wake = self._take_outcomes
         self._pending: list[tuple[Sender, pb.Message, bytes, tuple[str, ...]]] = []
         self._pending_bytes = 0
         self._origins: list[Origin] = []
@@ -58,6 +58,13 @@ class SharedPublisher:
         self._senders: deque[tuple[Sender, int]] = deque()
         """The senders of the unconfirmed messages, each with its number of consecutive ones."""
         self._waiting: dict[Callable[[], None], None] = {}
+
+    @cached_property
+    def _session(self) -> HubPublisher:
+        # Opened late, because the hub checks its memory more often while it has a publisher.
+        session = self._hub.publisher("")
+        session.wake = self._take_outcomes
+        return session
 
     @property
     def congested(self) -> bool:
@@ -107,20 +114,24 @@ class SharedPublisher:
         if not self._pending:
             return
         senders, attributes, contents, targets = zip(*self._pending, strict=True)
-        self._pending, self._pending_bytes = [], 0
+        self._pending = []
+        self._pending_bytes = 0
         self._senders.extend((sender, len(list(group))) for sender, group in groupby(senders))
         messages = Messages(list(contents), lambda: attributes)
         if self._origins:
             names, numbers, ordered = zip(*self._origins, strict=True)
-            messages.origin, self._origins = pb.Origin(publisher=names[0], numbers=numbers, ordered=all(ordered)), []
+            messages.origin = pb.Origin(publisher=names[0], numbers=numbers, ordered=all(ordered))
+            self._origins = []
         messages.targets = list(targets)
-        first, self._next = self._next, self._next + len(contents)
+        first = self._next
+        self._next = self._next + len(contents)
         self._session.publish(first, messages)
 
     def _take_outcomes(self) -> None:
         with suppress(UnavailableError):  # The service is stopping, and ends the connections.
             for outcome in self._session.take():
-                left, refusal = outcome.count, outcome.reason if outcome.outcome == pb.OUTCOME_REFUSED else None
+                left = outcome.count
+                refusal = outcome.reason if outcome.outcome == pb.OUTCOME_REFUSED else None
                 while left:
                     sender, count = self._senders.popleft()
                     if count > left:

@@ -2,14 +2,11 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from typing import Protocol
 
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
-from forebay.store.backing.run import Run
 from forebay.store.queueing.delivery.consumers import Consumer
-from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
 
 UNLIMITED = (1 << 32) - 1
@@ -23,8 +20,10 @@ class Receiver(Protocol):
         """Whether it can take another batch. It calls `Subscription.wake` when it can again."""
         ...
 
-    def deliver(self, subscription: "Subscription", runs: Sequence[Run], first: int) -> None:
-        """Send messages, whose delivery numbers count from `first`."""
+    def deliver(
+        self, subscription: "Subscription", contents: Sequence[bytes], earlier: Sequence[int], first: int
+    ) -> None:
+        """Send stored messages, numbered from `first`. `earlier` has the number of earlier deliveries of each."""
         ...
 
     def cancelled(self, subscription: "Subscription", error: ServiceError) -> None:
@@ -44,8 +43,11 @@ class Subscription:
         self._receiver = receiver
         self._budget = budget
         self._scheduled = False
-        consumer.credit, consumer.receive_limit = 1 << 62, UNLIMITED
-        consumer.awaits_commits, consumer.splits_bursts, consumer.wake = False, True, self.wake
+        consumer.credit = 1 << 62
+        consumer.receive_limit = UNLIMITED
+        consumer.awaits_commits = False
+        consumer.splits_bursts = True
+        consumer.wake = self.wake
 
     def start(self) -> None:
         """Start consuming. Raises like `QueueProcess.attach`."""
@@ -73,43 +75,49 @@ class Subscription:
             self.consumer.failure = None
             self._receiver.cancelled(self, failure)
         elif self.started and self._receiver.writable:
-            self._on_queue(lambda live: live.dispatcher.want(self.consumer))
+            self._on_queue(self.queue.want)
 
     def _send(self) -> None:
         consumer = self.consumer
-        runs, consumer.batch = consumer.batch, []
+        runs = consumer.batch
+        consumer.batch = []
         self._budget.release(consumer)
         if runs and (consumer.no_ack or not consumer.left):
-            self._receiver.deliver(self, runs, consumer.batch_first)
+            contents: list[bytes] = []
+            earlier: list[int] = []
+            for run in runs:
+                contents += run.contents or ()
+                earlier += run.deliveries or bytes(len(contents) - len(earlier))
+            self._receiver.deliver(self, contents, earlier, consumer.batch_first)
 
     def settle(self, numbers: range, disposition: int) -> None:
         """Settle deliveries, unless the queue has already taken them back."""
-
-        def settle(live: LiveQueue) -> None:
-            live.dispatcher.settle(self.consumer, numbers, disposition)
-            if live.dispatcher.limited:
-                self.wake()
-            live.dispatcher.serve()
-
-        self._on_queue(settle)
+        self._on_queue(self.queue.settle, [(numbers, disposition, 0)])
 
     def cancel(self) -> None:
         """Stop consuming. The deliveries so far can still be settled."""
         self._send()
         self.started = False
-        self._on_queue(LiveQueue.use)
-        self._on_queue(lambda live: live.dispatcher.cancel(self.consumer))
+        self._on_queue(self.queue.cancel)
 
     def close(self) -> None:
         """Stop consuming, and return the unsettled deliveries to the queue."""
-        consumer, self.started = self.consumer, False
-        self._on_queue(LiveQueue.use)
-        self._on_queue(lambda live: live.dispatcher.leave(consumer))
-        consumer.left, consumer.batch, consumer.failure, consumer.wake = True, [], None, lambda: None
+        consumer = self.consumer
+        self.started = False
+        self._on_queue(self.queue.leave)
+        consumer.left = True
+        consumer.batch = []
+        consumer.failure = None
+        consumer.wake = lambda: None
         self._budget.release(consumer)
 
-    def _on_queue(self, action: Callable[[LiveQueue], None]) -> None:
-        if not self.consumer.left:
-            # A queue that has crashed reports that through `failure`.
-            with suppress(UnavailableError), self.queue.running() as live:
-                action(live)
+    def _on_queue(self, operation: Callable[..., None], *arguments: object) -> None:
+        if self.consumer.left:
+            return
+        try:
+            operation(self.consumer, *arguments)
+        except UnavailableError:
+            return  # A queue that has crashed reports that through `failure`.
+
+
+SubscriptionFactory = Callable[[QueueProcess, Consumer, Receiver], Subscription]

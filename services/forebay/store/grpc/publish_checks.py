@@ -1,15 +1,12 @@
 """Checks the batches of a Publish stream against the broker's exchanges and the caller's permissions."""
 
-import asyncio
 from collections.abc import AsyncIterator
 
 from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import MAX_DELAY_MS
-from forebay.runtime.errors import PermissionDeniedError
-from forebay.store.amqp.link import FRAME_MAX
 from forebay.store.amqp_codec.errors import AmqpError
-from forebay.store.amqp_codec.frames import CONTENT
+from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
@@ -28,10 +25,10 @@ class CheckedBatches:
         return self
 
     async def __anext__(self) -> PublishBatch:
-        batch, delayed = await anext(self._batches), self._session.broker.delayed
+        batch = await anext(self._batches)
         try:
-            if batch.messages and self._check(batch.messages) and not delayed.process:
-                await asyncio.shield(delayed.open())
+            if batch.messages and self._check(batch.messages):
+                await self._session.prepare_delay()
         except DecodeError:
             pass  # The publisher's session reports it.
         if origin := batch.messages.origin:
@@ -40,7 +37,8 @@ class CheckedBatches:
 
     def _check(self, messages: Messages) -> bool:
         """Raise `ServiceError` for a message that is not allowed. Returns whether any is delayed."""
-        session, restricted = self._session, self._session.principal.restricted
+        session = self._session
+        restricted = self._session.principal.restricted
         if messages.plain_address is not None:
             if restricted:
                 session.check_publish(TOPIC_EXCHANGE, messages.plain_address)
@@ -65,6 +63,4 @@ class CheckedBatches:
             properties.headers()
         except AmqpError as error:
             raise invalid("messages.amqp_properties", encoded[:20], f"those of a delivered message ({error})") from None
-        principal = self._session.principal
-        if principal.restricted and (user := properties.text("user_id")) not in (None, principal.name):
-            raise PermissionDeniedError(f"user_id is '{user}', but the caller is '{principal.name}': omit it")
+        self._session.check_user_id(properties.text("user_id"))

@@ -14,20 +14,20 @@ from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_serve
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.response_size import M, batches
-from forebay.store.access.principal import UNRESTRICTED, Principal
+from forebay.store.access.principal import Principal
+from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.grpc.consume_stream import ConsumeStream
 from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
-from forebay.store.mqtt import administration
+from forebay.store.grpc.sessions import MqttSessions
+from forebay.store.listeners.connections import Connections
 from forebay.store.queueing.publishing.messages import PublishBatch, read_batch
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Handler
-    from forebay.store.broker.broker import Broker
-    from forebay.store.mqtt.server import MqttServer
 
 S = TypeVar("S")
 Context = grpc.aio.ServicerContext[Any, Any]
@@ -47,18 +47,20 @@ PAGE_SIZE = 5000
 class StoreServicer(GeneratedServicer):
     """Validates requests and passes them to the broker."""
 
-    def __init__(self) -> None:
-        self.broker: Broker | None = None
-        """None until the service is configured."""
-        self.mqtt: MqttServer
-        """Set with `broker`."""
-        self.standby: Callable[[], UnavailableError] | None = None
-        """With mirrors: builds the error to return while this pod is not the primary."""
-        self.members: Callable[[], Sequence[str]] = tuple
-        """With mirrors: returns the in-sync replicas, the primary first."""
-        self.principal: Callable[[Context], Principal] = lambda _: UNRESTRICTED
-        self.connections: Callable[[], Iterable[pb.ConnectionStatus]] = tuple
-        self.events: Callable[[], Iterable[pb.ClientEvent]] = tuple
+    def __init__(
+        self,
+        broker: Callable[[], Broker],
+        mqtt: Callable[[], MqttSessions],
+        principal: Callable[[Context], Principal],
+        connections: Connections,
+        members: Callable[[], Sequence[str]],
+    ) -> None:
+        """`broker` and `mqtt` raise `UnavailableError` unless this pod serves. `members` lists the in-sync replicas."""
+        self._broker = broker
+        self._mqtt = mqtt
+        self._principal = principal
+        self._connections = connections
+        self._members = members
         self._publishing: set[PublishStream] = set()
         self._consuming: set[ConsumeStream] = set()
         self._blocked = ""
@@ -84,10 +86,9 @@ class StoreServicer(GeneratedServicer):
     ) -> AsyncIterator[pb.PublishResponse]:
         """Serve a Publish stream. Requests arrive as `PublishBatch` values."""
         session = self._session(context)
-        hub = session.broker.hub
         if self._ending.is_set():
             raise shutdown_error()
-        stream = PublishStream(hub.publisher(""), self._blocked, hub.intake)
+        stream = PublishStream(session.broker.open_publisher(), self._blocked, session.broker.intake)
         with _registered(self._publishing, stream):
             async with aclosing(stream.run(CheckedBatches(requests, session))) as responses:
                 async for response in responses:
@@ -102,7 +103,7 @@ class StoreServicer(GeneratedServicer):
             return
         check_start(first_request)
         start = first_request.start
-        budget = session.broker.hub.memory.deliveries
+        budget = session.broker.deliveries
         stream = ConsumeStream(StreamConsumer(session.queue(start.queue), start, peer_name(context), budget))
         with _registered(self._consuming, stream):
             async with aclosing(stream.run(requests)) as responses:
@@ -116,7 +117,7 @@ class StoreServicer(GeneratedServicer):
             raise invalid_field("publisher", "is empty: only named publishers are remembered")
         check_name("publisher", request.publisher)
         session = self._session(context)
-        number = await session.broker.hub.last_number(session.publisher_name(request.publisher))
+        number = await session.broker.last_number(session.publisher_name(request.publisher))
         return pb.GetPublisherResponse(last_number=number)
 
     async def Get(self, request: pb.GetRequest, context: Context) -> pb.GetResponse:
@@ -147,7 +148,7 @@ class StoreServicer(GeneratedServicer):
 
     async def GetStore(self, request: pb.GetStoreRequest, context: Context) -> pb.GetStoreResponse:
         """Return the status of the store."""
-        return store_status(self._session(context).broker.hub.snapshot(), self.members())
+        return store_status(self._session(context).broker.snapshot(), self._members())
 
     async def ClaimQueue(self, request: pb.ClaimQueueRequest, context: Context) -> pb.ClaimQueueResponse:
         """Claim a queue for a reader."""
@@ -226,7 +227,9 @@ class StoreServicer(GeneratedServicer):
     async def ListConnections(self, request: pb.ListConnectionsRequest, context: Context) -> pb.ListConnectionsResponse:
         """List connections. A restricted caller sees those of its own user."""
         principal = self._session(context).principal
-        visible = (each for each in self.connections() if not principal.restricted or each.user == principal.name)
+        visible = (
+            each for each in self._connections.statuses() if not principal.restricted or each.user == principal.name
+        )
         page, following = _page(islice(visible, request.offset, None), request.offset)
         return pb.ListConnectionsResponse(connections=page, next_offset=following)
 
@@ -235,32 +238,29 @@ class StoreServicer(GeneratedServicer):
     ) -> pb.ListClientEventsResponse:
         """List client events. A restricted caller sees those of its own user."""
         principal = self._session(context).principal
-        visible = (each for each in self.events() if not principal.restricted or each.user == principal.name)
+        events = self._connections.events.newest_first()
+        visible = (each for each in events if not principal.restricted or each.user == principal.name)
         return pb.ListClientEventsResponse(events=visible)
 
     async def ListSessions(self, request: pb.ListSessionsRequest, context: Context) -> pb.ListSessionsResponse:
         """List MQTT sessions."""
         principal = self._session(context).principal
-        page, following = _page(await administration.list_sessions(self.mqtt, principal, request), request.offset)
+        page, following = _page(await self._mqtt().list_sessions(principal, request), request.offset)
         return pb.ListSessionsResponse(sessions=page, next_offset=following)
 
     async def DeleteSession(self, request: pb.DeleteSessionRequest, context: Context) -> pb.DeleteSessionResponse:
         """End MQTT sessions."""
         principal = self._session(context).principal
-        return await administration.delete_sessions(self.mqtt, principal, request)
+        return await self._mqtt().delete_sessions(principal, request)
 
     async def ListRetained(self, request: pb.ListRetainedRequest, context: Context) -> pb.ListRetainedResponse:
         """List retained MQTT messages."""
         principal = self._session(context).principal
-        page, following = _page(await administration.list_retained(self.mqtt, principal, request), request.offset)
+        page, following = _page(await self._mqtt().list_retained(principal, request), request.offset)
         return pb.ListRetainedResponse(messages=page, next_offset=following)
 
     def _session(self, context: Context) -> Session:
-        if self.broker is None and self.standby:
-            raise self.standby()
-        if self.broker is None:
-            raise UnavailableError("the service has no valid configuration yet", retry_after=RETRY_SECONDS)
-        return Session(self.broker, self.principal(context))
+        return Session(self._broker(), self._principal(context))
 
 
 def _page(items: Iterable[M], offset: int) -> tuple[list[M], int]:

@@ -1,10 +1,11 @@
-"""Interfaces between the gRPC layer and the queues: publisher and consumer sessions."""
+"""Interfaces between the gRPC layer and the sessions of publishers, consumers and MQTT clients."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
+from forebay.store.access.principal import Principal
 from forebay.store.queueing.publishing.messages import Messages
 
 
@@ -73,4 +74,20 @@ class ConsumerSession(Protocol):
 
     def close(self) -> None:
         """Release the session after its stream has ended, calling `leave` if necessary."""
+        ...
+
+
+class MqttSessions(Protocol):
+    """The administration of the MQTT state."""
+
+    async def list_sessions(self, caller: Principal, request: pb.ListSessionsRequest) -> Iterator[pb.SessionStatus]:
+        """Return the sessions that the caller may see, from an offset."""
+        ...
+
+    async def delete_sessions(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
+        """End the sessions with a client ID, durably."""
+        ...
+
+    async def list_retained(self, caller: Principal, request: pb.ListRetainedRequest) -> Iterator[pb.RetainedMessage]:
+        """Return the retained messages that the caller may read, from an offset."""
         ...

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import CertificateError, FieldError
+from forebay.runtime.grpc.socket_context import certificate_chain
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory
 from forebay.runtime.security.peer_certificates import CertificateChecker, der_certificates
 from forebay.runtime.security.tls import listener_context
@@ -65,9 +66,7 @@ class ListenerTls:
 
 def trust_anchor(transport: asyncio.BaseTransport) -> bytes:
     """Return the trusted certificate, in DER, with which the client's was verified."""
-    # The public form of this method exists only from Python 3.13.
-    chain = transport.get_extra_info("ssl_object")._sslobj.get_verified_chain()
-    return ssl.PEM_cert_to_DER_cert(chain[-1].public_bytes())
+    return certificate_chain(transport.get_extra_info("ssl_object"), verified=True)[-1]
 
 
 def subject_and_expiry(transport: asyncio.BaseTransport) -> tuple[str, float]:

@@ -1,6 +1,6 @@
 """Lists and deletes MQTT sessions, lists retained messages, and reports the metrics."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import get_args
 
@@ -21,20 +21,71 @@ from forebay.util.qualified_names import qualify
 LISTED_FILTERS = 20
 
 
-async def _sessions(server: MqttServer, caller: Principal, client_id: str) -> list[ClientSession]:
-    if server.in_use.is_set():
-        await server.open()
-    visible = (
-        each for each in server.sessions.by_key.values() if not caller.restricted or each.key.user == caller.name
-    )
-    return [each for each in visible if client_id in ("", each.key.client_id)]
+class MqttAdministration:
+    """Answers the administrative calls. `hosts` returns the virtual hosts."""
 
+    def __init__(self, server: MqttServer, hosts: Callable[[], Iterable[str]]) -> None:
+        self._server = server
+        self._sessions = server.sessions
+        self._context = server.context
+        self._hosts = hosts
 
-async def list_sessions(
-    server: MqttServer, caller: Principal, request: pb.ListSessionsRequest
-) -> Iterator[pb.SessionStatus]:
-    """Return the sessions from an offset. A restricted caller sees those of its own user."""
-    return map(_status, (await _sessions(server, caller, request.client_id))[request.offset :])
+    async def _visible(self, caller: Principal, client_id: str) -> list[ClientSession]:
+        if self._server.in_use.is_set():
+            await self._server.open()
+        visible = (
+            each for each in self._sessions.by_key.values() if not caller.restricted or each.key.user == caller.name
+        )
+        return [each for each in visible if client_id in ("", each.key.client_id)]
+
+    async def list_sessions(self, caller: Principal, request: pb.ListSessionsRequest) -> Iterator[pb.SessionStatus]:
+        """Return the sessions from an offset. A restricted caller sees those of its own user."""
+        return map(_status, (await self._visible(caller, request.client_id))[request.offset :])
+
+    async def delete_sessions(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
+        """End the sessions with a client ID, durably."""
+        found = await self._visible(caller, request.client_id) if request.client_id else []
+        found = [each for each in found if request.user in ("", each.key.user)]
+        if not found:
+            raise NotFoundError(f"no session has the client ID {request.client_id!r:.260}: list the sessions")
+        if len(found) > 1 and not request.user:
+            raise FailedPreconditionError(
+                f"{len(found)} sessions have that client ID: name the user", reason="AMBIGUOUS"
+            )
+        messages = sum(each.outbox.unsent + len(each.outbox.in_flight) for each in found)
+        for session in found:
+            session.expiry = 0
+            if session.connection:
+                session.connection.fail(
+                    MqttError(Reason.ADMINISTRATIVE_ACTION, "an administrator has deleted the session")
+                )
+            else:
+                self._sessions.end(session)
+        await self._context.table.flush()
+        return pb.DeleteSessionResponse(sessions=len(found), messages=messages)
+
+    async def list_retained(self, caller: Principal, request: pb.ListRetainedRequest) -> Iterator[pb.RetainedMessage]:
+        """Return the retained messages that the caller may read, from an offset."""
+        try:
+            pattern = request.filter and Filter.parse(request.filter).pattern
+        except MqttError as error:
+            raise InvalidArgumentError(str(error), violations=[FieldViolation("filter", str(error))]) from None
+        if not self._server.in_use.is_set():
+            return iter(())
+        await self._server.open()
+        retained = self._sessions.dispatcher.retained
+        now_ms = self._context.now_ms
+        if pattern:
+            found = [each for host in self._hosts() for each in retained.matching(host, pattern, now_ms)]
+        else:
+            found = retained.all(now_ms)
+        if caller.restricted:
+            found = [
+                each
+                for each in found
+                if caller.may_receive(qualify(each.host, TOPIC_EXCHANGE), swap_separators(each.topic))
+            ]
+        return map(_describe, sorted(found, key=lambda each: (each.host, each.topic))[request.offset :])
 
 
 def _status(session: ClientSession) -> pb.SessionStatus:
@@ -54,52 +105,6 @@ def _status(session: ClientSession) -> pb.SessionStatus:
     return status
 
 
-async def delete_sessions(
-    server: MqttServer, caller: Principal, request: pb.DeleteSessionRequest
-) -> pb.DeleteSessionResponse:
-    """End the sessions with a client ID, durably."""
-    found = await _sessions(server, caller, request.client_id) if request.client_id else []
-    found = [each for each in found if request.user in ("", each.key.user)]
-    if not found:
-        raise NotFoundError(f"no session has the client ID {request.client_id!r:.260}: list the sessions")
-    if len(found) > 1 and not request.user:
-        raise FailedPreconditionError(f"{len(found)} sessions have that client ID: name the user", reason="AMBIGUOUS")
-    messages = sum(each.outbox.unsent + len(each.outbox.in_flight) for each in found)
-    for session in found:
-        session.expiry = 0
-        if session.connection:
-            session.connection.fail(MqttError(Reason.ADMINISTRATIVE_ACTION, "an administrator has deleted the session"))
-        else:
-            server.sessions.end(session)
-    await server.context.table.flush()
-    return pb.DeleteSessionResponse(sessions=len(found), messages=messages)
-
-
-async def list_retained(
-    server: MqttServer, caller: Principal, request: pb.ListRetainedRequest
-) -> Iterator[pb.RetainedMessage]:
-    """Return the retained messages that the caller may read, from an offset."""
-    try:
-        pattern = request.filter and Filter.parse(request.filter).pattern
-    except MqttError as error:
-        raise InvalidArgumentError(str(error), violations=[FieldViolation("filter", str(error))]) from None
-    if not server.in_use.is_set():
-        return iter(())
-    await server.open()
-    retained, now_ms = server.sessions.dispatcher.retained, server.context.now_ms
-    if pattern:
-        found = [each for host in server.context.broker.hosts for each in retained.matching(host, pattern, now_ms)]
-    else:
-        found = retained.all(now_ms)
-    if caller.restricted:
-        found = [
-            each
-            for each in found
-            if caller.may_receive(qualify(each.host, TOPIC_EXCHANGE), swap_separators(each.topic))
-        ]
-    return map(_describe, sorted(found, key=lambda each: (each.host, each.topic))[request.offset :])
-
-
 def _describe(retained: RetainedTopic) -> pb.RetainedMessage:
     message = pb.RetainedMessage(
         virtual_host=retained.host, topic=retained.topic, qos=retained.qos, size=retained.entry.size
@@ -112,10 +117,12 @@ def _describe(retained: RetainedTopic) -> pb.RetainedMessage:
 
 def collect(server: MqttServer) -> Iterator[Metric]:
     """Yield the metrics."""
-    sessions, prefix = server.sessions, "forebay_store_mqtt"
+    sessions = server.sessions
+    prefix = "forebay_store_mqtt"
     retained = retained_bytes = backlog_bytes = 0
     if server.ready.is_set():
-        retained, retained_bytes = sessions.dispatcher.retained.count, sessions.dispatcher.retained.size_bytes
+        retained = sessions.dispatcher.retained.count
+        retained_bytes = sessions.dispatcher.retained.size_bytes
         backlog_bytes = sessions.dispatcher.log.size_bytes - retained_bytes
     yield GaugeMetricFamily(f"{prefix}_sessions", "MQTT sessions, connected or not.", len(sessions.by_key))
     yield GaugeMetricFamily(

@@ -10,10 +10,11 @@ import structlog
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnauthenticatedError
+from forebay.store.broker.broker import Broker
 from forebay.store.intake import SMALL_BYTES
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.output import Output
-from forebay.store.mqtt import handshake, packets, subscribing
+from forebay.store.mqtt import handshake, packets
 from forebay.store.mqtt.delivering import MAX_WINDOW, Delivering
 from forebay.store.mqtt.errors import MqttError, Reason, malformed, violation
 from forebay.store.mqtt.fields import P, read_varint
@@ -21,6 +22,7 @@ from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.packets import CONNECT, DISCONNECT, PINGREQ, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL
 from forebay.store.mqtt.publishing import Publishing
 from forebay.store.mqtt.server import MqttServer
+from forebay.store.mqtt.subscribing import Subscribing
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -39,9 +41,13 @@ _PINGRESP = bytes((packets.PINGRESP, 0))
 class MqttConnection(ClientProtocol):
     """Also a `SessionConnection`."""
 
-    def __init__(self, server: MqttServer, client: Client) -> None:
-        self._link = Link(server, client, self.fail)
-        self._broker = server.context.broker
+    def __init__(self, broker: Broker, server: MqttServer, client: Client) -> None:
+        self._link = Link(client, self.fail)
+        self._broker = broker
+        self._server = server
+        self._context = server.context
+        self._sessions = server.sessions
+        self._subscribing: Subscribing
         self._publishing: Publishing
         self._delivering: Delivering
         self._input = bytearray()
@@ -79,7 +85,7 @@ class MqttConnection(ClientProtocol):
         for head, body in list(self._held):
             is_publish = head & 0xF0 == PUBLISH
             if not self._link.closed and (
-                head == DISCONNECT or (is_publish and len(body) < SMALL_BYTES and not self._broker.hub.blocked)
+                head == DISCONNECT or (is_publish and len(body) < SMALL_BYTES and not self._broker.blocked)
             ):
                 self._held.remove((head, body))
                 self._handle(head, body)
@@ -103,7 +109,8 @@ class MqttConnection(ClientProtocol):
             self._input += data
             if len(self._input) < self._needed:
                 return
-            data, self._input = bytes(self._input), bytearray()
+            data = bytes(self._input)
+            self._input = bytearray()
         try:
             self._read_packets(data)
         except Exception as error:  # noqa: BLE001 - it ends only this connection
@@ -111,10 +118,15 @@ class MqttConnection(ClientProtocol):
 
     # Packets
     def _read_packets(self, data: bytes) -> None:
-        at, available, link, congested = 0, len(data), self._link, self._broker.publisher.congested
+        at = 0
+        available = len(data)
+        link = self._link
+        congested = self._broker.publisher.congested
         self._needed = 0
         while at + 1 < available and not link.closed:
-            head, size, start = data[at], data[at + 1], at + 2
+            head = data[at]
+            size = data[at + 1]
+            start = at + 2
             if size > 127 or not self._accepted:
                 if self._pending and not self._accepted:
                     break
@@ -122,7 +134,9 @@ class MqttConnection(ClientProtocol):
             if (end := start + size) > available:
                 self._needed = end - at
                 break
-            body, at, is_publish = data[start:end], end, head & 0xF0 == PUBLISH
+            body = data[start:end]
+            at = end
+            is_publish = head & 0xF0 == PUBLISH
             if (
                 self._held or self._pending or (congested and is_publish and not self._frees_space(head, body))
             ) and head not in _URGENT:
@@ -145,7 +159,7 @@ class MqttConnection(ClientProtocol):
             self._regulate()
 
     def _frees_space(self, head: int, body: bytes) -> bool:
-        return not self._broker.hub.intake.exhausted and self._publishing.deletes_retained(head, body)
+        return not self._broker.intake.exhausted and self._publishing.deletes_retained(head, body)
 
     def _read_length(self, data: bytes, at: int) -> tuple[int, int]:
         if not self._started and data[at] != CONNECT:
@@ -157,8 +171,8 @@ class MqttConnection(ClientProtocol):
         if data[at] & 0xF0 != PUBLISH:
             if size > MAX_CONTROL_BYTES:
                 raise MqttError(Reason.PACKET_TOO_LARGE, f"a packet has {size} bytes: send at most {MAX_CONTROL_BYTES}")
-        elif (total := size + start - at) > self._broker.hub.max_message_bytes:
-            raise MqttError(Reason.PACKET_TOO_LARGE, f"a message is refused: {self._broker.hub.too_large(total)}")
+        elif problem := self._broker.size_problem(size + start - at):
+            raise MqttError(Reason.PACKET_TOO_LARGE, f"a message is refused: {problem}")
         return size, start
 
     def _handle(self, head: int, body: bytes) -> None:
@@ -187,8 +201,8 @@ class MqttConnection(ClientProtocol):
     async def _connect(self, body: bytes) -> None:
         link = self._link
         connect = link.codec.connect(body)
-        key = await handshake.log_in(link, connect)
-        await link.server.open()
+        key = await handshake.log_in(link, self._broker, self._context.settings, connect)
+        await self._server.open()
         if link.closed:
             return
         try:
@@ -196,21 +210,31 @@ class MqttConnection(ClientProtocol):
         except ServiceError as error:  # The listener has counted it.
             self._close(MqttError.of(error))
             return
-        connack = handshake.open_session(link, connect, key, self)
-        self._publishing = Publishing(link)
-        self._delivering = Delivering(link, connect.properties.get(P.RECEIVE_MAXIMUM, MAX_WINDOW))
-        self._attached = True
-        await subscribing.resume_shared(link, self._delivering)
-        await link.server.context.table.flush()
+        connack = handshake.open_session(link, self._broker, self._sessions, self._context.settings, connect, key, self)
+        self._attach(connect.properties.get(P.RECEIVE_MAXIMUM, MAX_WINDOW))
+        await self._subscribing.resume_shared()
+        await self._context.table.flush()
         link.reply(connack)
-        self._accepted, self._keep_alive, self._delivering.paused = True, connect.keep_alive, False
+        self._accepted = True
+        self._keep_alive = connect.keep_alive
+        self._delivering.paused = False
+
+    def _attach(self, receive_maximum: int) -> None:
+        link = self._link
+        broker = self._broker
+        dispatcher = self._sessions.dispatcher
+        receipts = self._sessions.receipts
+        self._publishing = Publishing(link, self._context, broker.publisher, receipts, dispatcher, broker.intake)
+        self._delivering = Delivering(link, self._context, dispatcher, broker.deliveries, receive_maximum)
+        self._subscribing = Subscribing(link, broker, self._sessions.subscriptions, dispatcher, self._delivering)
+        self._attached = True
 
     async def _change_subscriptions(self, head: int, body: bytes) -> None:
         await self._publishing.drain()
-        await self._link.server.sessions.dispatcher.catch_up()
+        await self._sessions.dispatcher.catch_up()
         if not self._link.closed:
-            change = subscribing.subscribe if head == packets.SUBSCRIBE else subscribing.unsubscribe
-            await change(self._link, self._delivering, body)
+            change = self._subscribing.subscribe if head == packets.SUBSCRIBE else self._subscribing.unsubscribe
+            await change(body)
 
     def _disconnect(self, body: bytes) -> None:
         link = self._link
@@ -218,9 +242,9 @@ class MqttConnection(ClientProtocol):
         if (expiry := properties.get(P.SESSION_EXPIRY)) is not None:
             if expiry and not link.session.expiry:
                 raise violation("DISCONNECT cannot make a session persistent: set the expiry in CONNECT")
-            link.session.expiry = handshake.limit_expiry(link, expiry)
+            link.session.expiry = handshake.limit_expiry(self._context.settings, expiry)
         if code == Reason.SUCCESS:
-            link.server.sessions.wills.cancel(link.session.key)
+            self._sessions.wills.cancel(link.session.key)
         elif code >= Reason.UNSPECIFIED_ERROR:
             link.client.note("CLIENT_ERROR", f"the client disconnected with the reason code {code:#04x}")
         self._close()
@@ -228,7 +252,8 @@ class MqttConnection(ClientProtocol):
     # Flow control
     def _begin(self, work: Coroutine[Any, Any, None]) -> None:
         def finish(task: asyncio.Task[None]) -> None:
-            self._pending, self._acknowledged = None, self._accepted
+            self._pending = None
+            self._acknowledged = self._accepted
             if not task.cancelled() and (error := task.exception()):
                 self._fail_on(error)
             self._resume()
@@ -247,7 +272,8 @@ class MqttConnection(ClientProtocol):
             head, body = self._held.popleft()
             self._held_bytes -= len(body) + HELD_OVERHEAD
             self._handle(head, body)
-        data, self._input = bytes(self._input), bytearray()
+        data = bytes(self._input)
+        self._input = bytearray()
         self._read_packets(data)
 
     def _regulate(self) -> None:
@@ -262,14 +288,15 @@ class MqttConnection(ClientProtocol):
             self._reservation = self._reserve()
         reserving = bool(self._reservation and not self._reservation.done())
         if self._paused != (reserving or self._held_bytes > MAX_HELD_BYTES or (self._started and not self._accepted)):
-            self._paused, self._has_read = not self._paused, True
+            self._paused = not self._paused
+            self._has_read = True
             (link.transport.pause_reading if self._paused else link.transport.resume_reading)()
         if self._acknowledged:
             self._acknowledged = False
             self._delivering.send()
 
     def _reserve(self) -> asyncio.Future[None]:
-        if not self._broker.hub.blocked and self._broker.hub.intake.try_reserve(self, self._needed):
+        if not self._broker.blocked and self._broker.intake.try_reserve(self, self._needed):
             (granted := asyncio.get_running_loop().create_future()).set_result(None)
             return granted
         waiting = asyncio.ensure_future(self._wait_for_memory())
@@ -277,19 +304,18 @@ class MqttConnection(ClientProtocol):
         return waiting
 
     async def _wait_for_memory(self) -> None:
-        hub = self._broker.hub
         while True:
-            await hub.intake.reserve(self, self._needed)
-            if not hub.blocked:
+            await self._broker.intake.reserve(self, self._needed)
+            if not self._broker.blocked:
                 return
-            hub.intake.end_read(self, 0)
+            self._broker.intake.end_read(self, 0)
             await asyncio.sleep(ALARM_POLL_SECONDS)
 
     def _end_reservation(self) -> None:
         if self._reservation:
             self._reservation.cancel()
             self._reservation = None
-            self._broker.hub.intake.end_read(self, 0)
+            self._broker.intake.end_read(self, 0)
 
     def send_messages(self) -> None:
         """See `SessionConnection`."""
@@ -300,7 +326,8 @@ class MqttConnection(ClientProtocol):
         if self._congested:
             self._broker.publisher.resume()
         if self._has_read or (self._paused and not self._accepted and not self._link.closed):
-            self._has_read, self._read_at = False, now
+            self._has_read = False
+            self._read_at = now
         elif self._link.closed:
             if now - self._read_at > LINGER_SECONDS:
                 self._link.transport.abort()
@@ -354,7 +381,7 @@ class MqttConnection(ClientProtocol):
         self._broker.publisher.cancel_wait(self._resume)
         if self._attached:
             self._delivering.close()
-            link.server.sessions.detach(link.session)
+            self._sessions.detach(link.session)
         self._discard_input()
         if error and not link.transport.is_closing() and link.transport.can_write_eof():
             # Closing with unread input resets the connection, and the client could then miss the reason.
@@ -367,23 +394,26 @@ class MqttConnection(ClientProtocol):
     def _discard_input(self) -> None:
         heads = [*(head for head, _ in self._held), *self._input[:1]] if self._attached else []
         if with_qos_0 := sum(head & ~packets.RETAIN == PUBLISH for head in heads):
-            self._link.server.context.count_drops(self._link.session.key, "refused", with_qos_0)
+            self._context.count_drops(self._link.session.key, "refused", with_qos_0)
         self._held.clear()
-        self._input, self._held_bytes, self._needed = bytearray(), 0, 0
+        self._input = bytearray()
+        self._held_bytes = 0
+        self._needed = 0
 
     # Inspection
     def describe(self, status: pb.ConnectionStatus) -> None:
         """See `ClientProtocol`."""
         status.protocol = f"MQTT {packets.VERSIONS[self._link.codec.version]}"
         if self._attached:
-            session, delivering = self._link.session, self._delivering
-            status.name, status.device, status.consumers = (
-                session.key.client_id,
-                session.key.device,
-                len(session.subscriptions),
-            )
-            status.published, status.delivered = self._publishing.published, delivering.delivered
-            status.unacked, status.blocked = len(delivering.unacknowledged), self._broker.hub.blocked * self._congested
+            session = self._link.session
+            delivering = self._delivering
+            status.name = session.key.client_id
+            status.device = session.key.device
+            status.consumers = len(session.subscriptions)
+            status.published = self._publishing.published
+            status.delivered = delivering.delivered
+            status.unacked = len(delivering.unacknowledged)
+            status.blocked = self._broker.blocked * self._congested
 
     @property
     def buffered_bytes(self) -> int:

@@ -1,4 +1,4 @@
-"""What all parts of the MQTT state share: the broker, the table, the settings, the memory quota and the drop counts."""
+"""What all parts of the MQTT state share: the table, the settings, the memory quota and the drop counts."""
 
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -7,8 +7,8 @@ from typing import Literal
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
-from forebay.store.broker.broker import Broker
 from forebay.store.broker.table import Table
+from forebay.store.memory_shares import MemoryShares
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.queueing.publishing.router import MQTT_LOG
@@ -32,14 +32,22 @@ _REMEDIES: dict[Drop, str] = {
 class Context:
     """`report` receives the reason, the problem and the client ID of a notable drop."""
 
-    def __init__(self, broker: Broker, clock: Clock, report: Callable[[str, str, str], None]) -> None:
-        self.broker = broker
+    def __init__(
+        self,
+        table: Table,
+        route: Callable[[pb.Message], tuple[str, ...]],
+        shares: Callable[[], MemoryShares],
+        clock: Clock,
+        report: Callable[[str, str, str], None],
+    ) -> None:
+        self.table = table
+        self.shares = shares
         self.clock = clock
-        self.table = Table(broker.hub, broker.mqtt_state, clock)
         self.settings = MqttSettings()
         self.drops: Counter[Drop] = Counter()
         self.stopping = False
         """Set when connections end because the Store stops, so that their clients are expected back."""
+        self._route = route
         self._report = report
         self._used = 0
         self._used_by_device: Counter[tuple[str, str]] = Counter()
@@ -61,7 +69,7 @@ class Context:
 
     def route(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
         """Return the queues that take an MQTT message."""
-        targets = self.broker.hub.router.route(message)
+        targets = self._route(message)
         if retain and MQTT_LOG not in targets:
             return (*targets, MQTT_LOG)
         if not targets:
@@ -77,7 +85,8 @@ class Context:
 
     def check_memory(self, client: ClientKey, size: int) -> None:
         """Raise `MqttError` unless a client's state may grow by this many bytes."""
-        limit, subject = self.broker.hub.memory.shares.mqtt_sessions, ""
+        limit = self.shares().mqtt_sessions
+        subject = ""
         if client.device and self._used_by_device[client.user, client.device] + size > limit // DEVICE_SHARE:
             subject = f"the device {client.device!r}"
         elif self._used + size > limit:

@@ -6,7 +6,9 @@ from collections.abc import Sequence
 from functools import partial
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.mqtt.context import Drop
+from forebay.runtime.transfer_budget import TransferBudget
+from forebay.store.mqtt.context import Context, Drop
+from forebay.store.mqtt.dispatcher import Dispatcher
 from forebay.store.mqtt.errors import Reason
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import Publication
@@ -22,7 +24,9 @@ BATCH_MESSAGES, BATCH_BYTES = 512, 256 << 10
 class Delivering:
     """A message first gets its packet identifier. With QoS 2 that is stored before the message is sent."""
 
-    def __init__(self, link: Link, receive_maximum: int) -> None:
+    def __init__(
+        self, link: Link, context: Context, dispatcher: Dispatcher, budget: TransferBudget, receive_maximum: int
+    ) -> None:
         self.delivered = 0
         self.paused = True
         """Set while messages would overtake a CONNACK or SUBACK."""
@@ -31,10 +35,13 @@ class Delivering:
         self.shared: SharedConsumer | None = None
         self.window = min(receive_maximum, MAX_WINDOW)
         self._link = link
-        self._session, self._outbox = link.session, link.session.outbox
-        self._dispatcher = link.server.sessions.dispatcher
+        self._principal = link.access.principal
+        self._session = link.session
+        self._outbox = link.session.outbox
+        self._dispatcher = dispatcher
+        self._context = context
         self._log = self._dispatcher.log
-        self._budget = link.access.broker.hub.memory.deliveries
+        self._budget = budget
         self._assigned = deque((packet_id, each, DUP) for packet_id, each in self._outbox.in_flight.items())
         """Unsent packets: the identifier, the message or None for PUBREL, and flags."""
         self._releases: list[bytes] = []
@@ -45,9 +52,11 @@ class Delivering:
 
     def send(self, *, has_turn: bool = False) -> None:
         """Send one batch. With `has_turn`, it does not wait for the Store's budget."""
-        link, shared = self._link, self.shared
+        link = self._link
+        shared = self.shared
         if self._releases and not link.closed:
-            releases, self._releases = b"".join(self._releases), []
+            releases = b"".join(self._releases)
+            self._releases = []
             self._dispatcher.commit(self._session, partial(link.reply, releases))
         if (
             link.closed
@@ -58,12 +67,16 @@ class Delivering:
         if not (has_turn or self._budget.available):
             self._budget.wait(self, partial(self.send, has_turn=True))
             return
-        self._now_ms, self._shared_first = link.server.context.now_ms, not self._shared_first
+        self._now_ms = self._context.now_ms
+        self._shared_first = not self._shared_first
         progressed = bool(shared and self._shared_first and self._add_shared(shared))
         progressed |= self._add_own()
         progressed |= bool(shared and self._add_shared(shared))
         link.write_messages(self._parts)
-        size, self._parts, self._size, self._first_sent = self._first_sent, [], 0, 0
+        size = self._first_sent
+        self._parts = []
+        self._size = 0
+        self._first_sent = 0
         if not link.output.ready:
             self._budget.hold(self, size + link.transport.get_write_buffer_size())
         elif progressed and (self._assigned or self._outbox.has_unsent or self._releases or shared):
@@ -88,11 +101,15 @@ class Delivering:
 
     def _assign(self) -> bool:
         """Take the next messages from the outbox, and return whether there were any."""
-        outbox, taken, size, exactly_once = self._outbox, 0, 0, False
+        outbox = self._outbox
+        taken = 0
+        size = 0
+        exactly_once = False
         while outbox.has_unsent and taken < BATCH_MESSAGES and size < BATCH_BYTES:
             if len(outbox.in_flight) >= self.window or outbox.in_flight_bytes >= MAX_WINDOW_BYTES:
                 break
-            delivery, packet_id = outbox.take(), 0
+            delivery = outbox.take()
+            packet_id = 0
             taken += 1
             if 0 < delivery.entry.expires_ms <= self._now_ms:
                 self._drop(0, delivery, "expired")
@@ -115,7 +132,8 @@ class Delivering:
 
     def _add_own(self) -> bool:
         """Add the outbox's messages to the batch, and return whether that has changed anything."""
-        assigned, in_flight = self._assigned, self._outbox.in_flight
+        assigned = self._assigned
+        in_flight = self._outbox.in_flight
         progressed = not assigned and self._assign()
         while assigned and not self._committing and self._size < BATCH_BYTES:
             packet_id, delivery, flags = assigned[0]
@@ -136,7 +154,7 @@ class Delivering:
         """Add or drop a message. Returns False if it must be loaded first."""
         entry, qos, retain, identifiers = delivery
         if message := self._log.cached(entry):
-            allowed = self._link.access.principal.may_receive(self._session.key.exchange, message.address)
+            allowed = self._principal.may_receive(self._session.key.exchange, message.address)
             failure = (
                 self._add(message, flags | qos << 1 | retain, packet_id, identifiers) if allowed else "not-authorized"
             )
@@ -184,10 +202,8 @@ class Delivering:
             if not (subscription := self._session.subscriptions.get(delivery.source.consumer.name)):
                 delivery.settle(pb.DISPOSITION_REQUEUE)
                 continue
-            qos, retain = (
-                min(message.qos, subscription.options.qos),
-                message.retain and subscription.options.retain_as_published,
-            )
+            qos = min(message.qos, subscription.options.qos)
+            retain = message.retain and subscription.options.retain_as_published
             packet_id = self._outbox.next_id(self.unacknowledged) if qos else 0
             if failure := self._add(message, qos << 1 | retain, packet_id, subscription.identifiers):
                 self._dispatcher.dropped(self._session, failure)
@@ -201,7 +217,8 @@ class Delivering:
 
     def acknowledge(self, head: int, packet_id: int, code: int) -> None:
         """Handle PUBACK, PUBREC or PUBCOMP. Call `send` after the last one."""
-        in_flight, failed = self._outbox.in_flight, code >= Reason.UNSPECIFIED_ERROR
+        in_flight = self._outbox.in_flight
+        failed = code >= Reason.UNSPECIFIED_ERROR
         if head == PUBACK and (shared := self.unacknowledged.get(packet_id)):
             del self.unacknowledged[packet_id]
             shared.settle()

@@ -5,6 +5,8 @@ from collections import deque
 from collections.abc import Callable, Collection
 from math import inf
 
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.mqtt.context import Context, Drop
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.message_log import Entry, MessageLog
@@ -13,7 +15,8 @@ from forebay.store.mqtt.outbox import Delivery, Outbox, Progress
 from forebay.store.mqtt.retained import RetainedMessages
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.subscriptions import Subscriptions
-from forebay.store.queueing.live_queue import LiveQueue
+from forebay.store.mqtt.topics import swap_separators
+from forebay.util.qualified_names import split
 
 PROGRESS = "progress/"
 """A key continues with the session's ID. Its value is a `Progress` as a JSON array."""
@@ -27,13 +30,14 @@ class Dispatcher:
     """Serves one run of the log. `recover` and `run` raise `UnavailableError` when that ends."""
 
     def __init__(
-        self, context: Context, live: LiveQueue, subscriptions: Subscriptions, sessions: Collection[ClientSession]
+        self, context: Context, queue: RunningQueue, subscriptions: Subscriptions, sessions: Collection[ClientSession]
     ) -> None:
-        self.log = MessageLog(live, lambda: context.broker.hub.memory.shares.deliveries)
+        self.log = MessageLog(queue, lambda: context.shares().deliveries)
         self.retained = RetainedMessages(self.log)
         self.unsaved: set[ClientSession] = set()
         """Sessions whose outbox has changed."""
         self._context = context
+        self._queue = queue
         self._subscriptions = subscriptions
         self._sessions = sessions
         self._woken: dict[ClientSession, None] = {}
@@ -45,17 +49,19 @@ class Dispatcher:
     async def recover(self) -> None:
         """Rebuild the outboxes and the retained messages by reading the whole log."""
         await self._context.table.flush()
-        log, end = self.log, self.log.end - self.log.live.core.uncommitted
+        log = self.log
+        end = self._queue.committed_end
         stored = {each: Progress.parse(self._context.table.values.get(PROGRESS + each.id)) for each in self._sessions}
         wanted = {position for progress in stored.values() for _, position, *_ in progress.in_flight}
         for session, progress in stored.items():
             session.outbox = Outbox(log, progress.cursor, progress.last_id)
         entries: dict[int, Entry] = {}
-        while log.unread and log.next < end:
+        while self._queue.unread and log.next < end:
             messages = await log.read()
             entries |= {entry.position: log.hold(entry) for entry, _ in messages if entry.position in wanted}
             await self._dispatch(messages)
-        log.next, self._recovering = max(log.next, end), False
+        log.next = max(log.next, end)
+        self._recovering = False
         for session, progress in stored.items():
             self._restore(session, progress, entries)
         for entry in entries.values():
@@ -70,6 +76,12 @@ class Dispatcher:
         for name, first, last in progress.snapshots:
             if name in session.subscriptions:
                 self.add_retained(session, name, first, last)
+
+    def check_retained(self, message: pb.Message, size: int) -> None:
+        """Raise `MqttError` unless there is room to retain a message of this stored size."""
+        max_bytes = self._context.settings.max_retained_bytes
+        max_memory = self._context.shares().mqtt_messages
+        self.retained.reserve(split(message.exchange)[0], swap_separators(message.address), size, max_bytes, max_memory)
 
     def add_retained(self, session: ClientSession, name: str, first: int = 0, last: float = inf) -> None:
         """Put the retained messages of a subscription in its outbox, optionally only those between two positions."""
@@ -91,21 +103,21 @@ class Dispatcher:
         log = self.log
         while True:
             log.work.clear()
-            log.check()
-            if log.unread:
+            self._queue.check()
+            if self._queue.unread:
                 self._reading = True
                 await self._dispatch(await log.read())
                 self._reading = False
-            while self._catching_up and (self._catching_up[0][0] <= log.next or not log.unread):
+            while self._catching_up and (self._catching_up[0][0] <= log.next or not self._queue.unread):
                 self._catching_up.popleft()[1].set()
             await log.load()
-            if not log.unread:
+            if not self._queue.unread:
                 await log.work.wait()
 
     async def catch_up(self) -> None:
         """Wait until the messages that are stored by now have been dispatched."""
-        if self.log.unread or self._reading:
-            self._catching_up.append((self.log.end, done := asyncio.Event()))
+        if self._queue.unread or self._reading:
+            self._catching_up.append((self._queue.end, done := asyncio.Event()))
             await done.wait()
 
     def stop(self) -> None:
@@ -135,7 +147,9 @@ class Dispatcher:
 
     async def _send(self) -> None:
         """Let the connections send, and only then drop what exceeds a limit."""
-        woken, self._woken, settings = self._woken, {}, self._context.settings
+        woken = self._woken
+        self._woken = {}
+        settings = self._context.settings
         for number, session in enumerate(woken, 1):
             if session.connection:
                 session.connection.send_messages()
@@ -148,13 +162,15 @@ class Dispatcher:
         await asyncio.sleep(0)
 
     def _limit_total(self) -> None:
-        log, context, self._work = self.log, self._context, 0
+        log = self.log
+        context = self._context
+        self._work = 0
         self._shrink(
             lambda: log.size_bytes - self.retained.size_bytes, context.settings.max_backlog_bytes, by_size=True
         )
         self._shrink(
             lambda: log.memory_bytes - self.retained.memory_bytes,
-            context.broker.hub.memory.shares.mqtt_messages,
+            context.shares().mqtt_messages,
             by_size=False,
         )
 
@@ -164,12 +180,13 @@ class Dispatcher:
             self.log.flush()
         threshold = limit
         while used() > threshold:
-            threshold, weights = limit * CUT, {each: each.outbox.weight(by_size=by_size) for each in self._sessions}
+            threshold = limit * CUT
+            weights = {each: each.outbox.weight(by_size=by_size) for each in self._sessions}
             if not (cap := max(weights.values(), default=0) * CUT):
                 return
             for session in [each for each, weight in weights.items() if weight > cap]:
                 self._cut(session, weights[session] - cap, by_size=by_size)
-            self.log.check()
+            self._queue.check()
             self.log.flush()
 
     def _cut(self, session: ClientSession, excess: float, *, by_size: bool) -> None:

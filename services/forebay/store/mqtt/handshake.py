@@ -3,6 +3,8 @@
 import secrets
 from typing import TYPE_CHECKING
 
+from forebay.api.v1alpha1 import MqttSettings
+from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import P, Properties
@@ -12,6 +14,7 @@ from forebay.store.mqtt.packets import Connect
 from forebay.store.mqtt.publishing import TOPIC_ALIAS_MAXIMUM
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM
 from forebay.store.mqtt.session import SessionConnection
+from forebay.store.mqtt.sessions import Sessions
 
 if TYPE_CHECKING:
     from forebay.store.access.principal import Principal
@@ -19,52 +22,64 @@ if TYPE_CHECKING:
 FOREVER = 0xFFFFFFFF
 
 
-async def log_in(link: Link, connect: Connect) -> ClientKey:
+async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Connect) -> ClientKey:
     """Identify the client by its password, else by its certificate, else as the anonymous user."""
-    client, context = link.client, link.server.context
+    client = link.client
     client.client_id = connect.client_id
     host, separator, name = connect.username.partition(":")
-    if not (separator and host in context.broker.hosts):
-        host, name = "", connect.username
+    if not (separator and host in broker.hosts):
+        host = ""
+        name = connect.username
     user: Principal
     if client.has_certificate and not connect.password:
         user = await client.login("", None)
     elif name or connect.password:
         user = await client.login(name, connect.password or b"")
-    elif context.settings.anonymous_user:
-        user = await client.login_anonymously(context.settings.anonymous_user)
+    elif settings.anonymous_user:
+        user = await client.login_anonymously(settings.anonymous_user)
     else:
         problem = "the client has no credentials: log in as a StoreUser, or set spec.mqtt.anonymousUser"
         raise MqttError(Reason.NOT_AUTHORIZED, problem, "LOGIN_FAILED")
-    link.access = Session(context.broker, user)
+    link.access = Session(broker, user)
     return ClientKey(
         host or user.default_host, user.name, user.device, connect.client_id or f"auto-{secrets.token_hex(9)}"
     )
 
 
-def limit_expiry(link: Link, seconds: int) -> int:
+def limit_expiry(settings: MqttSettings, seconds: int) -> int:
     """Return the session expiry that the Store grants."""
-    return min(seconds, int(link.server.context.settings.max_session_expiry.total_seconds()))
+    return min(seconds, int(settings.max_session_expiry.total_seconds()))
 
 
-def open_session(link: Link, connect: Connect, key: ClientKey, connection: SessionConnection) -> bytes:
+def open_session(
+    link: Link,
+    broker: Broker,
+    sessions: Sessions,
+    settings: MqttSettings,
+    connect: Connect,
+    key: ClientKey,
+    connection: SessionConnection,
+) -> bytes:
     """Set `link.session`, and return the CONNACK. Raises `MqttError` or `ServiceError`."""
-    sessions, hub, will, delay = link.server.sessions, link.access.broker.hub, None, 0
+    will = None
+    delay = 0
     if connect.will:
         publish, payload = connect.will
-        will, delay = stored_message(publish, key), publish.properties.get(P.WILL_DELAY, 0)
+        will = stored_message(publish, key)
+        delay = publish.properties.get(P.WILL_DELAY, 0)
         will.body = payload
         link.access.check_publish(key.exchange, will.address)
-        if will.ByteSize() > hub.max_message_bytes:
-            raise MqttError(Reason.PACKET_TOO_LARGE, f"the will is refused: {hub.too_large(will.ByteSize())}")
+        if problem := broker.size_problem(will.ByteSize()):
+            raise MqttError(Reason.PACKET_TOO_LARGE, f"the will is refused: {problem}")
     wanted = connect.properties.get(P.SESSION_EXPIRY, 0 if connect.clean or link.codec.version == 5 else FOREVER)
-    expiry, present = limit_expiry(link, wanted), sessions.prepare(key, link.client.peer, clean=connect.clean)
+    expiry = limit_expiry(settings, wanted)
+    present = sessions.prepare(key, link.client.peer, clean=connect.clean)
     sessions.wills.replace(key, will, min(delay, expiry))
     link.session = sessions.attach(key, connection, expiry)
     properties: Properties = {
         P.RECEIVE_MAXIMUM: RECEIVE_MAXIMUM,
         P.TOPIC_ALIAS_MAXIMUM: TOPIC_ALIAS_MAXIMUM,
-        P.MAXIMUM_PACKET_SIZE: hub.max_message_bytes,
+        P.MAXIMUM_PACKET_SIZE: broker.max_message_bytes,
     }
     if expiry != wanted:
         properties[P.SESSION_EXPIRY] = expiry

@@ -8,7 +8,6 @@ from forebay.store.listeners.client import Client
 from forebay.store.listeners.output import CHUNK_BYTES, Output
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.packets import Codec
-from forebay.store.mqtt.server import MqttServer
 
 if TYPE_CHECKING:
     import asyncio
@@ -29,14 +28,12 @@ class Link:
         "codec",
         "fail",
         "output",
-        "server",
         "session",
         "transport",
         "unread_replies",
     )
 
-    def __init__(self, server: MqttServer, client: Client, fail: Callable[[MqttError], None]) -> None:
-        self.server = server
+    def __init__(self, client: Client, fail: Callable[[MqttError], None]) -> None:
         self.client = client
         self.fail = fail
         self.codec = Codec()

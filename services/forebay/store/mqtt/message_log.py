@@ -7,16 +7,11 @@ store only positions, so a broadcast costs one write.
 import asyncio
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
 
-from forebay.runtime.errors import UnavailableError
-from forebay.store.backing.positions import get_levels
-from forebay.store.broker.table import spans_at
+from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.mqtt.messages import Publication
-from forebay.store.queueing.live_queue import LiveQueue
-from forebay.store.queueing.memory.usage import QueueMemory
 
 READ_MESSAGES, READ_BYTES = 512, 1 << 20
 ENTRY_BYTES, REFERENCE_BYTES, CACHED_BYTES = 200, 100, 800
@@ -38,55 +33,36 @@ class Entry:
 class MessageLog:
     """One run of the queue. `cache_bytes` returns the memory for prepared messages."""
 
-    def __init__(self, live: LiveQueue, cache_bytes: Callable[[], int]) -> None:
-        self.live = live
+    def __init__(self, queue: RunningQueue, cache_bytes: Callable[[], int]) -> None:
         self.next = 0
         """The position from which no message has been passed to the sessions."""
         self.size_bytes = 0
         self.work = asyncio.Event()
         """Set when `read` or `load` has something to do."""
-        self._backing = live.core.backing
+        self._queue = queue
         self._cache_bytes = cache_bytes
         self._cache: OrderedDict[Entry, Publication] = OrderedDict()
         self._cached = self._references = 0
         self._removed: list[int] = []
         self._requests: dict[Callable[[], None], list[Entry]] = {}
-        live.on_ready = self.work.set
-
-    @property
-    def end(self) -> int:
-        """The position of the next message to be published."""
-        return get_levels(self._backing)[0].next_seq
-
-    @property
-    def unread(self) -> int:
-        """Number of stored messages that `read` has not returned yet."""
-        return len(self._backing)
+        queue.notify(self.work.set)
 
     @property
     def memory_bytes(self) -> int:
         """Estimated memory that cannot be paged out, as of the last `flush`."""
-        return QueueMemory.of(self.live).held + ENTRY_BYTES * self._backing.unacked + REFERENCE_BYTES * self._references
-
-    def check(self) -> None:
-        """Raise `UnavailableError` if this run of the queue has ended."""
-        if self.live.failed or self.live.ended:
-            raise UnavailableError("the queue of the MQTT messages is restarting", reason="QUEUE_CRASHED")
+        return self._queue.held_memory_bytes + ENTRY_BYTES * self._queue.held + REFERENCE_BYTES * self._references
 
     async def read(self) -> list[tuple[Entry, Publication]]:
         """Return the next messages, each with one reference."""
-        if self._backing.cold:
-            await self._backing.warm()
-        self.check()
+        contents = await self._queue.read(READ_MESSAGES, READ_BYTES)
         self._trim_cache()
         found = []
-        for run in self._backing.fetch(READ_MESSAGES, READ_BYTES, counted=False):
-            for position, content in zip(run.seqs, run.contents or (), strict=True):
-                publication = Publication(content)
-                found.append((entry := Entry(position, len(content), publication.expires_ms), publication))
-                self._keep(entry, publication)
-            self.size_bytes += run.size_bytes
-            self.live.core.grew(run.size_bytes)
+        for position, content in contents.items():
+            publication = Publication(content)
+            entry = Entry(position, len(content), publication.expires_ms)
+            found.append((entry, publication))
+            self._keep(entry, publication)
+            self.size_bytes += entry.size
         self._references += len(found)
         return found
 
@@ -109,11 +85,10 @@ class MessageLog:
 
     def flush(self) -> None:
         """Acknowledge the released messages, oldest first."""
-        removed, self._removed = self._removed, []
-        with suppress(UnavailableError):  # The next run finds that nothing refers to them.
-            self.check()
-            if removed:
-                self.live.core.ack(spans_at(removed))
+        removed = self._removed
+        self._removed = []
+        if not self._queue.ended:  # Otherwise, the next run finds that nothing refers to them.
+            self._queue.acknowledge(removed)
 
     def cached(self, entry: Entry) -> Publication | None:
         """Return a message if it is in memory."""
@@ -134,20 +109,18 @@ class MessageLog:
             await asyncio.sleep(0)
 
     async def _load(self, entries: list[Entry]) -> None:
-        wanted, size = dict[int, Entry](), 0
+        wanted = dict[int, Entry]()
+        size = 0
         for entry in entries:
             if entry.references and entry not in self._cache and entry.position not in wanted and size < READ_BYTES:
                 wanted[entry.position] = self.hold(entry)
                 size += entry.size
-        self.check()
-        for run in await self._backing.contents_of(self._backing.held(spans_at(wanted))):
-            for position, content in zip(run.seqs, run.contents or (), strict=True):
-                self._keep(wanted[position], Publication(content))
-        self.check()
+        for position, content in (await self._queue.read_again(wanted)).items():
+            self._keep(wanted[position], Publication(content))
         for entry in wanted.values():
             if not (entry.damaged or entry in self._cache):
                 entry.damaged = True
-                self.live.core.counters.lost += 1
+                self._queue.count_lost()
             self.release(entry)
 
     def _keep(self, entry: Entry, publication: Publication) -> None:

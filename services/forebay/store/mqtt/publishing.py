@@ -10,13 +10,16 @@ from zlib import crc32
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.proto_wire import field_header
-from forebay.store.broker.shared_publisher import OnConfirm
+from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
+from forebay.store.intake import Intake
+from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.dispatcher import Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason, violation
 from forebay.store.mqtt.fields import P
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import stored_message
 from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBREC, RETAIN, Publish
-from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt
+from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts
 
 TOPIC_ALIAS_MAXIMUM = 16
 MAX_CACHED_BYTES = 512
@@ -46,19 +49,31 @@ class Envelope(NamedTuple):
 class Publishing:
     """A `Sender`. Methods raise `MqttError` to end the connection."""
 
-    def __init__(self, link: Link) -> None:
+    def __init__(
+        self,
+        link: Link,
+        context: Context,
+        publisher: SharedPublisher,
+        receipts: Receipts,
+        dispatcher: Dispatcher,
+        intake: Intake,
+    ) -> None:
         self.published = 0
         self._link = link
-        self._context = link.server.context
-        self._publisher = self._context.broker.publisher
-        self._receipts = link.server.sessions.receipts
+        self._context = context
+        self._publisher = publisher
+        self._receipts = receipts
+        self._dispatcher = dispatcher
+        self._intake = intake
+        self._key = link.session.key
         self._envelope: Envelope | None = None
         self._aliases: dict[int, str] = {}
         self._unconfirmed: deque[tuple[int, int]] = deque()
         """The packet identifier and reason code of each message with QoS 0 or 1."""
         self._unreleased: set[int] = set()
         """The identifiers of this connection's messages with QoS 2."""
-        self._completions, self._completing = bytearray(), False
+        self._completions = bytearray()
+        self._completing = False
         self._waiting = self._waiting_replies = 0
         """Messages and replies that wait for the table, and so make the later ones wait."""
 
@@ -73,7 +88,8 @@ class Publishing:
         ):
             envelope = self._read_envelope(head, body)
             self._envelope = envelope if envelope.size <= MAX_CACHED_BYTES else None
-        packet_id, payload = int.from_bytes(body[envelope.place_of_id]), body[envelope.size :]
+        packet_id = int.from_bytes(body[envelope.place_of_id])
+        payload = body[envelope.size :]
         if envelope.qos and not packet_id:
             raise violation("the packet identifier is 0: use 1 to 65535")
         content = envelope.serialized + field_header(_BODY, len(payload)) + payload
@@ -92,12 +108,11 @@ class Publishing:
         if not head & RETAIN or len(body) > MAX_CACHED_BYTES:
             return False
         publish, _, size = self._link.codec.publish(head, body)
-        return size == len(body) and self._link.server.sessions.dispatcher.retained.has(
-            self._link.session.key.host, publish.topic
-        )
+        return size == len(body) and self._dispatcher.retained.has(self._key.host, publish.topic)
 
     def _read_envelope(self, head: int, body: bytes) -> Envelope:
-        link, denial = self._link, None
+        link = self._link
+        denial = None
         publish, place, size = link.codec.publish(head, body)
         message = stored_message(self._with_topic(publish), link.session.key)
         try:
@@ -123,7 +138,7 @@ class Publishing:
         refusal = envelope.denial
         try:
             if envelope.retain and payload and not refusal:
-                self._link.server.check_retained(envelope.message, len(content))
+                self._dispatcher.check_retained(envelope.message, len(content))
         except MqttError as error:
             refusal = error
         if refusal and not (packet_id and self._link.codec.version == 5):
@@ -139,7 +154,8 @@ class Publishing:
 
     def confirm(self, count: int, refusal: str | None) -> None:
         """See `Sender`."""
-        link, replies = self._link, []
+        link = self._link
+        replies = []
         for _ in range(count):
             packet_id, code = self._unconfirmed.popleft()
             if refusal is not None:
@@ -166,7 +182,8 @@ class Publishing:
 
     # QoS 2
     def _publish_once(self, envelope: Envelope, packet_id: int, content: bytes, payload: bytes) -> None:
-        session, receipts = self._link.session, self._receipts
+        session = self._link.session
+        receipts = self._receipts
         self._unreleased.add(packet_id)
         if len(self._unreleased) > RECEIVE_MAXIMUM and self._link.codec.version == 5:
             problem = f"more than {RECEIVE_MAXIMUM} messages await their PUBREL: obey the Receive Maximum"
@@ -212,7 +229,8 @@ class Publishing:
         """Send the PUBCOMPs that are durable, and wait for the next ones together."""
         if replies:
             self._link.reply(replies)
-        waiting, self._completions = bytes(self._completions), bytearray()
+        waiting = bytes(self._completions)
+        self._completions = bytearray()
         self._completing = bool(waiting)
         if waiting:
             self._context.table.when_durable(partial(self._complete, waiting))
@@ -220,11 +238,10 @@ class Publishing:
     # Ordering
     def _when_durable(self, step: Callable[[], None], size: int) -> None:
         def run() -> None:
-            intake.pin(-size - WAITING_BYTES)
+            self._intake.pin(-size - WAITING_BYTES)
             step()
 
-        intake = self._context.broker.hub.intake
-        intake.pin(size + WAITING_BYTES)
+        self._intake.pin(size + WAITING_BYTES)
         self._context.table.when_durable(run)
 
     def _in_order(self, step: Callable[[], None], size: int, *, durable: bool = False) -> None:

@@ -12,7 +12,7 @@ from itertools import count
 from struct import Struct
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.broker.shared_publisher import OnConfirm, Origin
+from forebay.store.broker.shared_publisher import OnConfirm, Origin, SharedPublisher
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.session import ClientSession
 
@@ -47,10 +47,12 @@ class Receipt:
 class Receipts:
     """The receipts of all sessions."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, publisher: SharedPublisher) -> None:
         self._context = context
+        self._publisher = publisher
         self._by_session: dict[ClientSession, dict[int, Receipt]] = {}
-        self._run, self._numbers = os.urandom(8), count()
+        self._run = os.urandom(8)
+        self._numbers = count()
         self._interrupted: list[tuple[Receipt, bytes]] = []
 
     def load(self, sessions: Mapping[str, ClientSession]) -> None:
@@ -68,7 +70,8 @@ class Receipts:
 
     def resume(self) -> None:
         """Publish the messages whose outcome was not recorded."""
-        interrupted, self._interrupted = self._interrupted, []
+        interrupted = self._interrupted
+        self._interrupted = []
         for receipt, content in sorted(interrupted, key=lambda each: (each[0].run, each[0].number)):
             self.publish(receipt, pb.Message.FromString(content), content, lambda: None)
 
@@ -108,13 +111,9 @@ class Receipts:
         """Publish a message whose record is durable, and call `done` when the receipt has the outcome."""
         # No StoreUser can have this publisher name. The queues have forgotten which numbers an earlier run had refused.
         origin = Origin(f"mqtt:{receipt.run.hex()}", receipt.number, ordered=receipt.run == self._run)
-        sender, targets = (
-            OnConfirm(partial(self._finish, receipt, done)),
-            self._context.route(message, message.mqtt.retain),
-        )
-        self._context.broker.publisher.publish(
-            sender, message, content, targets, origin if receipt.session.id else None
-        )
+        sender = OnConfirm(partial(self._finish, receipt, done))
+        targets = self._context.route(message, message.mqtt.retain)
+        self._publisher.publish(sender, message, content, targets, origin if receipt.session.id else None)
 
     def _finish(self, receipt: Receipt, done: Callable[[], None], refusal: str | None) -> None:
         self.store(receipt, refusal=refusal)

@@ -6,21 +6,22 @@ from contextlib import suppress
 from itertools import count
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import Principal
-from forebay.store.backing.positions import get_levels
-from forebay.store.broker.broker import CLOSE_SECONDS
+from forebay.store.broker.broker import CLOSE_SECONDS, Broker
+from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.dispatcher import Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.messages import sender_of
+from forebay.store.mqtt.receipts import Receipts
 from forebay.store.mqtt.sessions import Sessions
-from forebay.store.mqtt.topics import swap_separators
+from forebay.store.mqtt.shared_groups import SharedGroups
+from forebay.store.mqtt.subscriptions import Subscriptions
 from forebay.store.mqtt.wills import Wills
-from forebay.store.queueing.live_queue import LiveQueue
-from forebay.util.qualified_names import split
 
 SAVE_SECONDS, SAVES_PER_SWEEP = 0.5, 120
 """Interval at which the acknowledgements of QoS 1 are stored."""
@@ -31,14 +32,30 @@ OPEN_SECONDS = 8.0
 class MqttServer:
     """It creates its queues for the first client. `find_user` returns a user or device, or raises `ServiceError`."""
 
-    def __init__(self, context: Context, find_user: Callable[[str, str], Principal]) -> None:
+    def __init__(
+        self,
+        broker: Broker,
+        clock: Clock,
+        find_user: Callable[[str, str], Principal],
+        report: Callable[[str, str, str], None],
+    ) -> None:
+        """`report` is that of `Context`."""
+        context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report)
+        groups = SharedGroups(context, broker.queues, broker.topology.changed)
         self.context = context
-        self.sessions = Sessions(context, Wills(context, self._check_will))
+        self.sessions = Sessions(
+            context,
+            Subscriptions(context, groups, broker.topology.changed),
+            Receipts(context, broker.publisher),
+            Wills(context, broker.publisher, self._check_will),
+        )
         self.in_use = asyncio.Event()
         self.ready = asyncio.Event()
         self._find_user = find_user
-        self._queue = context.broker.mqtt_log
+        self._broker = broker
+        self._queue = broker.mqtt_log
         self._first_unused = 0
+        """No position that sessions know is reused, even if the log has lost its newest messages."""
         self._resumed = False
         self._running: list[asyncio.Task[None]] = []
 
@@ -49,18 +66,15 @@ class MqttServer:
         await self._queue.recover()
         if self._queue.process or self.context.table.values:
             self._use()
-        if self._queue.process and self._queue.process.live:
-            self._skip_used(self._queue.process.live)
-
-    def _skip_used(self, live: LiveQueue) -> None:
-        """Reuse no position that sessions know, even if the log has lost its newest messages."""
-        get_levels(live.core.backing)[0].skip_to(self._first_unused)
+        if self._queue.is_running:
+            with self._queue.running() as queue:
+                queue.skip_to(self._first_unused)
 
     def _use(self) -> None:
         if not self.in_use.is_set():
             self.in_use.set()
-            self.context.broker.topology.subscribers = self.sessions.subscriptions.targets
-            self.context.broker.topology.changed()
+            self._broker.topology.subscribers = self.sessions.subscriptions.targets
+            self._broker.topology.changed()
 
     def start(self, tasks: Supervisor) -> None:
         """Start serving, once all queues are bound."""
@@ -81,15 +95,15 @@ class MqttServer:
         await self.in_use.wait()
         process = await self._queue.open()
         while not self.context.stopping:
-            with suppress(UnavailableError), process.running() as live:
-                await self._serve(live)
+            with suppress(UnavailableError), self._queue.running() as queue:
+                await self._serve(queue)
             self._suspend(MqttError(Reason.UNSPECIFIED_ERROR, f"{process.spec.name} is restarting", "QUEUE_CRASHED"))
             await self.context.clock.sleep(SAVE_SECONDS)
 
-    async def _serve(self, live: LiveQueue) -> None:
+    async def _serve(self, queue: RunningQueue) -> None:
         sessions = self.sessions
-        self._skip_used(live)
-        sessions.dispatcher = Dispatcher(self.context, live, sessions.subscriptions, sessions.by_key.values())
+        queue.skip_to(self._first_unused)
+        sessions.dispatcher = Dispatcher(self.context, queue, sessions.subscriptions, sessions.by_key.values())
         await sessions.dispatcher.recover()
         if self.context.stopping:
             return
@@ -119,20 +133,13 @@ class MqttServer:
                 dispatcher.save_all()
                 dispatcher.log.work.set()  # It then notices a crash of its queue.
 
-    def check_retained(self, message: pb.Message, size: int) -> None:
-        """Raise `MqttError` unless there is room to retain a message of this stored size."""
-        limits = self.context.settings.max_retained_bytes, self.context.broker.hub.memory.shares.mqtt_messages
-        self.sessions.dispatcher.retained.reserve(
-            split(message.exchange)[0], swap_separators(message.address), size, *limits
-        )
-
     def _check_will(self, message: pb.Message) -> None:
         sender = sender_of(message)
-        Session(self.context.broker, self._find_user(sender.user, sender.device)).check_publish(
+        Session(self._broker, self._find_user(sender.user, sender.device)).check_publish(
             sender.exchange, message.address
         )
         if message.mqtt.retain and message.body:
-            self.check_retained(message, message.ByteSize())
+            self.sessions.dispatcher.check_retained(message, message.ByteSize())
 
     def stop(self) -> None:
         """Disconnect the clients, without publishing their wills."""

@@ -23,17 +23,18 @@ SESSION_BYTES = 4000
 class Sessions:
     """All sessions, with the state that ends with them. Apart from `load`, methods need a recovered `dispatcher`."""
 
-    def __init__(self, context: Context, wills: Wills) -> None:
+    def __init__(self, context: Context, subscriptions: Subscriptions, receipts: Receipts, wills: Wills) -> None:
         self.by_key: dict[ClientKey, ClientSession] = {}
-        self.subscriptions = Subscriptions(context)
-        self.receipts = Receipts(context)
+        self.subscriptions = subscriptions
+        self.receipts = receipts
         self.wills = wills
         self.dispatcher: Dispatcher
         self._context = context
 
     def load(self) -> int:
         """Restore the persistent sessions. Returns a position of the log above all those that they refer to."""
-        context, by_id = self._context, dict[str, ClientSession]()
+        context = self._context
+        by_id = dict[str, ClientSession]()
         for key, value in context.records(PREFIX):
             session = self._add(ClientSession(ClientKey(*json.loads(key)), *json.loads(value)))
             by_id[session.id] = session
@@ -82,7 +83,9 @@ class Sessions:
             session.outbox = Outbox(self.dispatcher.log)
         elif session.timer:
             session.timer.cancel()
-        session.connection, session.expiry, session.timer = connection, expiry, None
+        session.connection = connection
+        session.expiry = expiry
+        session.timer = None
         self._store(session, 0)
         self.dispatcher.save(session)
         return session

@@ -6,8 +6,7 @@ from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
-from forebay.store.backing.run import Run
-from forebay.store.broker.subscription import Subscription
+from forebay.store.broker.subscription import Subscription, SubscriptionFactory
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import Publication
@@ -29,9 +28,10 @@ class SharedDelivery(NamedTuple):
 class SharedConsumer:
     """A `Receiver`. It calls `send` when it has added to `unsent`."""
 
-    def __init__(self, link: Link, prefetch: int, send: Callable[[], None]) -> None:
+    def __init__(self, link: Link, subscribe: SubscriptionFactory, prefetch: int, send: Callable[[], None]) -> None:
         self.unsent: deque[tuple[SharedDelivery, Publication]] = deque()
         self._link = link
+        self._subscribe = subscribe
         self._prefetch = prefetch
         self._send = send
         self._active: dict[str, Subscription] = {}
@@ -42,7 +42,7 @@ class SharedConsumer:
         """Consume for a filter, which becomes the consumer's name. Raises `ServiceError`."""
         if name not in self._active:
             consumer = Consumer(name, self._link.client.peer, prefetch=self._prefetch)
-            subscription = Subscription(queue, consumer, self, self._link.access.broker.hub.memory.deliveries)
+            subscription = self._subscribe(queue, consumer, self)
             subscription.start()
             self._active[name] = subscription
 
@@ -71,9 +71,11 @@ class SharedConsumer:
         """See `Receiver`."""
         return not self.unsent
 
-    def deliver(self, subscription: Subscription, runs: Sequence[Run], first: int) -> None:
+    def deliver(
+        self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], first: int
+    ) -> None:
         """See `Receiver`."""
-        for number, content in enumerate((each for run in runs for each in run.contents or ()), first):
+        for number, content in enumerate(contents, first):
             self.unsent.append((SharedDelivery(subscription, number), Publication(content)))
         self._send()
 

@@ -2,13 +2,15 @@
 
 import asyncio
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.broker.declared_queues import DeclaredQueues
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.topics import SHARE, Filter, TopicTree
-from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.queue_process import QueueProcess, not_found
 from forebay.util.qualified_names import qualify, split
 
 PREFIX = "amq.share."
@@ -22,9 +24,10 @@ def queue_name(host: str, shared: Filter) -> str:
 class SharedGroups:
     """Routes to the queues, and counts their members."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, queues: DeclaredQueues, routes_changed: Callable[[], None]) -> None:
         self._context = context
-        self._queues = context.broker.queues
+        self._queues = queues
+        self._routes_changed = routes_changed
         self._tree: TopicTree[Counter[str]] = TopicTree()
         self._recovered: list[tuple[str, Filter]] = []
 
@@ -49,11 +52,12 @@ class SharedGroups:
     def join(self, host: str, shared: Filter) -> None:
         """Add a member."""
         self._tree.setdefault(host, shared.pattern, Counter())[queue_name(host, shared)] += 1
-        self._context.broker.topology.changed()
+        self._routes_changed()
 
     def leave(self, host: str, shared: Filter) -> None:
         """Remove a member, and erase the queue with the last one."""
-        members, name = self._tree.setdefault(host, shared.pattern, Counter()), queue_name(host, shared)
+        members = self._tree.setdefault(host, shared.pattern, Counter())
+        name = queue_name(host, shared)
         members[name] -= 1
         if not members[name]:
             del members[name]
@@ -70,6 +74,8 @@ class SharedGroups:
             await self._queues.idle(name)
             if name not in self._queues.by_name:
                 await self._queues.create(pb.QueueDeclaration(name=name, durable=True))
-            return self._context.broker.hub.queue(name)
+            if queue := self._queues.by_name.get(name):
+                return queue.process
+            raise not_found(name)
         finally:
             self.leave(host, shared)

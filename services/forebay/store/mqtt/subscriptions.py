@@ -1,7 +1,7 @@
 """The subscriptions of all sessions, indexed by filter and stored for persistent sessions."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError, Reason
@@ -23,10 +23,11 @@ SUBSCRIPTION_BYTES, LEVEL_BYTES = 1800, 300
 class Subscriptions:
     """Changes take effect at once, and are stored by the next flush of the table."""
 
-    def __init__(self, context: Context) -> None:
-        self.groups = SharedGroups(context)
+    def __init__(self, context: Context, groups: SharedGroups, routes_changed: Callable[[], None]) -> None:
+        self.groups = groups
         self.count = 0
         self._context = context
+        self._routes_changed = routes_changed
         self._tree: TopicTree[dict[ClientSession, TopicSubscription]] = TopicTree()
 
     def load(self, sessions: Mapping[str, ClientSession]) -> None:
@@ -45,7 +46,10 @@ class Subscriptions:
         topic = swap_separators(address)
         if not is_topic(topic):
             return []
-        return self.groups.matching(host, topic) + [MQTT_LOG] * bool(self._tree.filters_matching(host, topic))
+        queues = self.groups.matching(host, topic)
+        if self._tree.filters_matching(host, topic):
+            queues.append(MQTT_LOG)
+        return queues
 
     def deliveries(self, entry: Entry, message: Publication) -> dict[ClientSession, Delivery]:
         """Return one delivery for each subscribing session, however many of its filters match."""
@@ -55,14 +59,13 @@ class Subscriptions:
                 options = subscription.options
                 if entry.position < subscription.since or (options.no_local and session.key == message.sender):
                     continue
-                qos, retain = min(options.qos, message.qos), message.retain and options.retain_as_published
+                qos = min(options.qos, message.qos)
+                retain = message.retain and options.retain_as_published
                 identifiers = subscription.identifiers
                 if other := found.get(session):
-                    qos, retain, identifiers = (
-                        max(qos, other.qos),
-                        retain or other.retain,
-                        other.identifiers + identifiers,
-                    )
+                    qos = max(qos, other.qos)
+                    retain = retain or other.retain
+                    identifiers = other.identifiers + identifiers
                 found[session] = Delivery(entry, qos, retain, identifiers)
         return found
 
@@ -89,7 +92,7 @@ class Subscriptions:
         session.subscriptions[name] = subscription
         if not subscription.filter.group:
             if not (subscribers := self._tree.setdefault(session.key.host, name, {})):
-                self._context.broker.topology.changed()
+                self._routes_changed()
             subscribers[session] = subscription
 
     def remove(self, session: ClientSession, name: str) -> bool:
@@ -106,7 +109,7 @@ class Subscriptions:
         del subscribers[session]
         if not subscribers:
             self._tree.remove(session.key.host, name)
-            self._context.broker.topology.changed()
+            self._routes_changed()
         return True
 
 

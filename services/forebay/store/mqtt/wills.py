@@ -9,7 +9,7 @@ from struct import Struct
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
-from forebay.store.broker.shared_publisher import OnConfirm
+from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.messages import ClientKey, sender_of
@@ -33,8 +33,9 @@ class _Will:
 class Wills:
     """`check` raises `ServiceError` or `MqttError` if a will may not be published any more."""
 
-    def __init__(self, context: Context, check: Callable[[pb.Message], None]) -> None:
+    def __init__(self, context: Context, publisher: SharedPublisher, check: Callable[[pb.Message], None]) -> None:
         self._context = context
+        self._publisher = publisher
         self._table = context.table
         self._check = check
         self._wills: dict[ClientKey, _Will] = {}
@@ -103,18 +104,17 @@ class Wills:
             self._table.when_durable(partial(self._send, client, will))
 
     def _send(self, client: ClientKey, will: _Will) -> None:
-        context, message = self._context, _message(self._table.values[will.key])
+        context = self._context
+        message = _message(self._table.values[will.key])
         try:
             self._check(message)
         except (ServiceError, MqttError) as error:
             context.count_drops(client, "refused" if isinstance(error, MqttError) else "not-authorized")
             self._delete(client, will)
         else:
-            sender, targets = (
-                OnConfirm(partial(self._delete, client, will)),
-                context.route(message, message.mqtt.retain),
-            )
-            context.broker.publisher.publish(sender, message, message.SerializeToString(), targets)
+            sender = OnConfirm(partial(self._delete, client, will))
+            targets = context.route(message, message.mqtt.retain)
+            self._publisher.publish(sender, message, message.SerializeToString(), targets)
 
     def _delete(self, client: ClientKey, will: _Will, refusal: str | None = None) -> None:
         self._context.count_drops(client, "refused", refusal is not None)

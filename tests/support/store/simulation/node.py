@@ -82,7 +82,8 @@ class Process:
     @property
     def hub(self):
         """The queues, if this process serves clients. A replaced primary does until it finds out."""
-        return self.service._hub if self.listening else None
+        serving = self.service._serving
+        return serving.hub if serving and self.listening else None
 
     def spawn(self, coroutine):
         task = self.world.loop.create_task(coroutine, context=self.context.copy())

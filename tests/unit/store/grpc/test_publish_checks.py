@@ -14,6 +14,6 @@ async def test_only_a_restricted_user_has_publisher_names_of_its_own(restricted,
     async def batches():
         yield PublishBatch("orders", 1, Messages.of([]))
 
-    fake_broker, fake_user = SimpleNamespace(delayed=None), SimpleNamespace(name="a/b", restricted=restricted)
-    checked = CheckedBatches(batches(), Session(fake_broker, fake_user))
+    fake_user = SimpleNamespace(name="a/b", restricted=restricted)
+    checked = CheckedBatches(batches(), Session(None, fake_user))
     assert [batch.publisher async for batch in checked] == [expected]

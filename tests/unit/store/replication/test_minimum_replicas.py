@@ -189,7 +189,7 @@ async def test_former_mirror_serves_standalone_only_with_accept_outdated_replica
     assert not node.process.service.ready()
     assert not node.process.hub
     problem = world.problems()[node.name, "ReplicaOutdated"]
-    assert node.process.service._servicer.standby().message == problem
+    assert node.process.service._unavailable().message == problem
     world.spec["acceptOutdatedReplica"] = "replica-other"
     await restart_alone()
     assert not node.process.hub

@@ -1,0 +1,167 @@
+"""A queue of the Store's own, whose user holds and acknowledges its messages by position."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+
+from forebay.msgstore.queue_index.records import ranges
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import UnavailableError
+from forebay.store.backing.positions import get_levels
+from forebay.store.backing.run import Run, Span
+from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.live_queue import LiveQueue
+from forebay.store.queueing.memory.usage import QueueMemory
+from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
+from forebay.store.queueing.publishing.router import MessageRouter
+from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.spec import QueueSpec
+
+
+class RunningQueue:
+    """An internal queue from one start until it stops or crashes. The next start reads all held messages again."""
+
+    def __init__(self, live: LiveQueue, router: MessageRouter) -> None:
+        self._live = live
+        self._router = router
+        self._core = live.core
+        self._backing = live.core.backing
+
+    @property
+    def ended(self) -> bool:
+        """Whether the queue has stopped or crashed."""
+        return bool(self._live.failed or self._live.ended)
+
+    @property
+    def end(self) -> int:
+        """The position of the next message to be published."""
+        return get_levels(self._backing)[0].next_seq
+
+    @property
+    def committed_end(self) -> int:
+        """The position after the last stored message."""
+        return self.end - self._core.uncommitted
+
+    @property
+    def unread(self) -> int:
+        """Number of stored messages that `read` has not returned yet."""
+        return len(self._backing)
+
+    @property
+    def held(self) -> int:
+        """Number of messages that are read and not acknowledged."""
+        return self._backing.unacked
+
+    @property
+    def held_memory_bytes(self) -> int:
+        """Their memory that cannot be paged out."""
+        return QueueMemory.of(self._live).held
+
+    def check(self) -> None:
+        """Raise `UnavailableError` if it has ended."""
+        if self.ended:
+            raise UnavailableError(f"the queue {self._core.spec.name} is restarting", reason="QUEUE_CRASHED")
+
+    def notify(self, on_unread: Callable[[], None]) -> None:
+        """Call a function whenever new messages can be read."""
+        self._live.on_ready = on_unread
+
+    def skip_to(self, position: int) -> None:
+        """Assign no lower position from now on."""
+        get_levels(self._backing)[0].skip_to(position)
+
+    def append(self, records: Sequence[pb.Message]) -> None:
+        """Publish messages. Like dead letters, they are synced in every fsync mode and may use the disk reserve."""
+        messages = Messages.of(records)
+        messages.targets = [(self._core.spec.name,)] * len(records)
+        batch = IncomingBatch(messages, self._core.now_ms, letters=True)
+        self._router.publish(batch, PendingConfirm(0, len(records), 0, lambda _: None), b"", 0)
+
+    async def commit(self) -> None:
+        """Wait until all changes so far are durable."""
+        await self._live.committed()
+
+    async def read(self, count: int, max_bytes: int) -> dict[int, bytes]:
+        """Hold the next messages, and return them by position."""
+        if self._backing.cold:
+            await self._backing.warm()
+        self.check()
+        runs = self._backing.fetch(count, max_bytes, counted=False)
+        contents = _by_position(runs)
+        self._core.grew(sum(map(len, contents.values())))
+        return contents
+
+    async def read_again(self, positions: Iterable[int]) -> dict[int, bytes]:
+        """Return held messages by position, without the damaged ones."""
+        self.check()
+        runs = await self._backing.contents_of(self._backing.held(_spans_at(positions)))
+        self.check()
+        return _by_position(runs)
+
+    def count_lost(self) -> None:
+        """Report a damaged message in the queue's status."""
+        self._core.counters.lost += 1
+
+    def acknowledge(self, positions: Sequence[int]) -> None:
+        """Remove held messages."""
+        if positions:
+            self._core.ack(_spans_at(positions))
+
+
+class InternalQueue:
+    """It is created at its first use, so that a Store without it keeps its format."""
+
+    def __init__(self, hub: QueueHub, spec: QueueSpec, before_creation: Callable[[], Awaitable[None]]) -> None:
+        self.spec = spec
+        self.process: QueueProcess | None = None
+        self._hub = hub
+        self._before_creation = before_creation
+        self._opening = asyncio.Lock()
+        self._running: RunningQueue | None = None
+
+    async def recover(self) -> None:
+        """Start the queue if it is on disk."""
+        if self._hub.is_stored(self.spec.uid):
+            await self._start()
+
+    async def open(self) -> QueueProcess:
+        """Return the queue, creating it if necessary. Must not be cancelled."""
+        async with self._opening:
+            if self.process:
+                return self.process
+            await self._before_creation()
+            return await self._start()
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the queue exists and has not crashed."""
+        return bool(self.process and self.process.live)
+
+    @contextmanager
+    def running(self) -> Iterator[RunningQueue]:
+        """Provide the opened queue. Raises `UnavailableError` if it is not running or the block crashes it."""
+        if self.process is None:
+            raise UnavailableError(f"the queue {self.spec.name} does not exist yet")
+        with self.process.running() as live:
+            if self._running is None or self._running.ended:
+                self._running = RunningQueue(live, self._hub.router)
+            yield self._running
+
+    async def _start(self) -> QueueProcess:
+        (self.process,) = await self._hub.add([self.spec])
+        self._hub.set_name(self.spec.name, self.process)
+        return self.process
+
+
+def _by_position(runs: Sequence[Run]) -> dict[int, bytes]:
+    found: dict[int, bytes] = {}
+    for run in runs:
+        found.update(zip(run.seqs, run.contents or (), strict=True))
+    return found
+
+
+def _spans_at(positions: Iterable[int]) -> list[Span]:
+    """Return the fewest spans that cover these positions of a queue without priorities, in ascending order."""
+    return [Span(0, each.start, len(each)) for each in ranges(sorted(positions))]

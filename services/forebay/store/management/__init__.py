@@ -1,0 +1,1 @@
+"""The HTTP listener that answers like RabbitMQ's management API."""

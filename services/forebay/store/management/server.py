@@ -1,0 +1,194 @@
+"""Serves routes with aiohttp on the connections of a listener: logins, limits and JSON errors."""
+
+import asyncio
+from base64 import b64decode
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from http import HTTPStatus
+from typing import NamedTuple, cast
+
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import errors
+from forebay.runtime.grpc.interceptor import to_service_error
+from forebay.store.access.principal import Principal
+from forebay.store.listeners.client import Client, ClientProtocol
+
+MAX_LINE_BYTES = 8192
+MAX_REQUEST_BYTES = 32 << 10
+CLOSE_SECONDS = 1.0
+STATUSES: dict[type[Exception], HTTPStatus] = {
+    errors.InvalidArgumentError: HTTPStatus.BAD_REQUEST,
+    errors.UnauthenticatedError: HTTPStatus.UNAUTHORIZED,
+    errors.PermissionDeniedError: HTTPStatus.FORBIDDEN,
+    errors.NotFoundError: HTTPStatus.NOT_FOUND,
+    errors.UnimplementedError: HTTPStatus.METHOD_NOT_ALLOWED,
+}
+
+
+class Request(NamedTuple):
+    """The request of a user who has logged in."""
+
+    principal: Principal
+    path: Mapping[str, str]
+    """The decoded variables of the route's path."""
+    query: Mapping[str, str]
+
+
+class Route(NamedTuple):
+    """An operation. The variable `{host}` of its path is a virtual host to which the user must have access."""
+
+    method: str
+    path: str
+    answer: Callable[[Request], object]
+    """Returns the JSON value of the response, or raises `ServiceError`."""
+
+
+class ManagementServer:
+    """The application that all management connections share."""
+
+    def __init__(self, routes: Sequence[Route]) -> None:
+        application = web.Application(middlewares=[_report_errors])
+        for route in routes:
+            # A name may contain braces, which aiohttp's default pattern excludes.
+            path = route.path.replace("}", ":[^/]+}")
+            for form in (path, f"{path}/"):
+                application.router.add_route(route.method, form, partial(_answer, route))
+        self._runner = web.AppRunner(application, shutdown_timeout=CLOSE_SECONDS)
+
+    async def open(self) -> None:
+        """Prepare for connections."""
+        await self._runner.setup()
+
+    def connection(self, client: Client) -> "ManagementConnection":
+        """Return the protocol of a new connection."""
+        return ManagementConnection(cast("web.Server", self._runner.server), client)
+
+    async def close(self) -> None:
+        """End the remaining requests."""
+        if self._runner.server:
+            await self._runner.cleanup()
+
+
+class ManagementConnection(web.RequestHandler, ClientProtocol):
+    """Answers one request and closes, so the listener's handshake limits apply to every request."""
+
+    def __init__(self, server: web.Server, client: Client) -> None:
+        super().__init__(
+            server,
+            loop=asyncio.get_running_loop(),
+            access_log=None,  # type: ignore[arg-type]  # documented, but not annotated
+            max_line_size=MAX_LINE_BYTES,
+            max_field_size=MAX_LINE_BYTES,
+            lingering_time=0,
+            auto_decompress=False,
+        )
+        self.client = client
+        self._received_bytes = 0
+        self._output: asyncio.Transport
+        """aiohttp forgets its transport while the client may still be reading."""
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """See `asyncio.Protocol`."""
+        self._output = cast("asyncio.Transport", transport)
+        super().connection_made(transport)
+
+    def data_received(self, data: bytes) -> None:
+        """Parse the request, unless it is too large."""
+        self._received_bytes += len(data)
+        if self._received_bytes <= MAX_REQUEST_BYTES:
+            super().data_received(data)
+        else:
+            self.client.refused("INVALID_ARGUMENT", f"expected an HTTP request of at most {MAX_REQUEST_BYTES} bytes")
+            self.force_close()
+
+    def eof_received(self) -> bool:  # type: ignore[override]
+        """Stay open for the response to a request."""
+        return self._received_bytes > 0
+
+    def connection_lost(self, exc: BaseException | None) -> None:
+        """See `asyncio.Protocol`."""
+        super().connection_lost(exc)
+        self.client.closed()
+
+    def handle_error(
+        self, request: web.BaseRequest, status: int = 500, exc: BaseException | None = None, message: str | None = None
+    ) -> web.StreamResponse:
+        """Answer a malformed request. aiohttp would log its text, which may include a password."""
+        return _refuse(request, _malformed())
+
+    def tick(self, now: float) -> None:
+        """Do nothing: HTTP has no heartbeats."""
+
+    def end(self, error: errors.ServiceError) -> None:
+        """See `ClientProtocol`."""
+        self.force_close()
+
+    def describe(self, status: pb.ConnectionStatus) -> None:
+        """See `ClientProtocol`."""
+        status.protocol = "HTTP"
+
+    @property
+    def buffered_bytes(self) -> int:
+        """See `ClientProtocol`."""
+        return self._received_bytes + self._output.get_write_buffer_size()
+
+
+def parse_credentials(authorization: str) -> tuple[str, bytes]:
+    """Return the user and password in an `Authorization` header. Raises `UnauthenticatedError`."""
+    scheme, _, credentials = authorization.strip().partition(" ")
+    try:
+        user, password = b64decode(credentials if scheme.lower() == "basic" else "").split(b":", 1)
+        return user.decode(), password
+    except ValueError:
+        raise errors.UnauthenticatedError("send a StoreUser's name and password with Basic authentication") from None
+
+
+async def _answer(route: Route, request: web.Request) -> web.Response:
+    client = _client_of(request)
+    principal = await client.login(*parse_credentials(request.headers.get(hdrs.AUTHORIZATION, "")))
+    client.opened(request.match_info.get("host", principal.default_host))
+    return _response(HTTPStatus.OK, route.answer(Request(principal, request.match_info, request.query)))
+
+
+@web.middleware
+async def _report_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+    try:
+        return await handler(request)
+    except web.HTTPMethodNotAllowed as refusal:
+        allowed = refusal.headers[hdrs.ALLOW]
+        response = _refuse(request, errors.UnimplementedError(f"this route does not allow that method: use {allowed}"))
+        response.headers[hdrs.ALLOW] = allowed
+        return response
+    except web.HTTPNotFound:
+        problem = "only /api/queues/HOST and /api/queues/HOST/NAME exist; write the host / as %2F"
+        return _refuse(request, errors.NotFoundError(problem))
+    except web.HTTPBadRequest:
+        return _refuse(request, _malformed())
+    except Exception as failure:  # noqa: BLE001 an unexpected error is logged, and only its id is sent
+        return _refuse(request, to_service_error(failure))
+
+
+def _malformed() -> errors.InvalidArgumentError:
+    return errors.InvalidArgumentError(f"expected an HTTP request with lines of at most {MAX_LINE_BYTES} bytes")
+
+
+def _client_of(request: web.BaseRequest) -> Client:
+    return cast("ManagementConnection", request.protocol).client
+
+
+def _refuse(request: web.BaseRequest, error: errors.ServiceError) -> web.Response:
+    if error.reason == error.code.name:  # The listener's errors have their own reasons, and are recorded.
+        _client_of(request).refused(error.reason, error.message)
+    status = STATUSES.get(type(error), HTTPStatus.SERVICE_UNAVAILABLE)
+    return _response(status, {"error": status.phrase, "reason": error.message})
+
+
+def _response(status: HTTPStatus, value: object) -> web.Response:
+    response = web.json_response(value, status=status, headers={"X-Content-Type-Options": "nosniff"})
+    if status is HTTPStatus.UNAUTHORIZED:
+        response.headers[hdrs.WWW_AUTHENTICATE] = 'Basic realm="Forebay"'
+    response.force_close()
+    return response

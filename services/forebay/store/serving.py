@@ -1,0 +1,85 @@
+"""What exists only while a pod serves clients: the queues, the broker, and the state of the protocols."""
+
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from prometheus_client.metrics_core import Metric
+
+from forebay.api.v1alpha1 import StoreSpec
+from forebay.lifecycle.manager import LifecycleManager
+from forebay.runtime.clock import Clock
+from forebay.runtime.tasks import Supervisor
+from forebay.store.access.principal import UNRESTRICTED
+from forebay.store.amqp.connection import AmqpConnection
+from forebay.store.broker.broker import Broker
+from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.store.listeners.connections import Connections
+from forebay.store.management.queues import QueueReports
+from forebay.store.management.server import ManagementServer
+from forebay.store.mqtt import administration
+from forebay.store.mqtt.connection import MqttConnection
+from forebay.store.mqtt.server import MqttServer
+from forebay.store.queueing.hub import QueueHub
+from forebay.store.service_metrics import service_metrics
+
+
+class ServingStore:
+    """Owns an open hub and everything above it, and starts and stops them in order."""
+
+    def __init__(
+        self, hub: QueueHub, lifecycle: LifecycleManager, connections: Connections, tasks: Supervisor, clock: Clock
+    ) -> None:
+        self.hub = hub
+        self.broker = Broker(hub, lifecycle, clock)
+        self.mqtt = MqttServer(self.broker, clock, connections.authenticator.principal, connections.refusals.record)
+        self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
+        self.started = False
+        """Whether clients may use it."""
+        self._management = ManagementServer(QueueReports(self.broker.list_queues).routes())
+        self._lifecycle = lifecycle
+        self._tasks = tasks
+
+    async def load(self) -> None:
+        """Recover what clients have declared and subscribed to."""
+        await self.broker.load(self._tasks)
+        await self.mqtt.load()
+        await self._management.open()
+
+    def serve(self, spec: StoreSpec) -> None:
+        """Apply the settings and, the first time, start serving. All queues must be bound."""
+        self.mqtt.context.settings = spec.mqtt
+        if not self.started:
+            self.started = True
+            self.mqtt.start(self._tasks)
+
+    def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
+        """Return the protocol of each listener."""
+        amqp = partial(AmqpConnection, self.broker)
+        mqtt = partial(MqttConnection, self.broker, self.mqtt)
+        return {"amqp": amqp, "amqps": amqp, "mqtt": mqtt, "mqtts": mqtt, "management": self._management.connection}
+
+    def quiesce(self) -> None:
+        """Prepare for the end of all connections, which must neither delete queues nor publish wills."""
+        self.broker.queues.stopping = True
+        self.mqtt.stop()
+
+    async def flush(self) -> None:
+        """Wait until everything so far is committed."""
+        if self.started:
+            await self.broker.mqtt_state.flush()
+        await self.hub.flush()
+
+    async def close(self) -> None:
+        """Close each part before those that it writes to."""
+        await self._management.close()
+        await self.mqtt.close()
+        await self.broker.close()
+        await self._lifecycle.close()
+        await self.hub.close()
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metrics."""
+        if self.started:
+            yield from service_metrics(self.hub.snapshot(), self.broker.list_queues(UNRESTRICTED))
+            yield from self.broker.collect()
+        yield from administration.collect(self.mqtt)
