@@ -2,6 +2,7 @@
 
 import json
 import sys
+import tarfile
 from pathlib import Path
 
 import psutil
@@ -43,6 +44,14 @@ time.time = lambda: real() + offset
 from forebay.cli.main import app
 app()
 """
+
+
+def extract(release: str, name: str, directory: Path) -> dict:
+    """Unpack a fixture, and return the facts that were recorded with it."""
+    with tarfile.open(RELEASES[release] / f"{name}.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(directory)  # noqa: S202
+    return json.loads((directory / "facts.json").read_text())
 
 
 class CompatDeployment:

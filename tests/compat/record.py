@@ -28,6 +28,7 @@ from compat.deployment import (
     URI,
     CompatDeployment,
 )
+from compat.record_broker import record_broker
 from compat.surface import cli_surface, crd_surface, python_surface
 from forebay.client import OutfeedClient
 from forebay.pb.announcer.v1 import announcer_pb2
@@ -112,6 +113,7 @@ def main(release: Path, target: Path) -> None:
             asyncio.run(record_data(Path(directory), ending))
             for name in ("data", "facts.json"):
                 archive.add(Path(directory, name), name)
+    asyncio.run(record_broker(target))
 
 
 if __name__ == "__main__":

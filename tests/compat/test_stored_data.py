@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import tarfile
 from itertools import product
 
 import pytest
@@ -19,6 +18,7 @@ from compat.deployment import (
     TRACKER,
     URI,
     CompatDeployment,
+    extract,
 )
 from forebay.client import OutfeedClient
 from support.announcer.trackers import HttpTracker, Reply
@@ -32,15 +32,13 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 async def deployment(request, tmp_path_factory):
     release, ending = request.param
     directory = tmp_path_factory.mktemp(ending)
-    with tarfile.open(RELEASES[release] / f"{ending}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(directory)  # noqa: S202
+    facts = extract(release, ending, directory)
     servers = east, west, tracker = RecordingPeer(), RecordingPeer(), HttpTracker()
     tracker.replies["/announce"] = Reply(body=b"d8:intervali1800e5:peers0:e")  # adds nothing to the counts
     await asyncio.gather(east.start(), west.start(), tracker.start(**TRACKER))
     deployment = CompatDeployment(directory, east.port, west.port, tracker.url())
     deployment.east, deployment.west, deployment.tracker = servers
-    deployment.facts = json.loads((directory / "facts.json").read_text())
+    deployment.facts = facts
     await deployment.start(deployment.facts["time"] + 1)
     yield deployment
     assert await asyncio.to_thread(deployment.running.stop) == 0

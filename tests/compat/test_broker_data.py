@@ -1,0 +1,238 @@
+"""What AMQP and MQTT clients, a mirror, a scheduled backup and an archive job of a release stored opens intact."""
+
+import asyncio
+from contextlib import closing
+from datetime import date
+
+import pika
+import pytest
+import pytest_asyncio
+
+from compat import broker
+from compat.broker import BODIES, SALES, amqp_channel
+from compat.deployment import extract
+from compat.wall_clock import set_wall_clock
+from integration.store_mqtt.clients import PUBREC, Paho, Raw
+from support.common.commands import run_command
+from support.common.eventually import eventually
+from support.common.prerequisites import missing
+from support.store.pods import StorePods
+from support.store.server import StoreServer
+
+
+@pytest.fixture(scope="module", params=broker.BROKER_RELEASES)
+def release(request):
+    return request.param
+
+
+async def start_store(release, source, directory, seconds_later=1):
+    """Start a Store without mirrors on a volume, or on the restored backup."""
+    facts = extract(release, "broker", directory)
+    server = StoreServer(directory, acceptOutdatedReplica=broker.BROKER_RELEASES[release])
+    server.data = directory / source
+    if source == "backup":
+        [archive] = (directory / "bucket").glob("*.tar")
+        await forebay("restore", archive, "--data", server.data)
+        server.data /= "store/default.main"
+    broker.configure(server)
+    set_wall_clock(server, facts["time"] + seconds_later)
+    await server.start()
+    return server
+
+
+async def forebay(*words, environment=None):
+    result = await run_command(["forebay", *words], environment or {}, within=240)
+    assert result.status == 0, result.err
+    return result
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module", params=[*broker.VOLUMES, "backup"])
+async def server(request, release, tmp_path_factory):
+    server = await start_store(release, request.param, tmp_path_factory.mktemp(request.param))
+    yield server
+    await server.close()
+    assert "Traceback" not in server.log_text()
+
+
+@pytest.fixture
+def channel(server):
+    """A channel. What a test leaves unacknowledged is there for the next one."""
+    with amqp_channel(server) as channel:
+        yield channel
+
+
+def get_all(channel, queue):
+    """Return the properties and body of each ready message."""
+    found = []
+    while (delivery := channel.basic_get(queue))[0]:
+        found.append(delivery[1:])
+    return found
+
+
+def bodies(channel, queue):
+    return [body for _, body in get_all(channel, queue)]
+
+
+def assert_tasks(channel):
+    tasks = [(broker.task_properties(number), body) for number, body in enumerate(BODIES)]
+    assert get_all(channel, "tasks") == tasks[broker.SETTLED :]
+    assert get_all(channel, "ranked") == sorted(tasks, key=lambda task: -task[0].priority)
+
+
+def test_declared_queues_hold_their_unacknowledged_messages_with_all_properties(channel):
+    assert_tasks(channel)
+
+
+def test_quorum_queue_holds_its_transient_messages(channel):
+    assert bodies(channel, "quorum") == BODIES
+
+
+def test_dead_letter_keeps_its_history(channel):
+    [(properties, body)] = get_all(channel, "rejected")
+    [death] = properties.headers["x-death"]
+    assert (body, death["queue"], death["reason"], death["count"]) == (BODIES[0], "tasks", "rejected", 1)
+
+
+def test_declarations_can_be_repeated_but_not_changed(channel):
+    for name, kind in broker.EXCHANGES.items():
+        channel.exchange_declare(name, passive=True)
+        channel.exchange_declare(name, kind, durable=True)
+    for name, arguments in broker.QUEUES.items():
+        channel.queue_declare(name, passive=True)
+        channel.queue_declare(name, durable=True, arguments=arguments)
+    with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="406"):
+        channel.queue_declare("tasks", durable=True, arguments=broker.QUEUES["tasks"] | {"x-max-length": 5})
+
+
+def test_deleted_queue_stays_deleted(channel):
+    with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="404"):
+        channel.queue_declare("deleted", passive=True)
+
+
+def test_delayed_messages_wait_until_they_are_due(channel):
+    assert bodies(channel, "reminders") == bodies(channel, "retries") == []
+
+
+@pytest.mark.parametrize(
+    ("client", "payloads"), [("reader", BODIES), ("member", [b"shared"]), ("observer", [b"device"])]
+)
+def test_mqtt_session_receives_its_pending_messages_and_wills(server, client, payloads):
+    with closing(Paho(server.mqtt_port, client, version=4, persistent=True)) as session:
+        assert session.present
+        assert session.payloads(len(payloads)) == payloads
+
+
+def test_mqtt_subscriber_receives_the_latest_retained_message(server):
+    with closing(Paho(server.mqtt_port)) as client:
+        client.subscribe("state")
+        assert client.payloads(1) == [b"new"]
+
+
+def test_repeated_qos_2_publish_is_stored_once(server, channel):
+    with closing(Raw(server.mqtt_port, "sender")) as sender:
+        sender.publish("plant/oven", b"once", qos=2, packet_id=9, flags=8)
+        sender.expect(PUBREC, 9)
+    assert bodies(channel, "readings") == [b"once"]
+
+
+@pytest.fixture
+async def upgraded(request, release, tmp_path):
+    """A Store on the primary's volume, for one test. Its parameter is the number of seconds since the kill."""
+    server = await start_store(release, "primary", tmp_path, getattr(request, "param", 1))
+    yield server
+    await server.close()
+
+
+async def wait_for_messages(channel, queue, count):
+    await eventually(lambda: channel.queue_declare(queue, passive=True).method.message_count >= count)
+    return bodies(channel, queue)
+
+
+@pytest.mark.parametrize("upgraded", [broker.DELAY_SECONDS + 1], indirect=True)
+async def test_delayed_messages_arrive_when_they_are_due(upgraded):
+    with amqp_channel(upgraded) as channel:
+        assert sorted(await wait_for_messages(channel, "reminders", len(BODIES))) == BODIES
+        assert await wait_for_messages(channel, "retries", 1) == [b"again"]
+
+
+async def test_bindings_and_dead_letter_targets_route_new_messages(upgraded):
+    with amqp_channel(upgraded) as channel:
+        for queue in ("tasks", "ranked", "rejected"):
+            channel.queue_purge(queue)
+        for region in ("eu", "us"):
+            channel.basic_publish("by-header", "", region, pika.BasicProperties(headers={"region": region}))
+        channel.basic_publish("events", "task.new", b"new")
+        channel.basic_reject(channel.basic_get("tasks")[0].delivery_tag, requeue=False)
+        assert bodies(channel, "european") == [b"eu"]
+        assert bodies(channel, "ranked") == [b"new"]
+        assert await wait_for_messages(channel, "rejected", 1) == [b"new"]
+
+
+@pytest.mark.slow
+async def test_primary_and_mirror_replicate_again_and_fail_over(release, tmp_path):
+    def publish():
+        with amqp_channel(pods.primary) as channel:
+            channel.basic_publish("", "quorum", b"new")
+
+    def check():
+        with amqp_channel(pods.primary) as channel:
+            assert_tasks(channel)
+            assert bodies(channel, "quorum") == [*BODIES, b"new"]
+
+    facts = extract(release, "broker", tmp_path)
+    pods = StorePods(tmp_path, mirrors=1)
+    broker.configure(pods)
+    pods.api.objects["main"] = facts["lease"]
+    pods.shorten_lease()
+    for volume, name in broker.VOLUMES.items():
+        pod = pods.pods[name]
+        pod.data = tmp_path / volume
+        pod.uids.update(facts["uids"])
+        set_wall_clock(pod, facts["time"] + 1)
+    try:
+        await pods.start()
+        await asyncio.to_thread(publish)
+        await pods.wait_in_sync()
+        former = pods.holder
+        await pods.primary.kill()
+        await pods.wait_for_failover(former)
+        await asyncio.to_thread(check)
+    finally:
+        await pods.close()
+
+
+@pytest.mark.slow
+@pytest.mark.external
+async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(upgraded, tmp_path, tmp_path_factory):
+    from support.peers import seaweedfs  # the quick tier does not need Arrow here
+
+    if reason := seaweedfs.lacking():
+        missing(reason)
+    s3 = seaweedfs.S3Server(tmp_path_factory.mktemp("s3"))
+    location = "s3://readiness/main"
+    [archive] = (tmp_path / "bucket").glob("*.tar")
+    try:
+        s3.start()
+        for file in archive.parent.iterdir():
+            with s3.files.open_output_stream(f"readiness/main/{file.name}") as stream:
+                stream.write(file.read_bytes())
+        await forebay("backup", "download", location, tmp_path / "latest.tar", environment=s3.environment)
+        await forebay("backup", "upload", location, "--address", upgraded.address, environment=s3.environment)
+        listed = await forebay("backup", "list", location, "--output=json", environment=s3.environment)
+    finally:
+        s3.kill()
+    assert (tmp_path / "latest.tar").read_bytes() == archive.read_bytes()
+    names = [each["backup"] for each in listed.json()]
+    assert len(names) == 2
+    assert archive.stem in names
+
+
+@pytest.mark.slow
+async def test_archive_job_continues_its_delta_table_with_the_remembered_schema(upgraded, tmp_path):
+    from support.spark.archives import run_archive, table_rows  # the quick tier does not need Spark here
+
+    table = tmp_path / "table"
+    rows = [(number, number, date(2026, 3, number + 1), body) for number, body in enumerate(SALES)]
+    assert table_rows(table, "position", "id", "date", "body") == rows[: broker.ARCHIVED]
+    await asyncio.to_thread(run_archive, "--store", upgraded.address, "--queue", "sales", "--output", table)
+    assert table_rows(table, "position", "id", "date", "body") == rows
