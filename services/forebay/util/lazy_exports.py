@@ -1,8 +1,7 @@
 """Lazy package exports, which keep the start-up of a program that uses few of them short."""
 
-import dis
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 
 
@@ -20,19 +19,11 @@ def lazy_exports(package: str, modules: Mapping[str, str]) -> Callable[[str], ob
     return load
 
 
-def export_lazily() -> None:
-    """Export the names that the calling package imports under `if TYPE_CHECKING`, and import each on first use.
+def export_lazily(package: str, exports: Mapping[str, Sequence[str]]) -> None:
+    """Set a package's `__all__`, `__getattr__` and `__dir__` from a table of the names that each module provides.
 
-    Sets `__all__`, `__getattr__` and `__dir__`. Write each import as `from absolute.module import Name as Name`, which
-    type checkers treat as an export. They are read from the bytecode, because a bundled program may have no source.
+    For type checkers, the package also imports each as `from module import Name as Name` under `if TYPE_CHECKING`.
     """
-    caller = sys._getframe(1)
-    namespace = caller.f_globals
-    module, modules = "", {}
-    for instruction in dis.get_instructions(caller.f_code):
-        if instruction.opname == "IMPORT_NAME":
-            module = instruction.argval
-        elif instruction.opname == "IMPORT_FROM" and module not in ("typing", __name__):
-            modules[instruction.argval] = module
+    modules = {name: module for module, names in exports.items() for name in names}
     names = sorted(modules)
-    namespace.update(__all__=names, __getattr__=lazy_exports(namespace["__name__"], modules), __dir__=names.copy)
+    vars(sys.modules[package]).update(__all__=names, __getattr__=lazy_exports(package, modules), __dir__=names.copy)
