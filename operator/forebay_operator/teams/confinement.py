@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from forebay.api.manifests import read_object
+from forebay.api.queue_settings import SETTINGS
 from forebay.api.rules import Immutable
 from forebay.api.v1alpha1 import StoreExchange, StoreQueue, StoreQueueSpec, StoreUser
 from forebay.api.v1alpha1.store_grant import Grant
@@ -18,16 +19,7 @@ TOPIC = "amq.topic"
 NOWHERE = "amq.suspended"
 """An exchange that nobody can create. A queue retains the dead letters that are meant for it."""
 ACTIVE_FIELDS = frozenset(
-    {
-        "bindings",
-        "exchangeBindings",
-        "alternateExchange",
-        "ttl",
-        "expires",
-        "maxLength",
-        "maxLengthBytes",
-        "deliveryLimit",
-    }
+    {"bindings", "exchangeBindings", "alternateExchange", *(each.field for each in SETTINGS if each.moves_messages)}
 )
 """Fields that move or drop messages without a client."""
 

@@ -1,3 +1,231 @@
-"""The settings of a queue."""
+"""The settings of a queue: one row each, for a StoreQueue's field, a client's argument and the Store's attribute.
 
-MAX_DELAY_MS = 3650 * 86_400_000
+Each source yields only the `Settings` that it states. Those of several sources can therefore be merged, before
+`complete` derives the ones that depend on others.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from forebay.api.rules import get_field
+from forebay.api.setting_values import (
+    ArgumentError,
+    Boolean,
+    ByteLimit,
+    Choice,
+    Count,
+    Limit,
+    Milliseconds,
+    Name,
+    Redeliveries,
+    SettingValue,
+)
+
+DAY_MS = 86_400_000
+MAX_DELAY_MS = 3650 * DAY_MS
+DEFAULT_REDELIVERY_MS = 1000
+DEFAULT_MAX_REDELIVERY_MS = 3_600_000
+TOPIC_EXCHANGE = "amq.topic"
+"""The exchange of messages that name none."""
+
+Settings = dict[str, Any]
+"""Values by `QueueSetting.attribute`."""
+
+
+@dataclass(frozen=True)
+class QueueSetting:
+    """One setting, with its names."""
+
+    attribute: str
+    """Of the Store's `QueueSpec`."""
+    field: str
+    """The path in a StoreQueue's spec."""
+    argument: str
+    """Of a declaration; empty if there is none."""
+    value: SettingValue
+    effect: str = ""
+    """Describes the argument in the manual."""
+    difference: str = ""
+    """How the field differs from the argument."""
+    immutable: bool = False
+    moves_messages: bool = False
+    """Whether it forwards or drops messages without a client."""
+
+
+OVERFLOWS = Choice(
+    ("drop-head", "drop-head", "DropHead"),
+    ("reject-publish", "reject-publish", "RejectPublish"),
+    ("reject-publish-dead-letter", "reject-publish-dlx", "RejectPublishDeadLetter"),
+)
+SETTINGS = (
+    QueueSetting("durable", "durable", "", Boolean(), immutable=True),
+    QueueSetting(
+        "always_persistent",
+        "alwaysPersistent",
+        "x-queue-type",
+        Choice((False, "classic", False), (True, "quorum", True)),
+        "A quorum queue stores transient messages durably too. Both types are replicated to the Store's `mirrors`",
+        difference="`true` for a quorum queue",
+    ),
+    QueueSetting(
+        "ttl_ms",
+        "ttl",
+        "x-message-ttl",
+        Milliseconds(0, MAX_DELAY_MS),
+        "Time until a message expires",
+        moves_messages=True,
+    ),
+    QueueSetting(
+        "expires_ms",
+        "expires",
+        "x-expires",
+        Milliseconds(1, MAX_DELAY_MS),
+        "Time until an unused queue is deleted",
+        difference="Empties the queue instead of deleting it",
+        moves_messages=True,
+    ),
+    QueueSetting(
+        "max_length",
+        "maxLength",
+        "x-max-length",
+        Limit(0, 10**12),
+        "Limit on the number of messages",
+        moves_messages=True,
+    ),
+    QueueSetting(
+        "max_bytes",
+        "maxLengthBytes",
+        "x-max-length-bytes",
+        ByteLimit(0, 64 << 40),
+        "Limit on their total size",
+        moves_messages=True,
+    ),
+    QueueSetting("overflow", "overflow", "x-overflow", OVERFLOWS, "Action at a limit"),
+    QueueSetting(
+        "count_unacked",
+        "countUnacknowledged",
+        "x-forebay-count-unacknowledged",
+        Boolean(),
+        "Whether the limits include unacknowledged messages",
+    ),
+    QueueSetting("max_priority", "maxPriority", "x-max-priority", Count(0, 255), "Highest priority", immutable=True),
+    QueueSetting(
+        "dead_letter_exchange",
+        "deadLetter.exchange",
+        "x-dead-letter-exchange",
+        Name(),
+        "Exchange for dead letters, which carry `x-death`",
+    ),
+    QueueSetting(
+        "dead_letter_key",
+        "deadLetter.address",
+        "x-dead-letter-routing-key",
+        Name(),
+        "Their routing key; by default the message's own",
+    ),
+    QueueSetting(
+        "delivery_limit",
+        "deliveryLimit",
+        "x-delivery-limit",
+        Redeliveries(1, 65_535),
+        "Number of redeliveries; no limit by default",
+        difference="Higher by 1, since it counts the first delivery",
+        moves_messages=True,
+    ),
+    QueueSetting(
+        "single_active_consumer",
+        "singleActiveConsumer",
+        "x-single-active-consumer",
+        Boolean(),
+        "Whether one consumer at a time receives all messages",
+    ),
+    QueueSetting(
+        "ack_timeout_ms",
+        "ackTimeout",
+        "x-consumer-timeout",
+        Milliseconds(1, MAX_DELAY_MS),
+        "Time to acknowledge a delivery before the channel is closed; no limit by default",
+    ),
+    QueueSetting(
+        "requeue_delay_ms",
+        "requeueDelay",
+        "x-requeue-delay",
+        Milliseconds(0, MAX_DELAY_MS),
+        "[Delay](#delayed-delivery) of a message that a consumer requeues",
+    ),
+    QueueSetting(
+        "redelivery_delay_ms",
+        "redelivery.delay",
+        "x-forebay-redelivery-delay",
+        Milliseconds(10, DAY_MS),
+        "First delay of the [back-off](queues.md#acknowledgement-timeout-and-redelivery-delay) after failed deliveries",
+    ),
+    QueueSetting(
+        "max_redelivery_delay_ms",
+        "redelivery.maxDelay",
+        "x-forebay-max-redelivery-delay",
+        Milliseconds(10, DAY_MS),
+        "Longest delay of that back-off",
+    ),
+    QueueSetting("implementation", "implementation", "", Name(), immutable=True),
+)
+BY_ARGUMENT = {setting.argument: setting for setting in SETTINGS if setting.argument}
+IMMUTABLE = tuple(setting for setting in SETTINGS if setting.immutable)
+
+
+def from_arguments(arguments: Mapping[str, Any]) -> Settings:
+    """Read a declaration. As in RabbitMQ, unknown arguments have no effect. Raises `ArgumentError`."""
+    settings = {
+        setting.attribute: setting.value.from_argument(name, arguments[name])
+        for name, setting in BY_ARGUMENT.items()
+        if name in arguments
+    }
+    if "dead_letter_key" in settings and "dead_letter_exchange" not in settings:
+        raise ArgumentError("x-dead-letter-routing-key", settings["dead_letter_key"], "it with x-dead-letter-exchange")
+    delay_ms = settings.get("redelivery_delay_ms", 0)
+    if delay_ms > settings.get("max_redelivery_delay_ms", delay_ms):
+        raise ArgumentError("x-forebay-redelivery-delay", delay_ms, "at most x-forebay-max-redelivery-delay")
+    return settings
+
+
+def from_fields(spec: object) -> Settings:
+    """Read a `StoreQueueSpec`."""
+    settings = {}
+    for setting in SETTINGS:
+        value = spec
+        for name in setting.field.split("."):
+            if value is not None:
+                value = get_field(value, name)
+        if value is not None:
+            settings[setting.attribute] = setting.value.from_field(value)
+    return settings
+
+
+def to_fields(settings: Settings) -> dict[str, Any]:
+    """Return settings as the spec of a manifest."""
+    spec: dict[str, Any] = {}
+    for setting in SETTINGS:
+        value = settings.get(setting.attribute)
+        if value is not None and (written := setting.value.to_field(value)) is not None:
+            parent, _, name = setting.field.rpartition(".")
+            fields = spec.setdefault(parent, {}) if parent else spec
+            fields[name] = written
+    return spec
+
+
+def complete(stated: Settings) -> Settings:
+    """Add the defaults that depend on other settings, so that equivalent queues have equal settings."""
+    settings = dict(stated)
+    if settings.get("dead_letter_exchange") is None:
+        if settings.get("dead_letter_key") is not None:
+            settings["dead_letter_exchange"] = TOPIC_EXCHANGE
+        elif settings.get("overflow") == "reject-publish-dead-letter":
+            settings["overflow"] = "reject-publish"
+    first_ms = settings.get("redelivery_delay_ms")
+    longest_ms = settings.get("max_redelivery_delay_ms")
+    if first_ms and not longest_ms:
+        settings["max_redelivery_delay_ms"] = max(first_ms, DEFAULT_MAX_REDELIVERY_MS)
+    if longest_ms and not first_ms:
+        settings["redelivery_delay_ms"] = min(longest_ms, DEFAULT_REDELIVERY_MS)
+    return settings

@@ -343,6 +343,29 @@ class RequiredWhen:
 
 
 @dataclass(frozen=True)
+class RequiresFlag:
+    """A flag may only be true while another is. Both have defaults."""
+
+    field: str
+    other: str
+
+    @property
+    def text(self) -> str:
+        """Description for the reference page."""
+        return f"`{self.field}` requires `{self.other}`."
+
+    def problems(self, value: Any) -> Iterator[Problem]:
+        """Yield an error if only the first flag is true."""
+        if get_field(value, self.field) and not get_field(value, self.other):
+            yield self.problem
+
+    @property
+    def problem(self) -> Problem:
+        """The error for a violation."""
+        return self.field, f"cannot be true while {self.other} is false; change one of them"
+
+
+@dataclass(frozen=True)
 class Immutable:
     """A field cannot be changed after creation."""
 

@@ -92,7 +92,8 @@ class QueueBackend(LifecycleBackend):
         self.exchange_violations = broker.exchanges.configure(self._exchanges)
         await broker.queues.reserve({queue.name for queue in queues})
         served, violations = self._resolve_names(queues, broker.queues)
-        violations |= await self._hub.apply(self.store.spec, served)
+        async with broker.quorum_queues.configuring(served) as adjusted:
+            violations |= await self._hub.apply(self.store.spec, adjusted)
         self._hub.router.loading = False
         return {_resource_name(queue): violations[queue.uid] for queue in queues if queue.uid in violations}
 

@@ -2,13 +2,13 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from datetime import timedelta
 from functools import cached_property
 from importlib.metadata import entry_points
 
 from forebay.api import read_objects
 from forebay.api.batch_cache import BatchCache
-from forebay.api.v1alpha1 import ExchangeBinding, Overflow, Store, StoreExchange, StoreQueue
+from forebay.api.queue_settings import from_fields
+from forebay.api.v1alpha1 import ExchangeBinding, Store, StoreExchange, StoreQueue
 from forebay.runtime.base_service import BaseSelection, NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
@@ -17,17 +17,11 @@ from forebay.store.backing.registry import GROUP
 from forebay.store.broker import arguments
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.exchanges import ConfiguredExchange
-from forebay.store.queueing.publishing.topology import BUILT_IN_EXCHANGES, TOPIC_EXCHANGE, Binding, ExchangeSpec
-from forebay.store.queueing.spec import Overflow as QueueOverflow
+from forebay.store.queueing.publishing.topology import BUILT_IN_EXCHANGES, Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 BUILT_IN = "variable"
-_OVERFLOWS: dict[Overflow, QueueOverflow] = {
-    Overflow.DROP_HEAD: "drop-head",
-    Overflow.REJECT_PUBLISH: "reject-publish",
-    Overflow.REJECT_PUBLISH_DEAD_LETTER: "reject-publish-dead-letter",
-}
 
 
 @dataclass
@@ -94,32 +88,14 @@ class Implementations:
 
 def queue_spec(queue: StoreQueue) -> QueueSpec:
     """Convert a StoreQueue resource to the settings of a queue process."""
-    wanted, name, target = queue.spec, queue.qualified_name, queue.spec.dead_letter
-    exchange = target.exchange if target else None
-    if target and exchange is None:
-        exchange = TOPIC_EXCHANGE
+    name = queue.qualified_name
     return QueueSpec(
         name=name,
         resource_name="" if name == queue.metadata.name else queue.metadata.name,
         uid=queue.metadata.uid,
-        durable=wanted.durable,
         bindings=queue.topic_bindings,
-        exchange_bindings=_bindings(name, wanted.exchange_bindings, to_exchange=False),
-        ttl_ms=None if wanted.ttl is None else _milliseconds(wanted.ttl),
-        expires_ms=None if wanted.expires is None else _milliseconds(wanted.expires),
-        max_length=wanted.max_length,
-        max_bytes=wanted.max_length_bytes,
-        overflow=_OVERFLOWS[wanted.overflow],
-        count_unacked=wanted.count_unacknowledged,
-        max_priority=wanted.max_priority,
-        dead_letter_exchange=None if exchange is None else qualify(wanted.virtual_host, exchange),
-        dead_letter_key=target.address if target and exchange is not None else None,
-        delivery_limit=wanted.delivery_limit or 0,
-        single_active_consumer=wanted.single_active_consumer,
-        implementation=wanted.implementation,
-        ack_timeout_ms=_milliseconds(wanted.ack_timeout) if wanted.ack_timeout else 0,
-        redelivery_delay_ms=_milliseconds(wanted.redelivery.delay) if wanted.redelivery else 0,
-        max_redelivery_delay_ms=_milliseconds(wanted.redelivery.max_delay) if wanted.redelivery else 0,
+        exchange_bindings=_bindings(name, queue.spec.exchange_bindings, to_exchange=False),
+        **arguments.effective_settings(name, from_fields(queue.spec)),
     )
 
 
@@ -147,7 +123,3 @@ def _bindings(destination: str, wanted: Iterable[ExchangeBinding], *, to_exchang
 def _check_host(name: str, store: Store | None) -> None:
     if store and name != DEFAULT_HOST and all(host.name != name for host in store.spec.virtual_hosts):
         raise FieldError("spec.virtualHost", f"{name} does not exist: add it to spec.virtualHosts of the Store")
-
-
-def _milliseconds(duration: timedelta) -> int:
-    return round(duration.total_seconds() * 1000)

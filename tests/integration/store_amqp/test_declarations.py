@@ -253,3 +253,21 @@ async def test_pipelined_messages_keep_their_own_sizes_keys_and_properties(serve
         channel._impl.basic_publish("amq.fanout", key, body, pika.BasicProperties(type=kind))  # One write for all.
     deliveries = islice(channel.consume("all", auto_ack=True, inactivity_timeout=60), len(sent))
     assert [(method.routing_key, properties.type, body) for method, properties, body in deliveries] == sent
+
+
+async def test_quorum_queue_keeps_transient_messages_whoever_defines_it(server, connect):
+    quorum = {"durable": True, "arguments": {"x-queue-type": "quorum"}}
+    channel = connect(server)
+    channel.queue_declare("taken-over", **quorum)
+    server.queue("configured", alwaysPersistent=True)
+    for name in ("taken-over", "redeclared", "classic"):
+        server.queue(name)
+    await server.applied()
+    channel.queue_declare("redeclared", **quorum)
+    for _ in range(2):
+        channel = connect(server)
+        for name in server.queues:
+            channel.basic_publish("", name, b"no delivery mode")
+        await crash(server)
+    kept = {name: each.ready for name, each in (await queues(server)).items()}
+    assert kept == {"taken-over": 2, "configured": 2, "redeclared": 2, "classic": 0}

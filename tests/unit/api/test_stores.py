@@ -17,7 +17,7 @@ EVERY_FIELD = {
     "storeRef": {"name": "main"}, "durable": False, "bindings": ["orders.*.new", "#"], "ttl": "1h30m", "expires": "7d",
     "maxLength": 10, "maxLengthBytes": "1GB", "overflow": "RejectPublishDeadLetter", "countUnacknowledged": True,
     "maxPriority": 255, "deadLetter": {"address": "rejects.new"}, "deliveryLimit": 65535, "singleActiveConsumer": True,
-    "implementation": "variable",
+    "implementation": "variable", "alwaysPersistent": False, "requeueDelay": "5s",
 }  # fmt: skip
 
 
@@ -112,9 +112,9 @@ def test_storequeue_accepts_valid_field_values(path, value):
         ("spec.bindings", [""], "spec.bindings[0]: '' is invalid; expected dot-separated words"),
         ("spec.ttl", 5, "spec.ttl: 5 is not a duration; expected 0s to 3650d, as a string with a unit"),
         ("spec.ttl", "-1s", "spec.ttl: '-1s' is not a duration; use a number with a unit"),
-        ("spec.expires", "0s", "spec.expires: 0s is too small; expected 1s to 3650d"),
-        ("spec.maxLength", 0, "spec.maxLength: 0 is too small; expected 1 to 1000000000000"),
-        ("spec.maxLengthBytes", "1B", "spec.maxLengthBytes: 1B is too small; expected 1KB to 64TiB"),
+        ("spec.expires", "0s", "spec.expires: 0s is too small; expected 1ms to 3650d"),
+        ("spec.maxLength", -1, "spec.maxLength: -1 is too small; expected 0 to 1000000000000"),
+        ("spec.maxLengthBytes", "65TiB", "spec.maxLengthBytes: 65TiB is too large; expected 0B to 64TiB"),
         ("spec.overflow", "Drop", "spec.overflow: 'Drop' is not supported; expected 'DropHead', 'RejectPublish' or"),
         (
             "spec.overflow",
@@ -125,8 +125,8 @@ def test_storequeue_accepts_valid_field_values(path, value):
         ("spec.deadLetter", {}, "spec.deadLetter.address: is required; set one of address or exchange"),
         (
             "spec.deadLetter",
-            {"address": "a.*"},
-            "spec.deadLetter.address: 'a.*' is invalid; expected dot-separated words",
+            {"address": "a\tb"},
+            "spec.deadLetter.address: 'a\\tb' is invalid; expected text without control characters",
         ),
         ("spec.deliveryLimit", 0, "spec.deliveryLimit: 0 is too small; expected 1 to 65535"),
         ("spec.implementation", "Own", "spec.implementation: 'Own' is invalid; expected lower-case letters"),

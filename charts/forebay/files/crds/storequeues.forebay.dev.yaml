@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:281453c702dde250282085d6c7c8f70c0b01b7ddf05cc85e972239377177d085
+    forebay.dev/checksum: sha256:cc31ba3b76b775da67d682784a50aab4196e179066529a62bea1f3ee198cd0c3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -101,9 +101,14 @@ spec:
                   message: expected a name without ':', e.g. / or billing
                 default: /
               durable:
-                description: Whether messages survive a restart. Messages published as transient never do.
+                description: Whether messages survive a restart. Messages published as transient do only with `alwaysPersistent`.
                 type: boolean
                 default: true
+              alwaysPersistent:
+                description: 'Whether every message is stored durably, whatever its delivery mode, as in a quorum queue of
+                  RabbitMQ. That also applies once a client has declared the queue with `x-queue-type: quorum`.'
+                type: boolean
+                default: false
               bindings:
                 description: 'Address patterns whose messages the queue receives: bindings to `amq.topic` of its virtual host.
                   `*` matches one word and `#` any number of words. Without `bindings`, `exchangeBindings` and `queueName`,
@@ -179,13 +184,13 @@ spec:
                 x-kubernetes-validations:
                 - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
-                    >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 315360000000
-                  message: expected 1s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
+                  message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               maxLength:
-                description: Maximum number of messages. No limit if omitted.
+                description: Maximum number of messages. No limit if omitted; 0 allows no backlog at all.
                 type: integer
-                minimum: 1
+                minimum: 0
                 maximum: 1000000000000
               maxLengthBytes:
                 description: Maximum total size of all messages. No limit if omitted.
@@ -195,10 +200,10 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 40
                 x-kubernetes-validations:
-                - rule: 'type(self) == int ? self >= 1000 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
+                - rule: 'type(self) == int ? self >= 0 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
+                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''0''))
                     && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
-                  message: expected 1KB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
+                  message: expected 0B to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
               overflow:
                 description: Action when the queue is full. `DropHead` drops the oldest message of the lowest priority, and
                   dead-letters it if `deadLetter` is set. `RejectPublish` refuses the new message. `RejectPublishDeadLetter`
@@ -226,12 +231,13 @@ spec:
                 properties:
                   address:
                     description: Address to which dead letters are published. Queues of the same Store that are bound to it
-                      receive them. With `exchange` it is optional, and replaces the routing key of the message.
+                      receive them. With `exchange` it is optional, and replaces the routing key of the message. `*` and `#`
+                      are not wildcards here.
                     type: string
-                    maxLength: 253
+                    maxLength: 255
                     x-kubernetes-validations:
-                    - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
-                      message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
+                    - rule: self.matches("^[^\\x00-\\x1f\\x7f]*$")
+                      message: expected text without control characters
                   exchange:
                     description: 'Exchange of the same virtual host for dead letters. `""` is the default exchange. Default:
                       `amq.topic`.'
@@ -260,9 +266,9 @@ spec:
                 x-kubernetes-validations:
                 - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
                     + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
-                    >= 1000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
-                    + '0s').getMilliseconds()) <= 604800000
-                  message: expected 1s to 7d, as a number with a unit, e.g. 500ms, 5m or 10d
+                    >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 315360000000
+                  message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               redelivery:
                 description: 'Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately.'
                 type: object
@@ -299,6 +305,18 @@ spec:
                     86400000 + duration(self.maxDelay.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
                   message: must not exceed maxDelay; lower it or raise maxDelay
                   fieldPath: .delay
+              requeueDelay:
+                description: Delay of a message that a consumer requeues. It takes the place of `redelivery`, and outlasts
+                  a restart.
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 315360000000
+                  message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               singleActiveConsumer:
                 description: Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects.
                 type: boolean
@@ -314,6 +332,10 @@ spec:
             required:
             - storeRef
             x-kubernetes-validations:
+            - rule: '!self.alwaysPersistent || self.durable'
+              message: cannot be true while durable is false; change one of them
+              reason: FieldValueForbidden
+              fieldPath: .alwaysPersistent
             - rule: '!(self.overflow in ["RejectPublishDeadLetter"]) || has(self.deadLetter)'
               message: is required when overflow is RejectPublishDeadLetter; set it or change overflow
               reason: FieldValueRequired

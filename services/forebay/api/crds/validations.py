@@ -24,6 +24,7 @@ from forebay.api.rules import (
     NotEqual,
     Problem,
     RequiredWhen,
+    RequiresFlag,
     SetOnce,
     StaysPositive,
 )
@@ -200,6 +201,11 @@ def _(rule: ConflictsWith, model: type[Model]) -> Iterator[Validation]:
     conflict = f"{both_set} && self.{rule.field} in {cel.literals(rule.values)}"
     exceptions = "".join(f" || {cel.has_field(field)}" for field in rule.unless)
     yield _validation(f"!({conflict}){exceptions}", rule.problem, FORBIDDEN)
+
+
+@rule_validations.register
+def _(rule: RequiresFlag, model: type[Model]) -> Iterator[Validation]:
+    yield _validation(f"!self.{rule.field} || self.{rule.other}", rule.problem, FORBIDDEN)
 
 
 @rule_validations.register

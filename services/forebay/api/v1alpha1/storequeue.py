@@ -5,7 +5,8 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import AtLeastOne, Distinct, Immutable, NotAbove, RequiredWhen, Rule, Transition
+from forebay.api.queue_settings import DEFAULT_MAX_REDELIVERY_MS, DEFAULT_REDELIVERY_MS
+from forebay.api.rules import AtLeastOne, Distinct, Immutable, NotAbove, RequiredWhen, RequiresFlag, Rule, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, Resource, StoreReference
 from forebay.api.v1alpha1.storeexchange import ExchangeBinding, ShortText, UnreservedName, VirtualHostName
 from forebay.api.values import Duration, Flag, Integer, Size, Text
@@ -51,10 +52,10 @@ class DeadLetterAddress(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (AtLeastOne(("address", "exchange")),)
 
-    address: Address | None = None
+    address: ShortText | None = None
     """Address to which dead letters are published. Queues of the same Store that are bound to it receive them.
 
-    With `exchange` it is optional, and replaces the routing key of the message.
+    With `exchange` it is optional, and replaces the routing key of the message. `*` and `#` are not wildcards here.
     """
     exchange: ShortText | None = None
     """Exchange of the same virtual host for dead letters. `""` is the default exchange. Default: `amq.topic`."""
@@ -65,9 +66,9 @@ class Redelivery(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("delay", "maxDelay"),)
 
-    delay: Annotated[timedelta, Duration("10ms", "1d")] = timedelta(seconds=1)
+    delay: Annotated[timedelta, Duration("10ms", "1d")] = timedelta(milliseconds=DEFAULT_REDELIVERY_MS)
     """Delay after the first failed delivery. It doubles with each further failure."""
-    max_delay: Annotated[timedelta, Duration("10ms", "1d")] = timedelta(hours=1)
+    max_delay: Annotated[timedelta, Duration("10ms", "1d")] = timedelta(milliseconds=DEFAULT_MAX_REDELIVERY_MS)
     """Maximum delay. Set it to `delay` for a constant delay."""
 
 
@@ -76,6 +77,7 @@ class StoreQueueSpec(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Distinct("bindings"),
+        RequiresFlag("alwaysPersistent", "durable"),
         RequiredWhen("deadLetter", "overflow", (Overflow.REJECT_PUBLISH_DEAD_LETTER,)),
     )
     transitions: ClassVar[tuple[Transition, ...]] = (
@@ -94,7 +96,12 @@ class StoreQueueSpec(Model):
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host of the queue: `/`, or one of the Store's `virtualHosts`."""
     durable: Flag = True
-    """Whether messages survive a restart. Messages published as transient never do."""
+    """Whether messages survive a restart. Messages published as transient do only with `alwaysPersistent`."""
+    always_persistent: Flag = False
+    """Whether every message is stored durably, whatever its delivery mode, as in a quorum queue of RabbitMQ.
+
+    That also applies once a client has declared the queue with `x-queue-type: quorum`.
+    """
     bindings: Items[Binding] = ()
     """Address patterns whose messages the queue receives: bindings to `amq.topic` of its virtual host.
 
@@ -109,11 +116,11 @@ class StoreQueueSpec(Model):
     If the message has its own TTL, the shorter one applies. With `0s`, a message expires unless it can be delivered
     immediately. No limit if omitted.
     """
-    expires: Annotated[timedelta, Duration("1s", "3650d")] | None = None
+    expires: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
     """Time without a consumer or a Get call after which the queue is emptied. If omitted, it never is."""
-    max_length: Annotated[int, Integer(1, 10**12, "messages")] | None = None
-    """Maximum number of messages. No limit if omitted."""
-    max_length_bytes: Annotated[int, Size("1KB", "64TiB")] | None = None
+    max_length: Annotated[int, Integer(0, 10**12, "messages")] | None = None
+    """Maximum number of messages. No limit if omitted; 0 allows no backlog at all."""
+    max_length_bytes: Annotated[int, Size("0B", "64TiB")] | None = None
     """Maximum total size of all messages. No limit if omitted."""
     overflow: Overflow = Overflow.DROP_HEAD
     """Action when the queue is full.
@@ -135,11 +142,13 @@ class StoreQueueSpec(Model):
 
     No limit if omitted.
     """
-    ack_timeout: Annotated[timedelta, Duration("1s", "7d")] | None = None
+    ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
     """Time that a consumer has to settle its oldest delivery. After that it is disconnected and its messages return to
     the queue. Default: no timeout."""
     redelivery: Redelivery | None = None
     """Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately."""
+    requeue_delay: Annotated[timedelta, Duration("0s", "3650d")] | None = None
+    """Delay of a message that a consumer requeues. It takes the place of `redelivery`, and outlasts a restart."""
     single_active_consumer: Flag = False
     """Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects."""
     implementation: Implementation = "variable"

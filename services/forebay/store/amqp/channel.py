@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from struct import Struct
 from typing import Any
 
+from forebay.api.setting_values import Count
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp.consuming import Consuming, Delivery
 from forebay.store.amqp.declarations import Declarations, Reply, Table
@@ -16,7 +17,7 @@ from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import Method
-from forebay.store.broker.arguments import integer
+from forebay.store.broker.arguments import checked
 from forebay.store.broker.broker import Broker
 
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
@@ -187,7 +188,7 @@ class Channel:
     ) -> Reply:
         tag = tag or f"amq.ctag-{secrets.token_urlsafe(16)}"
         self.consuming.check_tag(tag)
-        priority = integer(-(2**31), 2**31 - 1)("x-priority", arguments.get("x-priority", 0))
+        priority = checked("x-priority", arguments.get("x-priority", 0), Count(-(2**31), 2**31 - 1))
         if name != DIRECT_REPLY_TO:
             queue = self._link.session.queue(self._declarations.queue_name(name))
         elif not no_ack or self.publishing.reply_queue:

@@ -1,89 +1,51 @@
 """Validates declarations, and converts their `x-` arguments to the settings of queues and exchanges. No I/O."""
 
 import json
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from typing import Any
 
-from forebay.api.queue_settings import MAX_DELAY_MS
+from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, Settings, complete, from_arguments
+from forebay.api.setting_values import ArgumentError, Name, SettingValue
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError
 from forebay.store.queueing.publishing.topology import MATCH_MODES, TYPES, Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
 
-MAX_NAME_BYTES = 255
 MAX_ARGUMENTS_LENGTH = 8192
 MAX_BRACKETS = 64
 """Bounds the nesting of arguments."""
 MAX_HASHES = 8
 """Bounds the time to match one pattern."""
 DELAYED_TYPE = "x-delayed-message"
-_OVERFLOWS = {
-    "drop-head": "drop-head",
-    "reject-publish": "reject-publish",
-    "reject-publish-dlx": "reject-publish-dead-letter",
-}
-Check = Callable[[str, Any], Any]
-"""Takes an argument's name and value, and returns the setting or raises `InvalidArgumentError`."""
 
 
 def invalid(field: str, value: object, expected: str) -> InvalidArgumentError:
     """Return the error for an invalid value."""
-    problem = f"is {value!r:.60}: use {expected}"
-    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
+    return _refusal(ArgumentError(field, value, expected))
 
 
-def integer(low: int, high: int) -> Check:
-    """Return the check of an integer argument."""
+def _refusal(error: ArgumentError) -> InvalidArgumentError:
+    return InvalidArgumentError(str(error), violations=[FieldViolation(error.name, error.problem)])
 
-    def check(name: str, value: Any) -> int:
-        if type(value) is not int or not low <= value <= high:
-            raise invalid(name, value, f"an integer from {low} to {high}")
-        return value
 
-    return check
+def checked(name: str, value: Any, kind: SettingValue) -> Any:
+    """Return the value of an argument. Raises `InvalidArgumentError`."""
+    try:
+        return kind.from_argument(name, value)
+    except ArgumentError as error:
+        raise _refusal(error) from None
 
 
 def short_text(name: str, value: Any) -> str:
     """Check a name or a routing key."""
-    if not isinstance(value, str) or value.encode(errors="replace")[:MAX_NAME_BYTES].decode(errors="ignore") != value:
-        raise invalid(name, value, f"text of at most {MAX_NAME_BYTES} bytes")
-    return value
+    return str(checked(name, value, Name()))
 
 
 def _choice(name: str, value: Any, choices: Collection[str]) -> str:
     if not isinstance(value, str) or value not in choices:
         raise invalid(name, value, f"one of {', '.join(choices)}")
     return value
-
-
-def _flag(name: str, value: Any) -> bool:
-    if not isinstance(value, bool):
-        raise invalid(name, value, "true or false")
-    return value
-
-
-def _delivery_limit(name: str, value: Any) -> int:
-    """Convert a number of redeliveries, or -1 for no limit, to a number of deliveries."""
-    return int(integer(-1, 65_534)(name, value)) + 1
-
-
-QUEUE_ARGUMENTS: dict[str, tuple[str, Check]] = {
-    "x-message-ttl": ("ttl_ms", integer(0, MAX_DELAY_MS)),
-    "x-expires": ("expires_ms", integer(1, MAX_DELAY_MS)),
-    "x-max-length": ("max_length", integer(0, 2**63 - 1)),
-    "x-max-length-bytes": ("max_bytes", integer(0, 2**63 - 1)),
-    "x-overflow": ("overflow", lambda name, value: _OVERFLOWS[_choice(name, value, _OVERFLOWS)]),
-    "x-max-priority": ("max_priority", integer(0, 255)),
-    "x-dead-letter-exchange": ("dead_letter_exchange", short_text),
-    "x-dead-letter-routing-key": ("dead_letter_key", short_text),
-    "x-delivery-limit": ("delivery_limit", _delivery_limit),
-    "x-single-active-consumer": ("single_active_consumer", _flag),
-    "x-consumer-timeout": ("ack_timeout_ms", integer(1, MAX_DELAY_MS)),
-    "x-requeue-delay": ("requeue_delay_ms", integer(0, MAX_DELAY_MS)),
-    "x-queue-type": ("always_persistent", lambda name, value: _choice(name, value, ("classic", "quorum")) == "quorum"),
-}
-"""The `QueueSpec` attribute and the check of each argument. As in RabbitMQ, unknown ones have no effect."""
 
 
 def parse(text: str) -> dict[str, Any]:
@@ -103,14 +65,24 @@ def dump(arguments: dict[str, Any]) -> str:
     return json.dumps(arguments, sort_keys=True) if arguments else ""
 
 
-def queue_settings(queue: pb.QueueDeclaration) -> dict[str, Any]:
-    """Return the `QueueSpec` attributes that a declaration states."""
-    stated = parse(queue.arguments)
-    settings = {field: check(name, stated[name]) for name, (field, check) in QUEUE_ARGUMENTS.items() if name in stated}
+def queue_settings(queue: pb.QueueDeclaration) -> Settings:
+    """Return the `QueueSpec` attributes that a declaration sets."""
+    return effective_settings(queue.name, _stated_settings(queue))
+
+
+def effective_settings(queue: str, stated: Settings) -> Settings:
+    """Return the `QueueSpec` attributes for the stated settings of a queue, whatever their source."""
+    settings = complete(stated)
     if "dead_letter_exchange" in settings:
-        settings["dead_letter_exchange"] = qualify(split(queue.name)[0], settings["dead_letter_exchange"])
-    elif "dead_letter_key" in settings:
-        raise invalid("x-dead-letter-routing-key", settings["dead_letter_key"], "it with x-dead-letter-exchange")
+        settings["dead_letter_exchange"] = qualify(split(queue)[0], settings["dead_letter_exchange"])
+    return settings
+
+
+def _stated_settings(queue: pb.QueueDeclaration) -> Settings:
+    try:
+        settings = from_arguments(parse(queue.arguments))
+    except ArgumentError as error:
+        raise _refusal(error) from None
     if settings.get("always_persistent") and (not queue.durable or queue.exclusive or queue.auto_delete):
         raise invalid("x-queue-type", "quorum", "it for a durable queue that is neither exclusive nor auto-delete")
     return settings
@@ -129,20 +101,24 @@ def check_same_queue(new: pb.QueueDeclaration, old: pb.QueueDeclaration) -> None
     def facts(queue: pb.QueueDeclaration) -> dict[str, Any]:
         stated = {"x-queue-type": "classic"} | parse(queue.arguments)
         flags = {"durable": queue.durable and not queue.exclusive, "auto_delete": queue.auto_delete}
-        return flags | {name: stated.get(name) for name in QUEUE_ARGUMENTS}
+        return flags | {name: stated.get(name) for name in BY_ARGUMENT}
 
     _check_same("queue", new.name, facts(new), facts(old))
 
 
 def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
     """Raise `FailedPreconditionError` if a declaration asks for something that a StoreQueue does not have."""
-    settings = queue_settings(new)
-    names = {
-        name: field for name, (field, _) in QUEUE_ARGUMENTS.items() if field in settings and name != "x-queue-type"
-    }
-    wanted = {name: settings[field] for name, field in names.items()} | {"durable": new.durable or spec.durable}
-    current = {name: getattr(spec, field) for name, field in names.items()} | {"durable": spec.durable}
-    _check_same("StoreQueue", new.name, wanted, current)
+    current = {setting.attribute: getattr(spec, setting.attribute) for setting in SETTINGS}
+    if spec.dead_letter_exchange is not None:
+        current["dead_letter_exchange"] = split(spec.dead_letter_exchange)[1]
+    wanted = complete(current | _stated_settings(new))
+    wanted["durable"] = new.durable or spec.durable
+    wanted["always_persistent"] = spec.always_persistent  # Every durable StoreQueue can provide either type.
+    _check_same("StoreQueue", new.name, _as_arguments(wanted), _as_arguments(current))
+
+
+def _as_arguments(settings: Settings) -> dict[str, Any]:
+    return {each.argument or each.field: each.value.to_argument(settings[each.attribute]) for each in SETTINGS}
 
 
 def exchange_spec(exchange: pb.Exchange) -> ExchangeSpec:

@@ -19,6 +19,7 @@ from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.payloads import Payloads
+from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.subscription import Receiver, Subscription
@@ -43,7 +44,7 @@ MQTT_STATE_QUEUE = QueueSpec("amq.mqtt.sessions", "internal-mqtt-sessions", inte
 MQTT_LOG_QUEUE = QueueSpec(MQTT_LOG, "internal-mqtt-messages", internal=True, always_persistent=True)
 INTERNAL_NAMES = DEFINITIONS_QUEUE.name, DELAYED, MQTT_STATE_QUEUE.name, MQTT_LOG
 SWEEP_SECONDS = 60.0
-"""Interval between removals of the requeue delays whose messages no queue has held back."""
+"""Interval between removals of the records that no queue needs any more."""
 CLOSE_SECONDS = 5.0
 
 
@@ -67,8 +68,9 @@ class Broker:
         self.delayed = InternalQueue(hub, DELAYED_QUEUE, lifecycle.allow_unmanaged)
         self.mqtt_state = Table(InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged), clock)
         self.mqtt_log = InternalQueue(hub, MQTT_LOG_QUEUE, lifecycle.allow_unmanaged)
+        self.quorum_queues = QuorumQueues(self.table)
         self.exchanges = Exchanges(hub, self.table)
-        self.queues = DeclaredQueues(hub, self.table, self.exchanges, lifecycle, clock)
+        self.queues = DeclaredQueues(hub, self.table, self.exchanges, self.quorum_queues, lifecycle, clock)
         self._clock = clock
         self._delays: dict[str, RequeueDelays] = {}
         self._running: list[asyncio.Task[None]] = []
@@ -114,6 +116,7 @@ class Broker:
         while True:
             await self._clock.sleep(SWEEP_SECONDS)
             running = {process.spec.uid for process in self._hub.router.queues.values()}
+            self.quorum_queues.sweep(self._hub.is_stored)
             for uid in list(self._delays):
                 if uid in running or self._hub.is_stored(uid):
                     self._delays[uid].forget_until(self._clock.wall() * 1000)

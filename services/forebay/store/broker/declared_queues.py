@@ -12,6 +12,7 @@ from uuid import uuid4
 import structlog
 from google.protobuf.json_format import MessageToDict, ParseDict
 
+from forebay.api.queue_settings import IMMUTABLE
 from forebay.lifecycle.catalog import CatalogEntry, DataState, Settings
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -19,6 +20,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FailedPreconditionError, ResourceExhaustedError, ServiceError, UnavailableError
 from forebay.store.broker import arguments
 from forebay.store.broker.exchanges import Exchanges
+from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.table import Table
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
@@ -56,7 +58,7 @@ class DeclaredQueue:
 
 def immutable_settings(spec: QueueSpec) -> Settings:
     """Return the settings that a queue's data cannot change."""
-    return {"durable": spec.durable, "maxPriority": spec.max_priority, "implementation": spec.implementation}
+    return {setting.field: getattr(spec, setting.attribute) for setting in IMMUTABLE}
 
 
 def saved_declaration(record: Settings | None) -> pb.QueueDeclaration | None:
@@ -68,7 +70,13 @@ class DeclaredQueues:
     """The declared queues of a Store. Each name has one operation at a time, which outlasts a cancelled caller."""
 
     def __init__(
-        self, hub: QueueHub, table: Table, exchanges: Exchanges, lifecycle: LifecycleManager, clock: Clock
+        self,
+        hub: QueueHub,
+        table: Table,
+        exchanges: Exchanges,
+        quorum_queues: QuorumQueues,
+        lifecycle: LifecycleManager,
+        clock: Clock,
     ) -> None:
         self.by_name: dict[str, DeclaredQueue] = {}
         self.reserved: set[str] = set()
@@ -80,6 +88,7 @@ class DeclaredQueues:
         self._hub = hub
         self._table = table
         self._exchanges = exchanges
+        self._quorum_queues = quorum_queues
         self._lifecycle = lifecycle
         self._clock = clock
         self._busy: dict[str, asyncio.Task[None]] = {}
@@ -90,11 +99,12 @@ class DeclaredQueues:
     async def load(self, configured: Sequence[QueueSpec]) -> None:
         """Start the durable queues in the table."""
         taken, found = {spec.uid for spec in configured}, []
-        for key, value in [each for each in self._table.values.items() if each[0].startswith(QUEUE)]:
+        for value in [value for key, value in self._table.values.items() if key.startswith(QUEUE)]:
             record = json.loads(value)
-            if record["id"] in taken:  # a handover to a StoreQueue was interrupted
-                self._table.delete(key)
-            elif declaration := saved_declaration(record):
+            declaration = saved_declaration(record)
+            if declaration and record["id"] in taken:  # a handover to a StoreQueue was interrupted
+                self._forget(arguments.declared_spec(declaration, record["id"]))
+            elif declaration:
                 found.append((declaration, arguments.declared_spec(declaration, record["id"])))
                 if not self._hub.is_stored(record["id"]):
                     self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name))
@@ -229,7 +239,12 @@ class DeclaredQueues:
     def hand_over(self, queue: DeclaredQueue) -> None:
         """Forget a queue that a StoreQueue now owns. Its bindings remain."""
         self._unregister(queue)
-        self._table.delete(QUEUE + queue.declaration.name)
+        self._forget(queue.process.spec)
+
+    def _forget(self, declared: QueueSpec) -> None:
+        if declared.always_persistent:
+            self._quorum_queues.remember(declared.uid)
+        self._table.delete(QUEUE + declared.name)
 
     # Deletion
     def on_unused(self, live: LiveQueue) -> None:

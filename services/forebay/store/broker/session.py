@@ -111,7 +111,7 @@ class Session:
         queues = self.broker.queues
         await queues.idle(name)
         if self.broker.has_queue(name):
-            self._check_existing(declaration)
+            await self._redeclare(declaration)
         else:
             _check_not_reserved("queue", local)
             self._check_dead_letters(declaration)
@@ -126,7 +126,7 @@ class Session:
         await self.broker.queues.create(pb.QueueDeclaration(name=name, exclusive=True, auto_delete=True), self._owned)
         return self.queue(name, None)
 
-    def _check_existing(self, declaration: pb.QueueDeclaration) -> None:
+    async def _redeclare(self, declaration: pb.QueueDeclaration) -> None:
         process = self.queue(declaration.name, None)
         declared = self.broker.queues.by_name.get(declaration.name)
         if declaration.exclusive != bool(declared and declared.declaration.exclusive):
@@ -135,6 +135,8 @@ class Session:
             arguments.check_same_queue(declaration, declared.declaration)
         else:
             arguments.check_fits_resource(declaration, process.spec)
+            if arguments.queue_settings(declaration).get("always_persistent"):
+                await self.broker.quorum_queues.declare(process)
 
     def _check_dead_letters(self, declaration: pb.QueueDeclaration) -> None:
         settings = arguments.queue_settings(declaration)

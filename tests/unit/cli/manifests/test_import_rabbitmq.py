@@ -64,7 +64,7 @@ def test_only_the_highest_applicable_policy_counts_and_arguments_win():
     assert "ha-mode" in notes
 
 
-@pytest.mark.parametrize("arguments", [{"x-max-length-bytes": 2**52}, {"x-message-ttl": "5"}, {"x-overflow": {}}])
+@pytest.mark.parametrize("arguments", [{"x-max-length-bytes": -1}, {"x-message-ttl": "5"}, {"x-overflow": {}}])
 def test_queue_with_an_inexpressible_argument_is_skipped(arguments):
     specs, notes = convert(queues=[{"name": "q", "arguments": arguments}])
     assert "queue q" not in specs

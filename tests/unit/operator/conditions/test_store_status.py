@@ -215,10 +215,10 @@ def test_queue_without_a_store_reports_parent_missing():
 
 
 def test_invalid_queue_is_not_ready_and_names_the_field():
-    status = storequeue_status(changed(ORDERS, maxLength=0), [applied_view(BUSY)], NOW)
+    status = storequeue_status(changed(ORDERS, maxLength=-1), [applied_view(BUSY)], NOW)
     assert status_and_reason(status) == ("False", "Invalid")
     assert condition_of(status, "Ready").message == (
-        "spec.maxLength: 0 is too small; expected 1 to 1000000000000; the previous configuration remains in effect"
+        "spec.maxLength: -1 is too small; expected 0 to 1000000000000; the previous configuration remains in effect"
     )
 
 

@@ -1,11 +1,9 @@
 """Converts RabbitMQ's exchanges, queues and bindings to StoreExchanges and StoreQueues."""
 
-from collections.abc import Callable
-from datetime import timedelta
 from typing import Any
 
 from forebay.api.model import MAX_LIST_LENGTH
-from forebay.api.quantities import format_duration, format_size
+from forebay.api.queue_settings import BY_ARGUMENT, complete, from_arguments, to_fields
 from forebay.cli.manifests.rabbitmq.definitions import Binding, Declaration, Definitions
 from forebay.cli.manifests.rabbitmq.policies import Policies
 from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subject
@@ -13,30 +11,9 @@ from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subjec
 BUILT_IN_EXCHANGES = {f"amq.{kind}": kind for kind in ("direct", "fanout", "topic", "headers")} | {
     "amq.match": "headers"
 }
-OVERFLOWS = {
-    "drop-head": "DropHead",
-    "reject-publish": "RejectPublish",
-    "reject-publish-dlx": "RejectPublishDeadLetter",
-}
 QUORUM_DELIVERY_LIMIT = 20
 """The default since RabbitMQ 4.0."""
 TEMPORARY = "it is temporary, so its application declares it"
-
-
-def _duration(milliseconds: int) -> str:
-    return format_duration(timedelta(milliseconds=milliseconds))
-
-
-NUMBERS: dict[str, tuple[str, Callable[[int], object]]] = {
-    "x-message-ttl": ("ttl", _duration),
-    "x-expires": ("expires", _duration),
-    "x-max-length": ("maxLength", int),
-    "x-max-length-bytes": ("maxLengthBytes", format_size),
-    "x-max-priority": ("maxPriority", int),
-    "x-delivery-limit": ("deliveryLimit", lambda redeliveries: redeliveries + 1),
-    "x-consumer-timeout": ("ackTimeout", _duration),
-}
-"""The StoreQueue field of each numeric argument, and the exact conversion of its value."""
 
 
 def convert_topology(definitions: Definitions, resources: Resources) -> None:
@@ -84,7 +61,7 @@ def _add_queue(queue: Declaration, policies: Policies, resources: Resources, *, 
     if queue.auto_delete or not queue.durable:
         return resources.skip(subject, TEMPORARY)
     settings = policies.settings(subject, queue, "queues", f"{kind}_queues")
-    settings.pop("x-queue-type", None)
+    settings["x-queue-type"] = kind if kind == "quorum" else None
     if kind == "classic" and "x-delivery-limit" not in queue.arguments:
         settings.pop("x-delivery-limit", None)  # RabbitMQ does not apply it to a classic queue.
     if kind == "quorum" and version_4 and "x-delivery-limit" not in settings:
@@ -105,27 +82,23 @@ def _add_queue(queue: Declaration, policies: Policies, resources: Resources, *, 
 
 
 def _note_quorum_features(subject: Subject, resources: Resources, *, priorities: bool) -> None:
-    resources.note(subject, "x-queue-type", "set the Store's spec.mirrors, and publish with delivery mode 2")
+    resources.note(subject, "x-queue-type", "set the Store's spec.mirrors to replicate it")
     if priorities:
         resources.note(subject, "maxPriority", "set it before the first apply if publishers use priorities")
 
 
 def _take_queue_fields(settings: dict[str, Any]) -> Manifest:
     """Remove the settings that a StoreQueue has, and return its fields. Raises `ValueError`."""
-    spec: Manifest = {}
-    for name, (field, convert) in NUMBERS.items():
-        if (value := settings.pop(name, None)) is None or (name, value) == ("x-delivery-limit", -1):
-            continue
-        if type(value) not in (int, float) or not 0 <= value < 2**53 or value % 1:
-            raise ValueError(f"{name} is {value!r:.60}: use a whole number from 0 to 2^53")
-        spec[field] = convert(int(value))
-    if (exchange := settings.pop("x-dead-letter-exchange", None)) is not None:
-        key = settings.pop("x-dead-letter-routing-key", None)
-        spec["deadLetter"] = {"exchange": exchange} | ({} if key is None else {"address": key})
-    overflow = settings.pop("x-overflow", None)
-    spec["overflow"] = OVERFLOWS.get(str(overflow), overflow)
-    spec["singleActiveConsumer"] = settings.pop("x-single-active-consumer", None)
-    return spec
+    arguments = {}
+    for name in BY_ARGUMENT:
+        if name == "x-dead-letter-routing-key" and "x-dead-letter-exchange" not in arguments:
+            continue  # A policy can set the key alone, which has no effect.
+        value = settings.pop(name, None)
+        if isinstance(value, float) and value.is_integer():
+            value = int(value)
+        if value is not None:
+            arguments[name] = value
+    return to_fields(complete(from_arguments(arguments)))
 
 
 def _add_binding(binding: Binding, resources: Resources) -> str:

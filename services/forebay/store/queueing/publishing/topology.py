@@ -7,11 +7,10 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from forebay.api.queue_settings import TOPIC_EXCHANGE as TOPIC_EXCHANGE
 from forebay.store.queueing.publishing.routing import RoutingTable
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
-TOPIC_EXCHANGE = "amq.topic"
-"""The exchange of messages that name none."""
 BUILT_IN_EXCHANGES = {
     "": "direct",
     "amq.direct": "direct",

@@ -5,5 +5,4 @@ metadata:
 spec:
   storeRef:
     name: main
-  deadLetter:
-    address: rejects.#
+  maxLength: -1

@@ -5,4 +5,5 @@ metadata:
 spec:
   storeRef:
     name: main
-  maxLength: 0
+  durable: false
+  alwaysPersistent: true
