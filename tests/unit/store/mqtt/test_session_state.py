@@ -1,0 +1,180 @@
+"""The outbox, QoS 2 receipts, retained messages and wills of MQTT 3.1.1 clients, and their recovery."""
+
+import pytest
+
+from forebay.api.v1alpha1 import MqttSettings
+from forebay.store.mqtt import packets
+from forebay.store.mqtt.connection import MqttConnection
+from forebay.store.mqtt.fields import string, with_length
+from forebay.store.mqtt.packets import DUP, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, RETAIN
+from forebay.store.mqtt.receipts import Receipts
+from support.store.broker import FakeClient, FakeTransport
+from support.store.hub import restart_quickly
+
+FIRST = b"\0\1"
+QOS_1 = PUBLISH | 2
+QOS_2 = PUBLISH | 4
+TOPIC = string("orders")
+
+
+class Peer:
+    """A client on a fake transport, for packets below 128 bytes and the topic `orders`."""
+
+    def __init__(self, core):
+        self.transport = FakeTransport(MqttConnection(core.broker, core.mqtt, FakeClient()))
+        self.resumed = False
+
+    def send(self, head, body=b""):
+        self.transport.protocol.data_received(bytes([head]) + with_length(body))
+
+    async def receive(self):
+        head, size = await self.transport.read(2)
+        return head, await self.transport.read(size)
+
+    async def call(self, head, body=b""):
+        self.send(head, body)
+        return await self.receive()
+
+    async def subscribe(self, qos):
+        assert await self.call(packets.SUBSCRIBE, FIRST + TOPIC + bytes([qos])) == (
+            packets.SUBACK,
+            FIRST + bytes([qos]),
+        )
+
+    async def publish(self, head, payload):
+        return await self.call(head, TOPIC + FIRST + payload)
+
+    async def payloads(self, count):
+        return [(await self.receive())[1][len(TOPIC + FIRST) :] for _ in range(count)]
+
+
+async def connect(core, name="device", *, clean=False, will=b""):
+    peer = Peer(core)
+    flags = 0x80 | clean << 1 | bool(will) << 2
+    payload = string(name) + (TOPIC + string(will) if will else b"") + string("guest")
+    head, (peer.resumed, code) = await peer.call(packets.CONNECT, string("MQTT") + bytes([4, flags, 0, 0]) + payload)
+    assert (head, code) == (packets.CONNACK, 0)
+    return peer
+
+
+async def subscriber(core, qos=1, name="device"):
+    peer = await connect(core, name)
+    await peer.subscribe(qos)
+    return peer
+
+
+@pytest.mark.parametrize("clean", [True, False])
+async def test_offline_session_gets_its_messages_in_order_after_a_restart(core, clean):
+    await core.publish("orders", b"too early")
+    (await subscriber(core)).send(packets.DISCONNECT)
+    await core.publish("orders", b"1", b"2")
+    await core.restart(clean=clean)
+    peer = await connect(core)
+    assert peer.resumed
+    assert await peer.payloads(2) == [b"1", b"2"]
+
+
+async def test_only_unacknowledged_messages_are_repeated_with_their_identifiers(core):
+    peer = await subscriber(core)
+    await core.publish("orders", b"1", b"2")
+    await peer.payloads(2)
+    peer.send(PUBACK, FIRST)
+    await core.restart(clean=True)
+    assert await (await connect(core)).receive() == (QOS_1 | DUP, TOPIC + b"\0\2" + b"2")
+
+
+async def test_full_outbox_drops_and_counts_its_oldest_messages(core):
+    core.mqtt.context.settings = MqttSettings().model_copy(update={"max_session_messages": 2})
+    (await subscriber(core)).send(packets.DISCONNECT)
+    await core.publish("orders", b"1", b"2", b"3")
+    await core.until(lambda: core.mqtt.context.drops["session-limit"] == 1)
+    assert await (await connect(core)).payloads(2) == [b"2", b"3"]
+
+
+async def test_broadcast_is_stored_once_until_the_last_acknowledgement(core):
+    peers = [await subscriber(core, name=name) for name in "ab"]
+    await core.publish("orders", b"x")
+    for peer, left in zip(peers, (1, 0), strict=True):
+        await peer.payloads(1)
+        peer.send(PUBACK, FIRST)
+        core.mqtt.sessions.dispatcher.save_all()
+        assert core.broker.mqtt_log.process.inspect().messages == left
+
+
+async def test_clean_start_ends_the_old_connection_and_removes_its_records(core):
+    old = await subscriber(core)
+    await old.publish(QOS_2, b"x")
+    assert not (await connect(core, clean=True)).resumed
+    assert old.transport.is_closing()
+    assert core.broker.mqtt_state.values == {}
+
+
+async def test_qos_2_delivery_resumes_at_each_step_after_a_power_loss(core):
+    peer = await subscriber(core, qos=2)
+    await core.publish("orders", b"x")
+    assert await peer.receive() == (QOS_2, TOPIC + FIRST + b"x")
+    await core.restart(clean=False)
+    peer = await connect(core)
+    assert await peer.receive() == (QOS_2 | DUP, TOPIC + FIRST + b"x")
+    assert await peer.call(PUBREC, FIRST) == (PUBREL, FIRST)
+    await core.restart(clean=False)
+    assert await (await connect(core)).receive() == (PUBREL, FIRST)
+
+
+async def test_qos_2_identifier_names_one_message_until_its_release(core):
+    assert await (await connect(core)).publish(QOS_2, b"x") == (PUBREC, FIRST)
+    await core.restart(clean=False)
+    peer = await connect(core)
+    assert await peer.publish(QOS_2 | DUP, b"x") == (PUBREC, FIRST)
+    assert await core.contents("orders") == [b"x"]
+    assert await peer.call(PUBREL, FIRST) == (PUBCOMP, FIRST)
+    await core.restart(clean=False)
+    await (await connect(core)).publish(QOS_2, b"x")
+    assert await core.contents("orders") == [b"x", b"x"]
+
+
+@pytest.mark.parametrize("step", ["publish", "_finish"])
+async def test_interrupted_qos_2_message_is_stored_exactly_once(core, monkeypatch, step):
+    peer = await connect(core)
+    with monkeypatch.context() as patch:
+        reached = []
+        patch.setattr(Receipts, step, lambda *_: reached.append(step))
+        peer.send(QOS_2, TOPIC + FIRST + b"x")
+        await core.until(lambda: reached)
+    await core.restart(clean=False)
+    assert await (await connect(core)).publish(QOS_2 | DUP, b"x") == (PUBREC, FIRST)
+    assert await core.contents("orders") == [b"x"]
+
+
+async def test_reused_identifier_with_another_payload_is_a_new_message(core):
+    for payload in (b"1", b"2"):
+        await (await connect(core)).publish(QOS_2, payload)
+    assert await core.contents("orders") == [b"1", b"2"]
+
+
+@pytest.mark.parametrize(("last", "expected"), [(b"new", b"new"), (b"", b"live")])
+async def test_last_change_of_a_retained_message_survives_a_power_loss(core, last, expected):
+    peer = await connect(core)
+    for payload in (b"old", last):
+        await peer.publish(QOS_1 | RETAIN, payload)
+    await core.restart(clean=False)
+    peer = await subscriber(core)
+    await core.publish("orders", b"live")
+    assert await peer.payloads(1) == [expected]
+
+
+async def test_will_is_published_only_without_a_disconnect_packet(core):
+    (await connect(core, "a", will=b"polite")).send(packets.DISCONNECT)
+    (await connect(core, "b", will=b"lost")).transport.close()
+    await core.until(lambda: core.status("orders").ready)
+    assert await core.contents("orders") == [b"lost"]
+
+
+async def test_session_recovers_from_a_crash_of_the_message_log(core, monkeypatch):
+    restart_quickly(monkeypatch)
+    peer = await subscriber(core)
+    await core.publish("orders", b"x")
+    await peer.payloads(1)
+    core.broker.mqtt_log.process.live.crash(RuntimeError("injected"))
+    await core.until(peer.transport.is_closing)
+    assert await (await connect(core)).payloads(1) == [b"x"]
