@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from forebay.api.kinds import CHILD_KINDS
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import (
     FALSE,
@@ -33,9 +34,6 @@ if TYPE_CHECKING:
     from forebay.runtime import Degradation
     from forebay_operator.pods import PodView
 
-
-CHILDREN = frozenset({"Peerfeed", "StoreQueue", "StoreExchange", "StoreUser", "Forwarder", "RouterLink"})
-"""Child kinds. A refused child does not make its service unready."""
 
 TRANSIENT_REASONS = frozenset({"DeletionHeld"})
 """Degradations that occur at every start and clear without intervention."""
@@ -93,7 +91,10 @@ def _unconfigured(views: Sequence["PodView"]) -> ResourceIssue | None:
     problem = unconfigured_message(views)
     if not problem:
         return None
-    refused = [result for view in views for result in view.results if result.violations and result.kind not in CHILDREN]
+    # A refused child does not make its service unready.
+    refused = [
+        result for view in views for result in view.results if result.violations and result.kind not in CHILD_KINDS
+    ]
     reasons = [f"{result.kind} {result.name}: {violations_text(result.violations)}" for result in refused]
     return ResourceIssue("NotConfigured", "; ".join(reasons) or problem)
 
@@ -101,7 +102,7 @@ def _unconfigured(views: Sequence["PodView"]) -> ResourceIssue | None:
 def _refused_children(views: Sequence["PodView"]) -> str:
     """Return a message suffix that names the children that were refused."""
     names = sorted(
-        {result.name for view in views for result in view.results if result.kind in CHILDREN and not result.applied}
+        {result.name for view in views for result in view.results if result.kind in CHILD_KINDS and not result.applied}
     )
     return f"; refused (see their conditions): {join_names(names)}" if names else ""
 
@@ -186,7 +187,7 @@ def with_warnings(resource: Body, status: Body, warnings: Sequence[ResourceIssue
 
 def _text(degradation: "Degradation") -> str:
     """Return a degradation's message, prefixed with the child's name if it concerns one."""
-    of_a_child = degradation.kind in CHILDREN
+    of_a_child = degradation.kind in CHILD_KINDS
     return f"{degradation.name}: {degradation.message}" if of_a_child else degradation.message
 
 

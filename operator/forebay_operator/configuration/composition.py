@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 
 from forebay.api import Violation
+from forebay.api.kinds import CHILD_KINDS
 from forebay.runtime import ConfigDocument, InvalidArgumentError, Secret
 from forebay.runtime.config.document import encode, inflated, parsed
 from forebay_operator.body import Body, Identity, identity_of
@@ -16,15 +17,6 @@ SecretValues = Mapping[str, Mapping[str, str]]
 
 MAX_DOCUMENT_BYTES = 1024 * 1024 - 1024
 """Kubernetes limits a Secret's values to 1 MiB in total, and the revision is one of them."""
-CHILD_KINDS = (
-    ("Outfeed", "Peerfeed"),
-    ("Store", "StoreQueue"),
-    ("Store", "StoreExchange"),
-    ("Store", "StoreUser"),
-    ("Announcer", "Forwarder"),
-    ("Router", "RouterLink"),
-)
-"""Each service kind with each of its child kinds."""
 METADATA = ("name", "namespace", "uid", "generation")
 """The metadata that services read. Labels and annotations would only cause needless revisions."""
 
@@ -55,7 +47,8 @@ class Composition:
             return f"{size}, {limit}: shorten its lists, e.g. spec.resources"
         if self._has("Shovel"):
             return f"{size}, {limit}: shorten the certificates in its Secrets"
-        parent, child = max((pair for pair in CHILD_KINDS if self._has(pair[0])), key=lambda pair: self._has(pair[1]))
+        child = max((name for name, kind in CHILD_KINDS.items() if self._has(kind.parent)), key=self._has)
+        parent = CHILD_KINDS[child].parent
         return f"{size}, with {self._has(child):,} {child}s, {limit}: divide the {child}s among several {parent}s"
 
     def _has(self, kind: str) -> int:

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from urllib.parse import quote
 
+from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION
 from forebay_operator.body import Body
 
 
@@ -29,21 +30,23 @@ class Kind:
         return "/" + "/".join(filter(None, (*parts, self.plural, quote(name, safe=":"), subresource)))
 
 
-SPILL = Kind("forebay.dev", "v1alpha1", "Spill", "spills")
-OUTFEED = Kind("forebay.dev", "v1alpha1", "Outfeed", "outfeeds")
-PEERFEED = Kind("forebay.dev", "v1alpha1", "Peerfeed", "peerfeeds")
-COMPACTION = Kind("forebay.dev", "v1alpha1", "Compaction", "compactions")
-STORE = Kind("forebay.dev", "v1alpha1", "Store", "stores")
-STORE_QUEUE = Kind("forebay.dev", "v1alpha1", "StoreQueue", "storequeues")
-STORE_EXCHANGE = Kind("forebay.dev", "v1alpha1", "StoreExchange", "storeexchanges")
-STORE_USER = Kind("forebay.dev", "v1alpha1", "StoreUser", "storeusers")
-ANNOUNCER = Kind("forebay.dev", "v1alpha1", "Announcer", "announcers")
-FORWARDER = Kind("forebay.dev", "v1alpha1", "Forwarder", "forwarders")
-ROUTER = Kind("forebay.dev", "v1alpha1", "Router", "routers")
-ROUTER_LINK = Kind("forebay.dev", "v1alpha1", "RouterLink", "routerlinks")
-CONDUIT_NODE = Kind("forebay.dev", "v1alpha1", "ConduitNode", "conduitnodes")
-SHOVEL = Kind("forebay.dev", "v1alpha1", "Shovel", "shovels")
-SCHEDULED_BACKUP = Kind("forebay.dev", "v1alpha1", "ScheduledBackup", "scheduledbackups")
+_OWN = {name: Kind(GROUP, VERSION, name, kind.plural) for name, kind in RESOURCE_KINDS.items()}
+
+SPILL = _OWN["Spill"]
+OUTFEED = _OWN["Outfeed"]
+PEERFEED = _OWN["Peerfeed"]
+COMPACTION = _OWN["Compaction"]
+STORE = _OWN["Store"]
+STORE_QUEUE = _OWN["StoreQueue"]
+STORE_EXCHANGE = _OWN["StoreExchange"]
+STORE_USER = _OWN["StoreUser"]
+ANNOUNCER = _OWN["Announcer"]
+FORWARDER = _OWN["Forwarder"]
+ROUTER = _OWN["Router"]
+ROUTER_LINK = _OWN["RouterLink"]
+CONDUIT_NODE = _OWN["ConduitNode"]
+SHOVEL = _OWN["Shovel"]
+SCHEDULED_BACKUP = _OWN["ScheduledBackup"]
 EVENT = Kind("", "v1", "Event", "events")
 POD = Kind("", "v1", "Pod", "pods")
 SECRET = Kind("", "v1", "Secret", "secrets")
@@ -59,23 +62,7 @@ ROLE_BINDING = Kind("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindi
 SERVICE_MONITOR = Kind("monitoring.coreos.com", "v1", "ServiceMonitor", "servicemonitors")
 SPARK_APPLICATION = Kind("sparkoperator.k8s.io", "v1beta2", "SparkApplication", "sparkapplications")
 
-RESOURCES = (
-    SPILL,
-    OUTFEED,
-    PEERFEED,
-    COMPACTION,
-    STORE,
-    STORE_QUEUE,
-    STORE_EXCHANGE,
-    STORE_USER,
-    ANNOUNCER,
-    FORWARDER,
-    ROUTER,
-    ROUTER_LINK,
-    CONDUIT_NODE,
-    SHOVEL,
-    SCHEDULED_BACKUP,
-)
+RESOURCES = tuple(_OWN.values())
 """Forebay's own kinds."""
 KINDS = (
     *RESOURCES,

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Generic
 
 from forebay.api import Violation
+from forebay.api.kinds import parent_field
 from forebay.api.v1alpha1 import Store
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.runtime.network.listeners import loopback_listeners
@@ -80,7 +81,7 @@ class ServiceReconciler(Generic[S]):
         body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
         children: list[Body] = []
         for child in self._kind.children:
-            children += await list_children(self._context, key, child.kind, child.parent_field)
+            children += await list_children(self._context, key, child.kind, parent_field(key.kind))
         foreign = ForeignChildren()
         if self._kind.kind is STORE:
             foreign = await list_foreign_children(self._context, key, body, stored.manifests)
@@ -255,8 +256,7 @@ class ServiceReconciler(Generic[S]):
         if not children:
             return Outcome.OK
         self._context.known.add(key)
-        parent_field = self._kind.children[0].parent_field
-        problem = f"{key.kind} {key.name} does not exist; create it, or correct spec.{parent_field}.name"
+        problem = f"{key.kind} {key.name} does not exist; create it, or correct spec.{parent_field(key.kind)}.name"
         await self._write_child_statuses(None, children, (), {}, ResourceIssue("ParentMissing", problem))
         return Outcome.FAULT
 

@@ -77,8 +77,6 @@ class ChildKind:
     """A kind of resource that belongs to a service."""
 
     kind: Kind
-    parent_field: str
-    """The field of a child's spec that names its service."""
     status: Callable[[Body, Sequence[PodView], datetime, ResourceIssue | None], Body]
     """Computes a child's status from the service's pods, the time and any issue."""
 
@@ -126,7 +124,7 @@ OUTFEEDS = ServiceKind(
     model=Outfeed,
     objects=outfeed_objects,
     status=outfeed_status,
-    children=(ChildKind(PEERFEED, "outfeedRef", peerfeed_status),),
+    children=(ChildKind(PEERFEED, peerfeed_status),),
 )
 STORES = ServiceKind(
     kind=STORE,
@@ -135,9 +133,9 @@ STORES = ServiceKind(
     status=store_status,
     polls_secrets=True,
     children=(
-        ChildKind(STORE_QUEUE, "storeRef", storequeue_status),
-        ChildKind(STORE_EXCHANGE, "storeRef", definition_status),
-        ChildKind(STORE_USER, "storeRef", definition_status),
+        ChildKind(STORE_QUEUE, storequeue_status),
+        ChildKind(STORE_EXCHANGE, definition_status),
+        ChildKind(STORE_USER, definition_status),
     ),
     leftovers=store_leftovers,
     rollout=Rollout(with_needed_mirrors, rollout_step),
@@ -148,7 +146,7 @@ ANNOUNCERS = ServiceKind(
     objects=announcer_objects,
     status=announcer_status,
     has_secrets=False,
-    children=(ChildKind(FORWARDER, "announcerRef", forwarder_status),),
+    children=(ChildKind(FORWARDER, forwarder_status),),
     leftovers=announcer_leftovers,
 )
 ROUTERS = ServiceKind(
@@ -156,7 +154,7 @@ ROUTERS = ServiceKind(
     model=Router,
     objects=router_objects,
     status=router_status,
-    children=(ChildKind(ROUTER_LINK, "routerRef", routerlink_status),),
+    children=(ChildKind(ROUTER_LINK, routerlink_status),),
     leftovers=router_leftovers,
 )
 CONDUIT_NODES = ServiceKind(

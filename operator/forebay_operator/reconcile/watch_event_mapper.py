@@ -3,64 +3,23 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from forebay.api.kinds import CHILD_KINDS, JOB_OWNERS, SERVER_OWNERS, SERVICE_KINDS
 from forebay_operator.body import Identity, identity_of, referenced_name, referenced_namespace
 from forebay_operator.kube import Kind
-from forebay_operator.kube.kinds import (
-    ANNOUNCER,
-    COMPACTION,
-    CONDUIT_NODE,
-    FORWARDER,
-    JOB,
-    OUTFEED,
-    PEERFEED,
-    POD,
-    RESOURCES,
-    ROUTER,
-    ROUTER_LINK,
-    SCHEDULED_BACKUP,
-    SHOVEL,
-    SPARK_APPLICATION,
-    SPILL,
-    STATEFUL_SET,
-    STORE,
-    STORE_EXCHANGE,
-    STORE_QUEUE,
-    STORE_USER,
-)
+from forebay_operator.kube.kinds import JOB, POD, RESOURCES, SPARK_APPLICATION, SPILL, STATEFUL_SET
 from forebay_operator.queue import Key
 from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects, fingerprint
 from forebay_operator.resources.labels import INSTANCE, NAME
 
 WatchedObject = Mapping[str, Any]
-OWNERS = {
-    "outfeed": OUTFEED.kind,
-    "store": STORE.kind,
-    "announcer": ANNOUNCER.kind,
-    "router": ROUTER.kind,
-    "conduitnode": CONDUIT_NODE.kind,
-    "shovel": SHOVEL.kind,
-    "valkey": SPILL.kind,
-    "purge": SPILL.kind,
-    "compaction": COMPACTION.kind,
-    "backup": SCHEDULED_BACKUP.kind,
-}
+OWNERS = SERVER_OWNERS | JOB_OWNERS
 """The owner's kind, by an object's label `app.kubernetes.io/name`."""
 STATUS_KINDS = {STATEFUL_SET.kind, POD.kind, JOB.kind, SPARK_APPLICATION.kind}
 """Owned kinds whose status changes affect the status of their owner."""
-CHILDREN = {PEERFEED.kind, STORE_QUEUE.kind, STORE_EXCHANGE.kind, STORE_USER.kind, FORWARDER.kind, ROUTER_LINK.kind}
-"""Kinds that are reconciled with their parents."""
 PARENTS = {
-    OUTFEED.kind: ("spillRef", SPILL),
-    PEERFEED.kind: ("outfeedRef", OUTFEED),
-    STORE_QUEUE.kind: ("storeRef", STORE),
-    STORE_EXCHANGE.kind: ("storeRef", STORE),
-    STORE_USER.kind: ("storeRef", STORE),
-    ANNOUNCER.kind: ("spillRef", SPILL),
-    FORWARDER.kind: ("announcerRef", ANNOUNCER),
-    ROUTER.kind: ("spillRef", SPILL),
-    ROUTER_LINK.kind: ("routerRef", ROUTER),
-    CONDUIT_NODE.kind: ("spillRef", SPILL),
+    **{name: (kind.parent_field, kind.parent) for name, kind in CHILD_KINDS.items()},
+    **{name: ("spillRef", SPILL.kind) for name, kind in SERVICE_KINDS.items() if kind.uses_spill},
 }
 """For each kind, the spec field that names its parent or Spill, and the kind that it names."""
 
@@ -97,7 +56,7 @@ class WatchEventMapper:
 
     def _affected(self, body: WatchedObject) -> set[Key]:
         key = Key(*identity_of(body))
-        own = {key} if key.kind not in CHILDREN else set()
+        own = {key} if key.kind not in CHILD_KINDS else set()
         return own | set(parent_keys(body)) | self._dependents.of(key)
 
 
@@ -106,7 +65,7 @@ def parent_keys(body: WatchedObject) -> Iterator[Key]:
     if (kind := body["kind"]) in PARENTS:
         field, parent = PARENTS[kind]
         if name := referenced_name(body, field):
-            yield Key(parent.kind, referenced_namespace(body, field), name.rpartition("/")[2])
+            yield Key(parent, referenced_namespace(body, field), name.rpartition("/")[2])
 
 
 def owner_keys(body: WatchedObject) -> Iterator[Key]:

@@ -53,7 +53,7 @@ class Action:
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of item. To add one, write a module in `kinds` and list it in `KINDS`."""
+    """A kind of item. A resource kind gets a plain page, unless `KINDS` lists a description of it."""
 
     name: str
     title: str
@@ -65,8 +65,6 @@ class Kind:
     """For a service: poll it, and return its own item followed by those that it runs."""
     owners: Sequence[str] = ()
     """For a kind that services run: their kinds."""
-    owner_field: str = ""
-    """For a resource that a service runs: the spec field that names the service."""
     derive: Callable[[Resource, Mapping[Ref, Item]], Item] | None = None
     """For a kind without an API: build its item from the resource and the observed items."""
     diagnose: Callable[[Item], None] = lambda _: None

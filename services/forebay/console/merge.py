@@ -18,11 +18,10 @@ def build_snapshot(
         # Each pod of a service reports the same children.
         if item.ref not in items or severity(item.health) < severity(items[item.ref].health):
             items[item.ref] = replace(item, problems=[*item.problems])
-    declared = [each for each in resources if each.ref.kind in kinds]
-    for resource in declared:
+    for resource in resources:
         if resource.ref in items:
             items[resource.ref].resource = resource
-    for resource in declared:
+    for resource in resources:
         if resource.ref not in items:
             items[resource.ref] = _unobserved(kinds[resource.ref.kind], resource, items)
     others = _attach(items, reported)
@@ -37,8 +36,8 @@ def build_snapshot(
 
 def _unobserved(kind: Kind, resource: Resource, items: Mapping[Ref, Item]) -> Item:
     item = kind.derive(resource, items) if kind.derive else Item(resource.ref, Health.UNKNOWN, "unknown")
-    if kind.owner_field:
-        item.owner = resource.ref.sibling(kind.owners[0], resource.text(kind.owner_field, "name"))
+    if kind.owners:
+        item.owner = resource.parent
     item.resource = resource
     return item
 

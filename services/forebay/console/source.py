@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
+from forebay.api.kinds import RESOURCE_KINDS
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 
@@ -70,6 +71,12 @@ class Resource:
     """As written by the operator; empty without one."""
     problems: Sequence[Problem] = ()
     pods: Sequence[Pod] = ()
+
+    @property
+    def parent(self) -> Ref:
+        """Its service or target, which may not exist."""
+        parent = RESOURCE_KINDS[self.ref.kind].parent_of(self.spec)
+        return Ref(parent.kind, parent.namespace or self.ref.namespace, parent.name)
 
     def value(self, *path: str) -> object:
         """Return the value at a path in the spec, or None."""

@@ -4,9 +4,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from forebay.api import ParsedManifest
+from forebay.api.kinds import parent_field
 from forebay.api.manifests import identify, read_object
 from forebay.api.v1alpha1 import API_VERSION, Resource
-from forebay.runtime.config.changes import Identity, parent_field
+from forebay.runtime.config.changes import Identity
 from forebay.runtime.config.document import ConfigDocument
 
 

@@ -10,11 +10,12 @@ from typing import Any, Generic, TypeVar, cast
 import structlog
 
 from forebay.api import ParsedManifest
+from forebay.api.kinds import parent_field
 from forebay.api.manifests import identify
 from forebay.api.v1alpha1 import AccessRule, Announcer, ConduitNode, Outfeed, Router, Shovel, Store
 from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
 from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.config.changes import Plan, parent_field
+from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.data_directory import DataDirectoryLock

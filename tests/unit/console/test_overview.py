@@ -98,3 +98,22 @@ def test_outfeeds_that_feed_each_other_are_drawn_without_overlap():
     [diagram] = diagrams(build_snapshot(KINDS, resources, outfeeds, []), KINDS)
     assert (len(diagram.boxes), len(diagram.arrows)) == (9, 12)
     assert all(abs(a.x - b.x) >= WIDTH or abs(a.y - b.y) >= HEIGHT for a, b in combinations(diagram.boxes, 2))
+
+
+def test_user_without_an_operator_is_ready_while_its_store_responds_and_accepts_it():
+    user = Resource(STORE.sibling("StoreUser", "till"), {"storeRef": {"name": "main"}})
+    refusal = Problem(user.ref, Health.WARNING, "NotApplied", "no such virtual host")
+
+    def item(store, *problems):
+        return build_snapshot(KINDS, [user], [store], problems).items[user.ref]
+
+    assert item(running(STORE)).owner == STORE
+    assert item(running(STORE)).health is Health.OK
+    assert item(running(STORE), refusal).health is Health.WARNING
+    assert item(Item(STORE, Health.FAILED, "unreachable")).health is Health.UNKNOWN
+
+
+def test_scheduled_backup_without_an_operator_is_a_problem():
+    backup = Resource(STORE.sibling("ScheduledBackup", "nightly"), {"targetRef": {"kind": "Store", "name": "main"}})
+    [problem] = build_snapshot(KINDS, [backup], [running(STORE)], []).problems
+    assert (problem.ref, problem.reason) == (backup.ref, "NotScheduled")

@@ -6,10 +6,10 @@ from forebay.api.crds import cel
 from forebay.api.crds.fields import field_type_at
 from forebay.api.crds.structural import Schema, object_schema, validations_schema
 from forebay.api.crds.validations import Validation
+from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION
 from forebay.api.model import Model
 from forebay.api.store_names import NAME_FIELDS, TEAM_SUFFIX
 from forebay.api.v1alpha1 import (
-    API_VERSION,
     Announcer,
     Compaction,
     ConduitNode,
@@ -77,22 +77,15 @@ def wide(column: Column) -> Column:
     return column | {"priority": 1}
 
 
-GROUP, _, VERSION = API_VERSION.partition("/")
-
-
 class Presentation(NamedTuple):
     """The kubectl-facing properties of a kind."""
 
-    short_name: str
     status: type[Status]
     status_columns: tuple[Column, ...]
-    selectable: tuple[str, ...] = ()
-    """Fields supported by `kubectl get --field-selector`."""
 
 
 PRESENTATIONS: dict[type[Resource], Presentation] = {
     Spill: Presentation(
-        "spl",
         SpillStatus,
         (
             status_column("Services", "serviceCount", "Number of services that have keys in the Spill"),
@@ -100,25 +93,20 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         ),
     ),
     Outfeed: Presentation(
-        "of",
         OutfeedStatus,
         (
             status_column("Peers", "peers", "Connected peers / total peers", "string"),
             status_column("Backlog", "backlog", "Number of articles queued for all peers"),
         ),
-        (".spec.spillRef.name",),
     ),
     Peerfeed: Presentation(
-        "pf",
         PeerfeedStatus,
         (
             status_column("Connections", "connections", "Number of open connections"),
             status_column("Backlog", "backlog", "Number of articles queued for the peer"),
         ),
-        (".spec.outfeedRef.name",),
     ),
     Store: Presentation(
-        "st",
         StoreStatus,
         (
             status_column("Queues", "queues", "Running queues / total queues", "string"),
@@ -128,25 +116,21 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         ),
     ),
     StoreQueue: Presentation(
-        "sq",
         StoreQueueStatus,
         (
             status_column("Messages", "ready", "Number of messages ready for delivery"),
             status_column("Unacked", "unacknowledged", "Number of delivered, unacknowledged messages"),
         ),
-        (".spec.storeRef.name",),
     ),
     StoreExchange: Presentation(
-        "sx",
         StoreExchangeStatus,
         (spec_column("Store", "storeRef.name", "Name of the Store"), spec_column("Type", "type", "Exchange type")),
-        (".spec.storeRef.name",),
     ),
     StoreUser: Presentation(
-        "su", StoreUserStatus, (spec_column("Store", "storeRef.name", "Name of the Store"),), (".spec.storeRef.name",)
+        StoreUserStatus,
+        (spec_column("Store", "storeRef.name", "Name of the Store"),),
     ),
     Announcer: Presentation(
-        "an",
         AnnouncerStatus,
         (
             status_column("Torrents", "torrents", "Number of torrents with at least one peer"),
@@ -155,20 +139,16 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
             wide(status_column("Queued", "queued", "Number of jobs waiting for a worker")),
             wide(status_column("Fill", "fill", "Job queue utilization in percent")),
         ),
-        (".spec.spillRef.name",),
     ),
     Forwarder: Presentation(
-        "fw",
         ForwarderStatus,
         (
             status_column("State", "state", "Enabled, Suspended, Disabled or Paused", "string"),
             status_column("Answers", "answers", "Number of responses since the Announcer started"),
             wide(status_column("Mean ms", "meanMilliseconds", "Mean response time in milliseconds")),
         ),
-        (".spec.announcerRef.name",),
     ),
     Router: Presentation(
-        "rt",
         RouterStatus,
         (
             status_column("Threads", "threads", "Number of threads in the domain"),
@@ -176,30 +156,24 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
             wide(status_column("Processes", "processes", "Number of attached processes")),
             wide(status_column("Alarms", "alarms", "Number of active alarms")),
         ),
-        (".spec.spillRef.name",),
     ),
     RouterLink: Presentation(
-        "rl",
         RouterLinkStatus,
         (
             status_column("State", "state", "Up, Down or Suspended", "string"),
             status_column("Waiting", "waiting", "Bytes queued for the link"),
             wide(status_column("Router", "router", "Name of the remote router", "string")),
         ),
-        (".spec.routerRef.name",),
     ),
     ConduitNode: Presentation(
-        "cn",
         ConduitNodeStatus,
         (
             status_column("Peers", "peers", "Number of distinct peers of all pods"),
             status_column("Undelivered", "undelivered", "Number of samples dropped or timed out"),
             wide(status_column("Resources", "resources", "Number of known conduit resources")),
         ),
-        (".spec.spillRef.name",),
     ),
     Shovel: Presentation(
-        "shv",
         ShovelStatus,
         (
             status_column("State", "state", "Starting, Running, Retrying or Paused", "string"),
@@ -209,17 +183,14 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         ),
     ),
     ScheduledBackup: Presentation(
-        "sbk",
         ScheduledBackupStatus,
         (
             status_column("Last backup", "lastBackup.time", "Age of the latest verified backup", "date"),
             status_column("Next run", "nextRun", "Start time of the next scheduled run", "string"),
             wide(status_column("Backup", "lastBackup.name", "Name of the latest verified backup", "string")),
         ),
-        (".spec.targetRef.name",),
     ),
     Compaction: Presentation(
-        "cpt",
         CompactionStatus,
         (
             status_column("Last run", "lastRun.state", "State of the most recent run", "string"),
@@ -227,27 +198,25 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
             wide(status_column("Lag", "archive.lag", "Number of messages waiting for a continuous archive")),
             wide(status_column("Last commit", "archive.lastCommit", "Time since its last commit", "date")),
         ),
-        (".spec.targetRef.name",),
     ),
 }
 
 
 def definition(kind: type[Resource]) -> dict[str, Any]:
     """Return the CustomResourceDefinition of a kind."""
-    name = kind.__name__
-    plural = f"{name.lower()}s"
+    registered = RESOURCE_KINDS[kind.__name__]
     names = {
-        "kind": name,
-        "listKind": f"{name}List",
-        "plural": plural,
-        "singular": name.lower(),
-        "shortNames": [PRESENTATIONS[kind].short_name],
+        "kind": registered.name,
+        "listKind": f"{registered.name}List",
+        "plural": registered.plural,
+        "singular": registered.singular,
+        "shortNames": [registered.short_name],
         "categories": ["forebay"],
     }
     return {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{plural}.{GROUP}"},
+        "metadata": {"name": registered.qualified_plural},
         "spec": {"group": GROUP, "scope": "Namespaced", "names": names, "versions": [_version(kind)]},
     }
 
@@ -262,8 +231,10 @@ def _version(kind: type[Resource]) -> dict[str, Any]:
         "additionalPrinterColumns": columns(*presentation.status_columns),
         "schema": {"openAPIV3Schema": _schema(kind, presentation.status)},
     }
-    fields = [{"jsonPath": path} for path in presentation.selectable]
-    return version | ({"selectableFields": fields} if fields else {})
+    registered = RESOURCE_KINDS[kind.__name__]
+    if reference := "spillRef" if registered.uses_spill else registered.parent_field:
+        version["selectableFields"] = [{"jsonPath": f".spec.{reference}.name"}]
+    return version
 
 
 def _schema(kind: type[Resource], status: type[Status]) -> Schema:

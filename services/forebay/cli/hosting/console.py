@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import structlog
 
+from forebay.api.kinds import RESOURCE_KINDS
 from forebay.cli.hosting.addresses import client_address
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.summary import listener_addresses
@@ -69,7 +70,9 @@ def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tup
         each = objects.Resource(body)
         try:
             ref = Ref(each.kind, str(each.metadata.get("namespace", "default")), each.name)
-            if each.kind in ("Spill", "Compaction") or service in (ref, ref.sibling(*each.parent)):
+            kind = RESOURCE_KINDS[each.kind]
+            parent = ref.sibling(kind.parent, kind.parent_of(each.spec).name)
+            if not (kind.is_service or kind.parent) or service in (ref, parent):
                 yield ref, dict(each.spec)
         except (AttributeError, KeyError, TypeError, ValueError):
             continue  # the service has refused it, and reports that

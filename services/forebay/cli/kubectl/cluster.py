@@ -2,10 +2,11 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import TypeVar, get_args
 
 from forebay.api import read_objects
-from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Service, Shovel, Store
+from forebay.api.kinds import RESOURCE_KINDS
+from forebay.api.v1alpha1 import Service
 from forebay.api.violations import suggestion
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
@@ -13,34 +14,8 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import MANAGED, Pod, Resource
 from forebay.cli.terminal import echo
 
-GROUP = "forebay.dev"
-KINDS = {
-    "Spill": ("spills", "spl"),
-    "Outfeed": ("outfeeds", "of"),
-    "Peerfeed": ("peerfeeds", "pf"),
-    "Store": ("stores", "st"),
-    "StoreQueue": ("storequeues", "sq"),
-    "StoreExchange": ("storeexchanges", "sx"),
-    "StoreUser": ("storeusers", "su"),
-    "Announcer": ("announcers", "an"),
-    "Forwarder": ("forwarders", "fw"),
-    "Router": ("routers", "rt"),
-    "RouterLink": ("routerlinks", "rl"),
-    "ConduitNode": ("conduitnodes", "cn"),
-    "Shovel": ("shovels", "shv"),
-    "Compaction": ("compactions", "cpt"),
-    "ScheduledBackup": ("scheduledbackups", "sbk"),
-}
-"""Plural and short name by kind."""
-PLURALS = {kind: f"{plural}.{GROUP}" for kind, (plural, _) in KINDS.items()}
-SERVICES: dict[str, type[Service]] = {
-    "Outfeed": Outfeed,
-    "Store": Store,
-    "Announcer": Announcer,
-    "Router": Router,
-    "ConduitNode": ConduitNode,
-    "Shovel": Shovel,
-}
+PLURALS = {name: kind.qualified_plural for name, kind in RESOURCE_KINDS.items()}
+SERVICES: dict[str, type[Service]] = {model.__name__: model for model in get_args(Service)}
 """Models of the kinds that run services."""
 S = TypeVar("S", bound=Service)
 
@@ -103,7 +78,9 @@ def as_model(model: type[S], found: Resource) -> S:
 
 def parse_kind(word: str) -> str:
     """Return the kind for a singular, plural or short name. Raises `InputError`."""
-    words = {form: kind for kind, forms in KINDS.items() for form in (kind.lower(), *forms)}
+    words = {
+        form: name for name, kind in RESOURCE_KINDS.items() for form in (kind.singular, kind.plural, kind.short_name)
+    }
     plain = word.lower().partition(".")[0]
     if plain not in words:
         raise InputError(f"{word} is not a Forebay resource kind", suggest(plain, [*words]))

@@ -6,6 +6,7 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from typing import Any
 
+from forebay.api.kinds import RESOURCE_KINDS, SERVER_OWNERS
 from forebay.cli.kubectl.kubectl import Body
 
 TRUE, FALSE, UNKNOWN = "True", "False", "Unknown"
@@ -15,15 +16,6 @@ INSTANCE = "app.kubernetes.io/instance"
 NAME = "app.kubernetes.io/name"
 RUN_STATS = {"entriesIn": "entries in", "entriesOut": "entries out", "messages": "messages", "rows": "rows"}
 """The displayed statistics of a Compaction run, with their labels."""
-PARENTS = {
-    "Peerfeed": ("Outfeed", "outfeedRef"),
-    "StoreQueue": ("Store", "storeRef"),
-    "StoreExchange": ("Store", "storeRef"),
-    "StoreUser": ("Store", "storeRef"),
-    "Forwarder": ("Announcer", "announcerRef"),
-    "RouterLink": ("Router", "routerRef"),
-}
-"""For each child kind, its parent kind and the spec field that names the parent."""
 SUMMARY_FIELDS = (
     "peers",
     "connections",
@@ -163,18 +155,13 @@ class Resource(Object):
     @property
     def parent(self) -> tuple[str, str]:
         """The kind and name of its parent service or target; empty strings if it has none."""
-        if self.kind in ("Compaction", "ScheduledBackup"):
-            target = self.spec.get("targetRef") or {}
-            return str(target.get("kind", "")), str(target.get("name", ""))
-        if self.kind not in PARENTS:
-            return "", ""
-        kind, field = PARENTS[self.kind]
-        return kind, str((self.spec.get(field) or {}).get("name", ""))
+        return self.parent_key[1:]
 
     @property
     def parent_key(self) -> tuple[str, str, str]:
         """The namespace, kind and name of its parent."""
-        return (self.spec.get("storeRef") or {}).get("namespace") or self.namespace, *self.parent
+        parent = RESOURCE_KINDS[self.kind].parent_of(self.spec)
+        return parent.namespace or self.namespace, parent.kind, parent.name
 
     @property
     def figures(self) -> dict[str, Any]:
@@ -208,16 +195,7 @@ class Pod(Object):
     @property
     def owner(self) -> tuple[str, str]:
         """Kind and name of the resource that it runs."""
-        kinds = {
-            "outfeed": "Outfeed",
-            "store": "Store",
-            "announcer": "Announcer",
-            "router": "Router",
-            "conduitnode": "ConduitNode",
-            "shovel": "Shovel",
-            "valkey": "Spill",
-        }
-        return kinds.get(self.labels.get(NAME, ""), ""), self.labels.get(INSTANCE, "")
+        return SERVER_OWNERS.get(self.labels.get(NAME, ""), ""), self.labels.get(INSTANCE, "")
 
     @property
     def phase(self) -> str:

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from forebay.api.kinds import RESOURCE_KINDS
 from forebay.api.quantities import parse_duration
 from forebay.api.v1alpha1 import SpillSpec
 from forebay.cli.kubectl.cluster import PLURALS
@@ -12,7 +13,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 
 PURGES = f"{MANAGED},app.kubernetes.io/name=purge"
-LISTED_KINDS = ("Spill", "Outfeed", "Announcer", "Router", "ConduitNode")
+LISTED_KINDS = ("Spill", *(name for name, kind in RESOURCE_KINDS.items() if kind.uses_spill))
 """Spills, and the kinds of services that use them."""
 IN_USE = "in use"
 

@@ -4,20 +4,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Self, TypeVar
 
+from forebay.api.kinds import RESOURCE_KINDS
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.cluster import KINDS, Inventory, not_found, parse_kind
+from forebay.cli.kubectl.cluster import Inventory, not_found, parse_kind
 from forebay.cli.kubectl.objects import Pod, Resource
 
-CHILDREN = (
-    "Peerfeed",
-    "StoreQueue",
-    "StoreExchange",
-    "StoreUser",
-    "Forwarder",
-    "RouterLink",
-    "Compaction",
-    "ScheduledBackup",
-)
+CHILDREN = [name for name, kind in RESOURCE_KINDS.items() if kind.parent_field]
 """Kinds that are displayed below a parent."""
 T = TypeVar("T", Pod, Resource)
 
@@ -51,7 +43,7 @@ def trees(inventory: Inventory) -> list[Branch]:
     keys = {(each.namespace, each.kind, each.name) for each in inventory.resources}
     roots = [
         each
-        for kind in KINDS
+        for kind in RESOURCE_KINDS
         for each in _by_name(inventory.of(kind))
         if kind not in CHILDREN or each.parent_key not in keys
     ]

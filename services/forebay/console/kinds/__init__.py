@@ -2,6 +2,7 @@
 
 from forebay.console.kinds import (
     announcer,
+    backup,
     compaction,
     conduit,
     detached,
@@ -13,23 +14,22 @@ from forebay.console.kinds import (
     spill,
     store,
 )
+from forebay.console.kinds.plain import with_plain_kinds
 
-KINDS = {
-    kind.name: kind
-    for kind in (
-        store.STORE,
-        queue.QUEUE,
-        outfeed.OUTFEED,
-        peer.PEER,
-        announcer.ANNOUNCER,
-        announcer.FORWARDER,
-        router.ROUTER,
-        router.LINK,
-        conduit.NODE,
-        conduit.SUBSCRIPTION,
-        shovel.SHOVEL,
-        spill.SPILL,
-        compaction.COMPACTION,
-        detached.DETACHED,
-    )
-}
+KINDS = with_plain_kinds(
+    store.STORE,
+    queue.QUEUE,
+    outfeed.OUTFEED,
+    peer.PEER,
+    announcer.ANNOUNCER,
+    announcer.FORWARDER,
+    router.ROUTER,
+    router.LINK,
+    conduit.NODE,
+    conduit.SUBSCRIPTION,
+    shovel.SHOVEL,
+    spill.SPILL,
+    compaction.COMPACTION,
+    backup.BACKUP,
+    detached.DETACHED,
+)

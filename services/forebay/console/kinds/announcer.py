@@ -109,7 +109,6 @@ FORWARDER = Kind(
     metrics=(*RATES, Metric("held", "Held jobs", "Held jobs"), Metric("response", "Response time", unit="seconds")),
     summary=("errors",),
     owners=("Announcer",),
-    owner_field="announcerRef",
     facts=forwarder_facts,
     actions=(Action("enable", "Enable", enable, offered=lambda item: item.data.condition in BLOCKED),),
     flow="answers",

@@ -61,22 +61,22 @@ def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
             for each in queues
         ]
         yield Table("Archived queues", ["Store", "Queue", ">Lag", "Last commit", "Error"], rows)
-    yield from runs(item, snapshot)
+    yield run_table("Spark runs", item.data, "None." if item.data else NO_OPERATOR)
 
 
-def runs(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield a Compaction's runs, newest first."""
+def run_table(title: str, status: Mapping[str, Any], empty: str) -> Table:
+    """Return the runs in a status, newest first."""
     rows: list[list[Cell]] = [
         [
             *(run["name"], run_state(run), run["trigger"], run.get("started", ""), run.get("ended", "")),
             run.get("attempts", 0),
             "; ".join(filter(None, [run.get("message"), *run.get("failures", ()), _statistics(run)])),
         ]
-        for run in (item.data.get("lastRun"), *item.data.get("earlierRuns", ()))
+        for run in (status.get("lastRun"), *status.get("earlierRuns", ()))
         if run
     ]
     headers = ["Run", "State", "Trigger", "Started", "Ended", ">Attempts", "Result"]
-    yield Table("Spark runs", headers, rows, "None." if item.data else NO_OPERATOR)
+    return Table(title, headers, rows, empty)
 
 
 def _statistics(run: Mapping[str, Any]) -> str:

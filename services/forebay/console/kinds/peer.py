@@ -154,7 +154,6 @@ PEER = Kind(
     ),
     summary=("waiting",),
     owners=("Outfeed",),
-    owner_field="outfeedRef",
     facts=facts,
     tables=tables,
     queries=(refusals, dead_letters),

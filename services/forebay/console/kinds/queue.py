@@ -170,7 +170,6 @@ QUEUE = Kind(
     ),
     summary=("ready",),
     owners=("Store",),
-    owner_field="storeRef",
     diagnose=diagnose,
     facts=facts,
     queries=(consumers, list_bindings),

@@ -173,7 +173,6 @@ LINK = Kind(
     metrics=(Metric("waiting", "Waiting", "Queued data", "bytes"),),
     summary=("waiting",),
     owners=("Router",),
-    owner_field="routerRef",
     facts=lambda item: {"Remote domain": item.data.domain, "Remote router": item.data.router},
     edges=link_edges,
 )

@@ -6,6 +6,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from forebay.api import ParsedManifest, read_objects, references
+from forebay.api.kinds import parent_field
 from forebay.api.manifests import identify
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
@@ -67,11 +68,6 @@ def compare(before: ConfigDocument, after: ConfigDocument, service: Identity) ->
         else:
             changes[identity] = Change(Action.ADD)
     return changes
-
-
-def parent_field(service_kind: str) -> str:
-    """Return the spec field by which children refer to a service, such as `storeRef`."""
-    return f"{service_kind.lower()}Ref"
 
 
 class _Declaration(NamedTuple):
