@@ -6,7 +6,7 @@ With --check nothing is written: the exit status is 1 when the page is not curre
 """
 
 from collections.abc import Iterator
-from itertools import chain
+from inspect import unwrap
 from pathlib import Path
 from typing import Any
 
@@ -35,12 +35,30 @@ This page lists every `forebay` and `kubectl forebay` command, as `--help` does.
 
 `forebay --install-completion` installs shell completion for bash, zsh or fish.
 """
+MOUNTED = """\
+## Client commands in a cluster
+
+These take the name of a service, followed by the arguments and options of the `forebay` command. `--namespace`,
+`--context`, `--kubeconfig`, `--client` and `--pod` replace `--address` and `--tls`; see
+[The kubectl plugin](../operations/kubectl.md#call-a-service).
+
+| Command | Same as |
+|---|---|"""
 
 
 def page() -> str:
     """Return the page."""
-    every = chain(commands("forebay", get_command(app)), commands("kubectl forebay", get_command(plugin)))
-    return "\n".join([INTRODUCTION, *(section(name, command) for name, command in every)])
+    local = dict(commands("forebay", get_command(app)))
+    in_cluster = dict(commands("kubectl forebay", get_command(plugin)))
+    originals = {unwrap(command.callback): name for name, command in local.items()}
+    sections = [section(name, command) for name, command in local.items()]
+    rows = []
+    for name, command in in_cluster.items():
+        if original := originals.get(unwrap(command.callback)):
+            rows.append(f"| `{name} {command.params[0].metavar}` | [`{original}`](#{original.replace(' ', '-')}) |")
+        else:
+            sections.append(section(name, command))
+    return "\n".join([INTRODUCTION, *sections, MOUNTED, *rows, ""])
 
 
 def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:

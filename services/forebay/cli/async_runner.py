@@ -1,6 +1,5 @@
 """Runs a command's coroutine in an event loop, and handles Ctrl-C."""
 
-import os
 import signal
 import threading
 from collections.abc import Coroutine
@@ -10,6 +9,7 @@ from typing import Any
 import uvloop
 
 from forebay.cli.errors import INTERRUPTED
+from forebay.cli.termination import exit_now
 from forebay.client.signals import between_callbacks
 from forebay.runtime import configure_logs
 
@@ -40,7 +40,7 @@ async def _interruptible(command: Coroutine[Any, Any, None], cleanup_seconds: fl
 
     def interrupt(number: int, frame: FrameType | None) -> None:
         if cleanup_seconds is not None:
-            deadline = threading.Timer(cleanup_seconds, os._exit, [INTERRUPTED])
+            deadline = threading.Timer(cleanup_seconds, exit_now, [INTERRUPTED])
             deadline.daemon = True
             deadline.start()
         cancel(number, frame)

@@ -8,22 +8,17 @@ from typing import Any
 
 import typer
 
-from forebay.cli.announcer import commands as announcer
 from forebay.cli.backup import commands as backup
 from forebay.cli.channel.command import channel
-from forebay.cli.conduit import commands as conduit
-from forebay.cli.detached import commands as detached
 from forebay.cli.errors import INTERRUPTED, report_error
 from forebay.cli.grpc_tuning import tune_grpc
 from forebay.cli.hosting.commands import serve, up
 from forebay.cli.manifests.commands import apply, import_, init, validate
 from forebay.cli.outfeed import commands as outfeed
-from forebay.cli.router import commands as router
-from forebay.cli.shovel import commands as shovel
+from forebay.cli.service_groups import SERVICE_GROUPS
 from forebay.cli.spark import commands as spark
 from forebay.cli.spill import commands as spill
 from forebay.cli.status.command import status
-from forebay.cli.store import commands as store
 from forebay.cli.version import version
 from forebay.runtime.python_gc import tune_garbage_collector
 from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, import_structlog_without_rich
@@ -94,12 +89,7 @@ app.command(epilog="Example: `forebay version --output json`")(version)
 app.command(epilog="Example: `forebay top --address hub:7119 --address spare:7119`")(outfeed.top)
 app.add_typer(backup.group, name="backup")
 app.command(epilog="Example: `forebay restore main.tar --data /var/lib/forebay`")(backup.restore)
-app.add_typer(outfeed.group, name="outfeed")
-app.add_typer(store.group, name="store")
-app.add_typer(announcer.group, name="announcer")
-app.add_typer(router.group, name="router")
-app.add_typer(conduit.group, name="conduit")
-app.add_typer(shovel.group, name="shovel")
-app.add_typer(detached.group, name="detached")
+for name, group in SERVICE_GROUPS.items():
+    app.add_typer(group.commands, name=name)
 app.add_typer(spill.group, name="spill")
 app.add_typer(spark.group, name="spark")

@@ -1,16 +1,50 @@
 """Lets a command clean up when it is terminated."""
 
+import os
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import NoReturn
+
+SIGNAL_EXIT_BASE = 128
+"""The exit status after a signal is this plus the signal number."""
+TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
+
+_cleanups: list[Callable[[], None]] = []
 
 
 @contextmanager
 def exit_on_sigterm() -> Iterator[None]:
     """Turn SIGTERM into `SystemExit`, so that `finally` blocks run."""
-    previous = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    previous = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(SIGNAL_EXIT_BASE + number))
     try:
         yield
     finally:
         signal.signal(signal.SIGTERM, previous)
+
+
+@contextmanager
+def always_cleaning_up(cleanup: Callable[[], None]) -> Iterator[None]:
+    """Call `cleanup` when the block ends, also by SIGTERM, SIGHUP or `exit_now`. It may be called more than once."""
+    _cleanups.append(cleanup)
+    previous = {number: signal.getsignal(number) for number in TERMINATION_SIGNALS}
+    for number, handler in previous.items():
+        if handler is not signal.SIG_IGN:  # as under nohup
+            signal.signal(number, lambda received, _: exit_now(SIGNAL_EXIT_BASE + received))
+    try:
+        yield
+    finally:
+        cleanup()
+        _cleanups.remove(cleanup)
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+
+def exit_now(status: int) -> NoReturn:
+    """End the process without unwinding its threads, which may be blocked."""
+    try:
+        for cleanup in reversed(_cleanups):
+            cleanup()
+    finally:
+        os._exit(status)

@@ -45,13 +45,17 @@ def inventory(kubectl: Kubectl) -> Inventory:
     return Inventory(resources, pods)
 
 
-def resolve_service(kubectl: Kubectl, text: str) -> Service:
-    """Return the service that `KIND/NAME` names; a bare name means an Outfeed.
+def resolve_service(kubectl: Kubectl, text: str, kinds: Sequence[str] = ()) -> Service:
+    """Return the service that `KIND/NAME` names, which must be of one of `kinds` if any are given.
 
+    A bare name means the first of these, or else an Outfeed.
     Raises `KubectlError`, or `InputError` if it does not exist.
     """
     word, _, name = text.rpartition("/")
-    kind = parse_kind(word) if word else "Outfeed"
+    kind = parse_kind(word) if word else next(iter(kinds), "Outfeed")
+    if kinds and kind not in kinds:
+        forms = " or ".join(f"{each.lower()}/NAME" for each in kinds)
+        raise InputError(f"{text}: this command does not apply to the kind {kind}", f"Specify {forms}.")
     if kind not in SERVICES:
         raise InputError(f"{text}: {kind} is not a service kind", f"Use one of {', '.join(SERVICES)}, e.g. store/main.")
     return get_service(kubectl, SERVICES[kind], name)

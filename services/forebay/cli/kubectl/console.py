@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 
 from forebay.cli.async_runner import run_loop
 from forebay.cli.errors import CliError
-from forebay.cli.kubectl.cluster import SERVICES, inventory
+from forebay.cli.kubectl.cluster import SERVICES, get_service, inventory
 from forebay.cli.kubectl.credentials import client_principal, private_directory
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import FALSE, TRUE
@@ -48,9 +48,8 @@ class ClusterSource:
         name, _, ordinal = service.name.partition(SEPARATOR)
         pod = f"{name}-{service.kind.lower()}-{ordinal}" if ordinal else ""
         try:
-            connection = await asyncio.to_thread(
-                prepare_connection, self._kubectl, name, self._client, SERVICES[service.kind], pod
-            )
+            found = await asyncio.to_thread(get_service, self._kubectl, SERVICES[service.kind], name)
+            connection = await asyncio.to_thread(prepare_connection, self._kubectl, found, self._client, pod)
             with private_directory(connection.files) as directory:
                 async with tunnel(connection.forward) as port:
                     principal = client_principal(self._client, service.namespace)

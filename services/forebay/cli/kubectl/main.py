@@ -3,15 +3,26 @@
 import os
 from typing import Any
 
-from forebay.cli.kubectl import commands, detached_commands
+from forebay.cli.backup import commands as backup
+from forebay.cli.kubectl import commands
+from forebay.cli.kubectl.mounting import client_commands, mount_command, mount_group
 from forebay.cli.main import Application
+from forebay.cli.service_groups import SERVICE_GROUPS, ServiceGroup
 
 HELP = """Inspect and administer Forebay on a Kubernetes cluster.
 
 Start with `kubectl forebay status`. It, `clients`, `access` and `purges` query only the API server, and `restore`
 runs a temporary pod. The other commands call a service through a port-forward, with a certificate from the operator.
+They are those of `forebay`, with the name of the service first: `kubectl forebay store queues main`.
 """
 NAME = "kubectl forebay"
+ALIASES = {
+    "outfeed": ("peers", "top", "explain", "refusals", "dead-letters", "replay"),
+    "announcer": ("forwarders", "queue", "swarms"),
+    "router": ("threads", "alarms"),
+}
+"""The commands that also work without the name of their group."""
+BACKUPS = ServiceGroup(backup.group, ("Outfeed", "Store"), "store/main")
 
 # Otherwise gRPC's log of a replaced pod's connection would appear between table rows.
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
@@ -33,23 +44,21 @@ app = Plugin(
     pretty_exceptions_enable=False,
     rich_markup_mode="markdown",
 )
-app.command(epilog="Example: `kubectl forebay status outfeed/hub`")(commands.status)
+app.command(epilog="Example: `kubectl forebay status store/main`")(commands.status)
 app.command(epilog="Example: `kubectl forebay console -n shop`")(commands.console)
-app.command(epilog="Example: `kubectl forebay peers hub west`")(commands.peers)
-app.command(epilog="Example: `kubectl forebay top hub --interval 0.5`")(commands.top)
-app.command(epilog="Example: `kubectl forebay explain hub some.article`")(commands.explain)
-app.command(epilog="Example: `kubectl forebay refusals hub west`")(commands.refusals)
-app.command(epilog="Example: `kubectl forebay dead-letters hub west --reason quota`")(commands.dead_letters)
-app.command(epilog="Example: `kubectl forebay replay hub west '<20260701.1@news.example>'`")(commands.replay)
-app.command(epilog="Example: `kubectl forebay forwarders main --enable west`")(commands.forwarders)
-app.command(epilog="Example: `kubectl forebay queue main`")(commands.queue)
-app.command(epilog="Example: `kubectl forebay swarms main --limit 20`")(commands.swarms)
-app.command(epilog="Example: `kubectl forebay threads chat --routers`")(commands.threads)
-app.command(epilog="Example: `kubectl forebay alarms chat`")(commands.alarms)
 app.command(epilog="Example: `kubectl forebay backup store/main main.tar`")(commands.backup)
+mount_command(app, "upload-backup", client_commands(backup.group)["upload"], BACKUPS)
 app.command(epilog="Example: `kubectl forebay restore main.tar -n recovered`")(commands.restore)
-app.command(epilog="Example: `kubectl forebay promote store/main main-store-1`")(commands.promote)
 app.command(epilog="Example: `kubectl forebay clients hub --save inn ./inn-certificate`")(commands.clients)
 app.command(epilog="Example: `kubectl forebay access hub --check inn Offer`")(commands.access)
 app.command(epilog="Example: `kubectl forebay purges --all-namespaces`")(commands.purges)
-app.add_typer(detached_commands.group, name="detached")
+groups = {name: mount_group(app, name, group.commands, group) for name, group in SERVICE_GROUPS.items()}
+# This replaces the mounted command, because the pod to promote must never be a default.
+groups["store"].command(epilog="Example: `kubectl forebay store promote main main-store-1`")(commands.promote)
+app.command(epilog="Example: `kubectl forebay promote main main-store-1`", rich_help_panel="Aliases of store commands")(
+    commands.promote
+)
+for name, aliases in ALIASES.items():
+    originals = client_commands(SERVICE_GROUPS[name].commands)
+    for alias in aliases:
+        mount_command(app, alias, originals[alias], SERVICE_GROUPS[name], panel=f"Aliases of {name} commands")

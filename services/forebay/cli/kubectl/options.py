@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from functools import wraps
-from inspect import Signature, signature
+from inspect import Parameter, Signature, signature
 from typing import Annotated, Any
 
 import typer
@@ -19,22 +19,14 @@ KubeconfigOption = Annotated[
     str, typer.Option("--kubeconfig", metavar="FILE", help="Kubeconfig file. Default: the one kubectl uses.")
 ]
 AllNamespacesOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Include all namespaces.")]
-OutfeedArgument = Annotated[str, typer.Argument(metavar="OUTFEED", help="Name of the Outfeed.")]
-AnnouncerArgument = Annotated[str, typer.Argument(metavar="ANNOUNCER", help="Name of the Announcer.")]
-RouterArgument = Annotated[str, typer.Argument(metavar="ROUTER", help="Name of the Router.")]
 ServiceArgument = Annotated[
     str, typer.Argument(metavar="[KIND/]NAME", help="Name of an Outfeed, or kind and name, e.g. store/main.")
 ]
 ClientOption = Annotated[
     str, typer.Option("--client", metavar="NAME", help="Authenticate with this client's certificate.")
 ]
-FileArgument = Annotated[
-    str,
-    typer.Argument(
-        metavar="FILE|<MESSAGE-ID>",
-        help="A file with an article or its headers (- for standard input), or the message-id, in angle brackets, of "
-        "an article stored in the Outfeed.",
-    ),
+PodOption = Annotated[
+    str, typer.Option("--pod", metavar="NAME", help="Pod to call. Default: the primary, or else the first pod.")
 ]
 
 _CLUSTER_OPTIONS = {"namespace": NamespaceOption, "context": ContextOption, "kubeconfig": KubeconfigOption}
@@ -55,7 +47,11 @@ def cluster_options(command: Callable[..., None]) -> Callable[..., None]:
             ]
         else:
             parameters.append(each)
-    # Typer reads both.
-    vars(run)["__signature__"] = Signature(parameters)
-    run.__annotations__ = {each.name: each.annotation for each in parameters}
+    set_parameters(run, parameters)
     return run
+
+
+def set_parameters(command: Callable[..., None], parameters: list[Parameter]) -> None:
+    """Declare the parameters from which Typer builds a command's arguments and options."""
+    vars(command)["__signature__"] = Signature(parameters)
+    command.__annotations__ = {each.name: each.annotation for each in parameters}

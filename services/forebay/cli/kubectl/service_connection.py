@@ -2,28 +2,23 @@
 
 import asyncio
 import signal
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from forebay.api.v1alpha1 import Outfeed, Service, Store
-from forebay.cli.async_runner import run_loop
-from forebay.cli.errors import CliError, UnreachableError
-from forebay.cli.kubectl.cluster import PLURALS, get_service
-from forebay.cli.kubectl.credentials import certificate_files, private_directory
+from forebay.api.v1alpha1 import Service, Store
+from forebay.cli.errors import CliError, InputError, UnreachableError
+from forebay.cli.kubectl.background_tunnel import BackgroundTunnel
+from forebay.cli.kubectl.cluster import PLURALS
+from forebay.cli.kubectl.credentials import certificate_files
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Pod, Resource
-from forebay.cli.kubectl.port_forward import tunnel
 from forebay.cli.kubectl.problems import pod_step
-from forebay.runtime import PermissionDeniedError, UnavailableError, configure_logs
+from forebay.cli.termination import SIGNAL_EXIT_BASE, TERMINATION_SIGNALS, always_cleaning_up
+from forebay.runtime import PermissionDeniedError, UnavailableError
 
 LOOPBACK = "127.0.0.1"
-SIGNAL_EXIT_BASE = 128
-"""The exit status after a signal is this plus the signal number."""
-
-Work = Callable[[str, Path], Awaitable[None]]
-"""An action that takes a service's address and the directory of a client certificate."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +30,7 @@ class ServiceConnection:
     files: dict[str, bytes] = field(repr=False)
     """The client certificate's files, by name."""
     primary: str = ""
-    """The pod to call, for a Store with mirrors."""
+    """The pod to call, unless it is the first."""
 
     @property
     def reference(self) -> str:
@@ -45,7 +40,7 @@ class ServiceConnection:
     @property
     def pod(self) -> str:
         """Name of the pod."""
-        return self.primary or pod_name(self.service)
+        return self.primary or pod_names(self.service)[0]
 
     @property
     def server(self) -> str:
@@ -58,11 +53,12 @@ class ServiceConnection:
         return self.kubectl.command("port-forward", f"pod/{self.pod}", ports, f"--address={LOOPBACK}")
 
 
-def prepare_connection(
-    kubectl: Kubectl, name: str, client: str, kind: type[Service] = Outfeed, pod: str = ""
-) -> ServiceConnection:
+def prepare_connection(kubectl: Kubectl, service: Service, client: str, pod: str = "") -> ServiceConnection:
     """Check that `pod`, or else the primary, is running, and fetch the certificate. Raises `CliError`."""
-    service = get_service(kubectl, kind, name)
+    pods = pod_names(service)
+    if pod and pod not in pods:
+        title = f"{service.kind.lower()}/{service.metadata.name}"
+        raise InputError(f"{pod} is not a pod of {title}", f"Specify one of {', '.join(pods)}.")
     primary = pod or primary_pod(kubectl, service)
     check_pod(kubectl, service, primary)
     return ServiceConnection(kubectl, service, certificate_files(kubectl, service, client), primary)
@@ -77,7 +73,7 @@ def primary_pod(kubectl: Kubectl, service: Service) -> str:
 
 def check_pod(kubectl: Kubectl, service: Service, primary: str = "") -> None:
     """Raise `UnreachableError` unless the service's pod is running."""
-    name = primary or pod_name(service)
+    name = primary or pod_names(service)[0]
     found = kubectl.items("pods", name)
     if not found:
         raise UnreachableError(f"pod {name} does not exist", f"Check: kubectl forebay status {cli_reference(service)}")
@@ -96,24 +92,22 @@ def main_name(service: Service) -> str:
     return f"{service.metadata.name}-{service.kind.lower()}"
 
 
-def pod_name(service: Service) -> str:
-    """Return the name of a service's first pod."""
-    return f"{main_name(service)}-0"
+def pod_names(service: Service) -> list[str]:
+    """Return the names of a service's pods."""
+    count = service.spec.mirrors + 1 if isinstance(service, Store) else getattr(service.spec, "replicas", 1)
+    return [f"{main_name(service)}-{ordinal}" for ordinal in range(max(count, 1))]
 
 
-def call(connection: ServiceConnection, work: Work) -> None:
-    """Run `work` against a service, and always clean up the port-forward and the certificate files.
+@contextmanager
+def forwarded(connection: ServiceConnection) -> Iterator[tuple[str, Path]]:
+    """Yield a service's address and the certificate's directory. Neither outlives the block or the process.
 
-    Raises `CliError` or `ServiceError`.
+    Raises `CliError`.
     """
-    configure_logs("warning")
-    run_loop(cancel_on_signal(_call(connection, work)))
-
-
-async def _call(connection: ServiceConnection, work: Work) -> None:
-    with private_directory(connection.files) as directory, _with_remedies(connection):
-        async with tunnel(connection.forward) as port:
-            await work(f"{connection.server}@{LOOPBACK}:{port}", directory)
+    background = BackgroundTunnel(connection.forward, connection.files)
+    with always_cleaning_up(background.close), _with_remedies(connection):
+        port, directory = background.open()
+        yield f"{connection.server}@{LOOPBACK}:{port}", directory
 
 
 async def cancel_on_signal(work: Awaitable[None]) -> None:
@@ -125,7 +119,7 @@ async def cancel_on_signal(work: Awaitable[None]) -> None:
         received.append(number)
         task.cancel()
 
-    for number in (signal.SIGTERM, signal.SIGHUP):
+    for number in TERMINATION_SIGNALS:
         asyncio.get_running_loop().add_signal_handler(number, cancel, number)
     try:
         await task
