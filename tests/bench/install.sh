@@ -20,14 +20,14 @@ install_perftest() {
   mv "$CACHE/perftest.partial" "$CACHE/perftest"
 }
 
-build_jetstreamload() {
+build_go_program() { # directory
   local go=go
   # Go 1.21 and later fetch the toolchain that go.mod asks for; Debian 12 has 1.19.
-  if ! go -C bench/jetstreamload list -m >/dev/null 2>&1; then
+  if ! go -C "bench/$1" list -m >/dev/null 2>&1; then
     go=$CACHE/go/bin/go
     [[ -x $go ]] || conda_create "$CACHE/go" 'go-nocgo>=1.26'
   fi
-  CGO_ENABLED=0 "$go" -C bench/jetstreamload build -buildvcs=false -o "$CACHE/jetstreamload" .
+  CGO_ENABLED=0 "$go" -C "bench/$1" build -buildvcs=false -o "$CACHE/$1" .
 }
 
 (($#)) || fail "usage: $0 announcer|operator|outfeed|store..."
@@ -49,7 +49,9 @@ for benchmark in "$@"; do
       $scripts/install-debian.sh rabbitmq-server mosquitto
       [[ -x $CACHE/rabbitmq/bin/rabbitmq-server ]] || conda_create "$CACHE/rabbitmq" rabbitmq-server=4.2
       install_perftest
-      build_jetstreamload
+      debian_unless_found cc gcc libc6-dev
+      build_go_program jetstreamload
+      build_go_program amqpload
       ;;
     *) fail "unknown benchmark $benchmark: use announcer, operator, outfeed or store" ;;
   esac

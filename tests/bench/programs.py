@@ -4,7 +4,7 @@ import asyncio
 import json
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from time import perf_counter
 from typing import Any
 
@@ -32,13 +32,16 @@ class Program:
         self.process.stdin.write(b"\n")
 
 
-@asynccontextmanager
-async def program(module: str, *arguments: object) -> AsyncIterator[Program]:
+def program(module: str, *arguments: object) -> AbstractAsyncContextManager[Program]:
     """Run a module as a child process for the duration of the context."""
+    return executable(sys.executable, "-m", module, *arguments)
+
+
+@asynccontextmanager
+async def executable(*command: object) -> AsyncIterator[Program]:
+    """Run a command as a child process for the duration of the context."""
     pipe = asyncio.subprocess.PIPE
-    process = await asyncio.create_subprocess_exec(
-        sys.executable, "-m", module, *map(str, arguments), stdin=pipe, stdout=pipe, cwd=TESTS
-    )
+    process = await asyncio.create_subprocess_exec(*map(str, command), stdin=pipe, stdout=pipe, cwd=TESTS)
     try:
         yield Program(process)
     finally:

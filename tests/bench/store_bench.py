@@ -2,12 +2,17 @@
 
     cd tests && ../.venv/bin/python -m bench.store_bench [--rounds N] [--seconds N] [--rows NAME...] [--directory DIR]
 
-`tests/bench/install.sh store` installs the rivals. Every broker listens on loopback, keeps its data below
---directory, and
-syncs a message before it confirms it, except in the rows named `unsynced`. A rate is messages received per second, or
-confirmed if nothing consumes. Rows that differ only in their rival share their rounds. SCALE=10 selects the full sizes:
-a million messages to drain and to recover, and five million to hold. In the rows named `amqp`, PerfTest drives
-the Store too, and those named `mqtt` have clients of their own; in the others, its gRPC client does.
+`tests/bench/install.sh store` installs the rivals. Every broker listens on loopback, keeps its data below --directory,
+and syncs a persistent message before it confirms it, except in the rows named `unsynced`. A rate is messages received
+per second, or confirmed if nothing consumes. SCALE=10 selects the full sizes: a million messages to drain and to
+recover, and five million to hold.
+
+The rows from `same` to `celery` are the workloads of everyday/workloads.py, against RabbitMQ 4.2. Before such a name,
+`cloud-` emulates a network volume, `mirrored-` compares two mirrors with three nodes, and `mirrored-cloud-` does both.
+`everyday` selects all workloads, and the usual ones with these prefixes.
+
+The other rows send identical messages, and share their rounds if they differ only in their rival. In those named
+`amqp`, PerfTest drives the Store too, and those named `mqtt` have clients of their own; the rest use gRPC.
 """
 
 import argparse
@@ -27,6 +32,7 @@ from typing import NamedTuple
 
 from bench import bare_stream, mqtt_fleet, mqtt_rates, store_brokers, store_load
 from bench.common import MIB, cost, in_turns, ratio_line, scratch_directory
+from bench.everyday import comparison, workloads
 from bench.loads import Load, Sample, steady_p99, steady_rate
 from bench.store_brokers import Side
 from support.common.environment import SCALE
@@ -88,7 +94,7 @@ ROWS = {
     "publish": Row(Load(consumes=False)),
     "8-KB": Row(Load(size=8192)),
     "12-octets": Row(Load(size=12)),
-    "drain": Row(BATCHED, measure=drain_rate),
+    "grpc-drain": Row(BATCHED, measure=drain_rate),
     "latency": Row(BATCHED, measure=p99),
     "mirrors": Row(BATCHED, store_brokers.RABBITMQ_4_CLUSTER, store_brokers.MIRRORED_STORE),
     "mirrors-confirm-1": Row(SINGLE, store_brokers.RABBITMQ_4_CLUSTER, store_brokers.MIRRORED_STORE),
@@ -189,15 +195,27 @@ def group_by_load(rows: Mapping[str, Row]) -> list[dict[str, Row]]:
     return list(groups.values())
 
 
-async def main() -> None:
-    names = [*ROWS, *OTHER_ROWS]
+def parse_options() -> argparse.Namespace:
+    names = ["everyday", *ROWS, *OTHER_ROWS]
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=8, help="measured per round, after the warm-up")
-    parser.add_argument("--rows", nargs="+", choices=names, default=names, metavar="NAME", help=", ".join(names))
+    parser.add_argument("--seconds", type=int, default=3, help="measured per round, after the warm-up")
+    parser.add_argument(
+        "--rows", nargs="+", default=names, metavar="NAME", help=", ".join([*workloads.WORKLOADS, *names])
+    )
+    parser.add_argument("--no-rival", action="store_true", help="measure only the Store in the everyday rows")
     parser.add_argument("--directory", type=Path, help="a directory on a disk (default: TMPDIR)")
     parser.add_argument("--devices", type=int, default=10_000, help="MQTT sessions; a tenth as many publish")
     options = parser.parse_args()
+    if unknown := set(options.rows) - {*names, *workloads.ROWS}:
+        parser.error(f"unknown rows: {', '.join(sorted(unknown))}; --help lists them")
+    if "everyday" in options.rows:
+        options.rows += workloads.DEFAULT_ROWS
+    return options
+
+
+async def main() -> None:
+    options = parse_options()
     _, limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     rows = {name: ROWS[name] for name in options.rows if name in ROWS}
@@ -208,6 +226,13 @@ async def main() -> None:
         for row in rows.values():
             if reason := bench.sides[row.rival].lacking:
                 sys.exit(reason)
+        # These come first, because all mirrored Stores inherit the first one's environment, with the emulated disk.
+        if everyday := {name: workloads.ROWS[name] for name in options.rows if name in workloads.ROWS}:
+            if reason := comparison.lacking():
+                sys.exit(reason)
+            await comparison.Comparison(
+                directory, options.rounds, options.seconds, with_rival=not options.no_rival
+            ).run(everyday)
         for group in group_by_load(rows):
             await bench.compare(group)
         for name in options.rows:

@@ -77,10 +77,10 @@ async def _amqp_store(directory: Path, _queues: int) -> AsyncIterator[RunLoad]:
 async def _mirrored_amqp_store(directory: Path, _queues: int) -> AsyncIterator[RunLoad]:
     async with run_mirrored_store(directory, 0, amqp=True) as pods:
         yield partial(perftest.run_load, pods.primary.amqp_url, "bench", perftest.QUORUM)
-        _check_in_sync(pods)
+        check_in_sync(pods)
 
 
-def _check_in_sync(pods: StorePods) -> None:
+def check_in_sync(pods: StorePods) -> None:
     assert set(pods.members) == set(pods.names), "a mirror fell out of sync, so the rate is not comparable"
 
 
@@ -97,7 +97,7 @@ def sides(directory: Path, stack: ExitStack) -> dict[str, Side]:
     async def mirrored_store(queues: int) -> AsyncIterator[RunLoad]:
         async with run_mirrored_store(directory, queues) as pods:
             yield partial(store_load.run_load, pods.primary.address)
-            _check_in_sync(pods)
+            check_in_sync(pods)
 
     @asynccontextmanager
     async def nats(_queues: int) -> AsyncIterator[RunLoad]:

@@ -6,6 +6,8 @@ import pytest
 
 from bench import perftest
 from bench.common import scratch_directory
+from bench.everyday import workloads
+from bench.everyday.comparison import Result, verdict
 from bench.loads import Sample, steady_rate
 
 
@@ -26,3 +28,17 @@ def test_perftest_latency_is_read_in_any_locale(unit):
 def test_benchmarks_refuse_a_scratch_directory_on_tmpfs():
     with pytest.raises(SystemExit, match="/dev/shm is a tmpfs"), scratch_directory(Path("/dev/shm")):
         pass
+
+
+@pytest.mark.parametrize(
+    ("row", "ending"),
+    [
+        ("lone", "ratio=0.90 target=1.2 MISSED"),
+        ("mirrored-lone", "ratio=0.90 target=0.8 met"),
+        ("rate", "ratio=2.00 target=1 met"),
+    ],
+)
+def test_row_is_judged_by_its_rate_unless_that_is_fixed(row, ending):
+    ours = Result(rate=900, cpu=1, syncs=1, delivery_p50=2)
+    rival = Result(rate=1000, cpu=1, syncs=1, delivery_p50=4)
+    assert verdict(row, workloads.ROWS[row], ours, rival).endswith(ending)

@@ -2,7 +2,7 @@
 
 import os
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -49,6 +49,8 @@ class RabbitMq:
     """The client's view of a running broker."""
 
     port: int
+    pids: Sequence[int]
+    """The process of each node."""
 
     @property
     def uri(self) -> str:
@@ -67,10 +69,13 @@ def run_rabbitmq(
     nodes: int = 1,
     settings: Sequence[str] = (),
     plugins: Sequence[str] = (),
+    first_settings: Sequence[str] = (),
+    variables: Mapping[str, str] | None = None,
 ) -> Iterator[RabbitMq]:
     """Run a cluster of `nodes` brokers with their data below `parent`, and yield the first.
 
-    `settings` are further lines of rabbitmq.conf.
+    `settings` are further lines of rabbitmq.conf, and `first_settings` those for the first node only. `variables` are
+    added to the environment.
     """
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="rabbitmq-", dir=parent)))
@@ -83,15 +88,19 @@ def run_rabbitmq(
             "HOME": str(directory),  # for the cookie, which the nodes of a cluster share
             "ERL_EPMD_ADDRESS": "127.0.0.1",
             "ERL_EPMD_PORT": str(epmd_port),
+            **(variables or {}),
         }
         ports = {f"rabbit{number}@localhost": free_port() for number in range(nodes)}
+        pids = []
         for name, port in ports.items():
-            environment = shared | _configure(directory / name, name, port, list(ports), settings)
+            lines = settings if pids else [*settings, *first_settings]
+            environment = shared | _configure(directory / name, name, port, list(ports), lines)
             (directory / name / "enabled_plugins").write_text(f"[{','.join(plugins)}].\n")
             node = Running([installation.server], directory / name / "console", environment)
             stack.callback(node.kill)
+            pids.append(node.process.pid)
             _wait_until_ready(node)
-        yield RabbitMq(next(iter(ports.values())))
+        yield RabbitMq(next(iter(ports.values())), pids)
 
 
 def _configure(directory: Path, name: str, port: int, cluster: Sequence[str], extra: Sequence[str]) -> dict[str, str]:

@@ -1,0 +1,5 @@
+module amqpload
+
+go 1.26.0
+
+require github.com/rabbitmq/amqp091-go v1.10.0

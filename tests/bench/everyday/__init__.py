@@ -1,0 +1,1 @@
+"""The rows of the store benchmark that send what applications send: unique headers, many clients and many queues."""
