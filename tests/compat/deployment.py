@@ -1,8 +1,9 @@
 """The `forebay up` deployment that writes and reopens the data fixtures, and its contents."""
 
 import json
-import sys
+import os
 import tarfile
+import time
 from pathlib import Path
 
 import psutil
@@ -11,9 +12,9 @@ from forebay.client import make_message
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from support.announcer.server import AnnouncerServer
+from support.common.commands import start_command
 from support.common.environment import DATA
 from support.common.eventually import eventually
-from support.common.processes import Running
 from support.conduit.server import ConduitProcess
 from support.outfeed.corpus import synthetic
 from support.outfeed.server import OutfeedServer
@@ -35,15 +36,6 @@ TRACKER = {"host": "127.84.5.1", "port": 9969}
 """A fixed loopback address, because stored jobs are tied to the URL of their forwarder."""
 URI = "/plant/press/force"
 SAMPLES = [b"sample %d" % n for n in range(200)]
-
-# Swarms, jobs and the history expire, so the services run with their wall clock set to when the fixture was written.
-MAIN = """
-import sys, time
-real, offset = time.time, float(sys.argv.pop(1)) - time.time()
-time.time = lambda: real() + offset
-from forebay.cli.main import app
-app()
-"""
 
 
 def extract(release: str, name: str, directory: Path) -> dict:
@@ -80,8 +72,9 @@ class CompatDeployment:
             del manifest["metadata"]["uid"]  # they come from the data directory
         file = self.directory / "site.yaml"
         file.write_text("\n---\n".join(map(json.dumps, manifests)))
-        command = [sys.executable, "-c", MAIN, wall_time, "up", "-f", file, "--data", self.data]
-        self.running = Running(command, self.directory / "log")
+        command = ["forebay", "up", "-f", file, "--data", self.data]
+        patch = f"from compat.wall_clock import shift_wall_clock; shift_wall_clock({wall_time - time.time()})"
+        self.running = await start_command(command, dict(os.environ), self.directory / "log", patch)
         await eventually(lambda: not self.running.running or len(self.store.logged("ready")) == len(services))
         assert self.running.running, self.running.tail()
 

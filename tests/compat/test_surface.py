@@ -1,6 +1,7 @@
 """Programs, scripts and manifests written for a released version keep working."""
 
 import subprocess
+from functools import cache
 
 import pytest
 
@@ -8,6 +9,11 @@ from compat.deployment import RELEASES
 from compat.surface import breaks, cli_surface, crd_surface, python_surface
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.yaml_text import load_yaml
+
+
+@cache
+def lines_of(surface):
+    return list(surface())
 
 
 def current_crds():
@@ -20,7 +26,7 @@ def current_crds():
 def test_released_python_cli_and_crd_apis_have_no_breaking_change(release, name, current):
     released = (RELEASES[release] / f"{name}.txt").read_text().splitlines()
     assert released
-    assert breaks(released, list(current())) == []
+    assert breaks(released, lines_of(current)) == []
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Services whose wall clock is set to when a fixture was written, because sessions and delays expire."""
+"""Services whose wall clock is set to when a fixture was written, because swarms, jobs, sessions and delays expire."""
 
 import time
 from functools import partial
@@ -10,7 +10,12 @@ def set_wall_clock(server, wall_time: float) -> None:
     server.factory = lambda: partial(_create, type(server).factory(server), offset)
 
 
-def _create(factory, offset: float):
+def shift_wall_clock(seconds: float) -> None:
+    """Move the wall clock of this process."""
     real = time.time
-    time.time = lambda: real() + offset
+    time.time = lambda: real() + seconds
+
+
+def _create(factory, offset: float):
+    shift_wall_clock(offset)
     return factory()

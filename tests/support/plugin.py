@@ -20,6 +20,7 @@ from xdist.scheduler import LoadScopeScheduling
 
 from support.common.environment import EXPLORE, SEED, examples
 from support.common.loops import wait_for_closing_connections
+from support.sharding import ByShard, belongs_to_another_worker
 
 EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "s3_server", "small_disk", "tiny_disk"}
 """A test that uses one of these gets the marker `external`."""
@@ -47,7 +48,15 @@ GC_THRESHOLD = 50_000
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
 
 
-def pytest_configure() -> None:
+def is_sharded(config: pytest.Config) -> bool:
+    """Whether each worker collects only its share. Every worker would collect a file that is named as an argument."""
+    directories = all((config.invocation_params.dir / each).is_dir() for each in config.option.file_or_dir)
+    return config.option.markexpr == QUICK_TIER and directories
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if is_sharded(config):
+        config.option.maxworkerrestart = "0"  # A replacement would have no share.
     # Background jobs ignore SIGINT, and nohup SIGHUP. The processes that tests start would inherit that; they do not
     # inherit a handler.
     for number in (signal.SIGINT, signal.SIGHUP):
@@ -91,9 +100,12 @@ def pytest_collection():
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Skip importing a module if the quick tier would deselect all of its tests."""
-    is_candidate = config.option.markexpr == QUICK_TIER and collection_path.match("test_*.py")
-    return True if is_candidate and SLOW_MODULE.search(collection_path.read_bytes()) else None
+    """In the quick tier, skip importing a module if it is another worker's, or has no quick tests."""
+    if config.option.markexpr != QUICK_TIER or not collection_path.match("test_*.py"):
+        return None
+    if is_sharded(config) and belongs_to_another_worker(collection_path, config):
+        return True
+    return True if SLOW_MODULE.search(collection_path.read_bytes()) else None
 
 
 @pytest.hookimpl(wrapper=True)
@@ -150,5 +162,5 @@ class ByGroup(LoadScopeScheduling):
 
 
 @pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> LoadScopeScheduling:
-    return ByGroup(config, log)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> ByShard | ByGroup:
+    return ByShard(config, log) if is_sharded(config) else ByGroup(config, log)

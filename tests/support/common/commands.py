@@ -47,9 +47,10 @@ async def run_command(
         return Result(process.status, *((directory / each).read_bytes().decode() for each in ("out", "err")))
 
 
-async def start_command(words: Sequence[object], environment: Mapping[str, str], log: Path) -> Forked:
+async def start_command(words: Sequence[object], environment: Mapping[str, str], log: Path, patch: str = "") -> Forked:
     """Start a command line that keeps running. Its standard error is appended to `log`."""
-    return await asyncio.to_thread(Forked, partial(_main, [*map(str, words)], environment, b"", Path(os.devnull)), log)
+    main = partial(_main, [*map(str, words)], environment, b"", Path(os.devnull), patch)
+    return await asyncio.to_thread(Forked, main, log)
 
 
 def _main(words: list[str], environment: Mapping[str, str], stdin: bytes, out: Path, patch: str = "") -> None:

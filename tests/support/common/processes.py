@@ -1,6 +1,7 @@
 """Subprocesses whose output goes to a log file."""
 
 import ctypes
+import gc
 import multiprocessing
 import os
 import signal
@@ -115,6 +116,7 @@ class Forked(Running):
 
 
 def _run_logged(main: Callable[[], None], log: Path) -> None:
+    gc.freeze()  # A collection would scan the preloaded modules, and so copy their pages.
     with log.open("ab") as output:
         os.dup2(output.fileno(), sys.stderr.fileno())
     main()
