@@ -53,6 +53,7 @@ from forebay.store.mqtt.fields import read_varint
 from forebay.store.mqtt.messages import ClientKey, Publication, stored_message
 from forebay.store.mqtt.packets import Codec as MqttCodec
 from forebay.store.mqtt.topics import Filter as MqttFilter
+from support.store.amqp_reference import check_deliveries, check_translation
 
 INPUTS = Path(__file__).parents[1] / "data/inputs"
 ARTICLE = (
@@ -240,15 +241,14 @@ AMQP_TABLE = {"a": [1, "b", {"c": True}]}
 @target(
     method_frame(1, Method.QUEUE_UNBIND, "q", "e", "k", AMQP_TABLE)[7:-1],
     b"\x21\0%b\x0210" % amqp_fields.table(AMQP_TABLE),
+    b"\xbc\x80\1t%b\2\x09\1c\1m" % amqp_fields.table({"id": "text", "CC": ["k"], "long": "x" * 117}),
 )
 def amqp_frames(data):
     with suppress(AmqpError):
         decode_method(data)
-    try:
-        properties = Properties.decode(data)
-        stored = properties.message(properties.headers())
-    except AmqpError:
+    if (stored := check_translation(data)) is None:
         return
+    check_deliveries([stored, stored], [0, 1])
     assert stored.amqp_properties == data
     assert Properties.decode(for_delivery(stored, 1, len(data))).headers()["x-delivery-count"] == 1
 

@@ -11,6 +11,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.amqp.connection import AmqpConnection
+from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import Connections
@@ -36,6 +37,7 @@ class ServingStore:
         self.started = False
         """Whether clients may use it."""
         self._management = ManagementServer(QueueReports(self.broker.list_queues).routes())
+        self._amqp_routes = Routes(self.broker.topology)
         self._lifecycle = lifecycle
         self._tasks = tasks
 
@@ -54,7 +56,7 @@ class ServingStore:
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
         """Return the protocol of each listener."""
-        amqp = partial(AmqpConnection, self.broker)
+        amqp = partial(AmqpConnection, self.broker, self._amqp_routes)
         mqtt = partial(MqttConnection, self.broker, self.mqtt)
         return {"amqp": amqp, "amqps": amqp, "mqtt": mqtt, "mqtts": mqtt, "management": self._management.connection}
 

@@ -22,9 +22,9 @@ def publish_frames(body, key="orders", exchange="", *, channel=1, mandatory=Fals
 class AmqpPeer:
     """One connection. Methods use channel 1 by default."""
 
-    def __init__(self, broker, user=None):
+    def __init__(self, core, user=None):
         self.client = FakeClient(user)
-        self.transport = FakeTransport(AmqpConnection(broker, self.client))
+        self.transport = FakeTransport(AmqpConnection(core.broker, core.routes, self.client))
 
     async def open(self):
         self.write(frame.ProtocolHeader().marshal())

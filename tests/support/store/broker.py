@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import UNRESTRICTED, Principal
+from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.server import MqttServer
@@ -122,6 +123,7 @@ class BrokerHarness(HubHarness):
     async def open(self, *specs):
         hub = await super().open(*specs)
         self.broker = Broker(hub, self.lifecycle, self.clock)
+        self.routes = Routes(self.broker.topology)
         self.mqtt = MqttServer(self.broker, self.clock, lambda *_: FakeUser(), lambda *_: None)
         await self.broker.load(self.tasks)
         await self.mqtt.load()

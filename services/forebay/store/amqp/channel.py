@@ -13,12 +13,14 @@ from forebay.store.amqp.consuming import Consuming, Delivery
 from forebay.store.amqp.declarations import Declarations, Reply, Table
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.publishing import DIRECT_REPLY_TO, Envelope, Publishing
+from forebay.store.amqp.routes import Routes
 from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.arguments import checked
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.loop_pass import INPUT
 
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
 _ACK_FIELDS = Struct(">4xQB")
@@ -43,8 +45,10 @@ class Transaction:
 class Channel:
     """One open channel. Methods raise `AmqpError` or `ServiceError`, and `fail` reports an error at any other time."""
 
-    def __init__(self, link: Link, broker: Broker, number: int, fail: Callable[[AmqpError], None]) -> None:
-        self.publishing = Publishing(link, broker, number)
+    def __init__(
+        self, link: Link, broker: Broker, routes: Routes, number: int, fail: Callable[[AmqpError], None]
+    ) -> None:
+        self.publishing = Publishing(link, broker, routes, number)
         self.consuming = Consuming(link, number, broker.subscription, fail)
         self.transaction: Transaction | None = None
         self.closed = False
@@ -98,7 +102,7 @@ class Channel:
         elif payload.startswith(_ACK) and len(payload) == _ACK_FIELDS.size:
             tag, flags = _ACK_FIELDS.unpack(payload)
             if not self._acknowledged:
-                asyncio.get_running_loop().call_soon(self.flush)
+                self._broker.loop_pass.add(INPUT, self.flush)
             self._acknowledged += self.consuming.take(tag, multiple=flags & 1)
         else:
             return self._method(*frames.decode_method(payload))
@@ -131,17 +135,14 @@ class Channel:
     # Publishing
     def _header(self, payload: bytes) -> Pending:
         envelope = self.publishing.header(payload)
-        size = self.publishing.size + len(envelope.serialized)
-        if problem := self._broker.size_problem(size):
-            raise AmqpError(Code.PRECONDITION_FAILED, f"the message is too large: {problem}")
-        if self.publishing.size >= LARGE_BYTES or (envelope.attributes.delay_ms and not self._link.session.can_delay):
+        if self.publishing.size >= LARGE_BYTES or (envelope.delayed and not self._link.session.can_delay):
             return self._send_later(self._prepare(envelope))
         if not self.publishing.size:
             self._body(b"")
         return None
 
     async def _prepare(self, envelope: Envelope) -> None:
-        if envelope.attributes.delay_ms:
+        if envelope.delayed:
             await self._link.session.prepare_delay()
         if self.publishing.size >= LARGE_BYTES:
             await self._broker.intake.begin_read(self, self.publishing.size, self._out_of_memory)
@@ -159,7 +160,7 @@ class Channel:
         if len(body) >= LARGE_BYTES:
             self._broker.intake.end_read(self, 0)
         if self.transaction is None:
-            self.publishing.publish(envelope, body)
+            self.publishing.publish(envelope, [body])
             return
         self.transaction.messages.append(message)
         self.transaction.size_bytes += len(body) + 2 * len(envelope.serialized) + TRANSACTION_OVERHEAD
@@ -211,7 +212,6 @@ class Channel:
     def _set_reply_queue(self, tag: str | None, name: str) -> None:
         self._reply_tag = tag
         self.publishing.reply_queue = name
-        self.publishing.envelope = None
 
     async def _basic_get(self, name: str, no_ack: bool) -> Reply:
         queue = self._link.session.queue(self._declarations.queue_name(name))
@@ -259,8 +259,8 @@ class Channel:
         """Store the messages before the settlements, so that a crash between them loses nothing."""
         transaction = self._end_transaction()
         self.publishing.refusal = None
-        for message in transaction.messages:
-            self.publishing.publish(*message)
+        for envelope, body in transaction.messages:
+            self.publishing.publish(envelope, [body])
         await self.publishing.drain()
         if self.publishing.refusal is not None:
             raise AmqpError(Code.PRECONDITION_FAILED, f"the commit is incomplete: {self.publishing.refusal}")

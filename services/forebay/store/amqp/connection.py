@@ -13,6 +13,7 @@ from forebay.runtime.errors import ServiceError
 from forebay.store.amqp.channel import PUBLISH, Channel, Pending
 from forebay.store.amqp.handshake import Handshake
 from forebay.store.amqp.link import MAX_UNREAD_REPLY_BYTES, Link
+from forebay.store.amqp.routes import Routes
 from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG
@@ -26,7 +27,7 @@ CLOSE_SECONDS = 3.0
 """Time that a client has to read and answer `connection.close`."""
 FLUSH_SECONDS = 10.0
 """Time that it has to read its last deliveries after its own close."""
-CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2000
+CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2400
 """Estimated memory of each."""
 _OPEN, _CLOSE, _CLOSE_OK = map(LONG.pack, (Method.CHANNEL_OPEN, Method.CHANNEL_CLOSE, Method.CHANNEL_CLOSE_OK))
 _CONNECTION_CLOSE, _CONNECTION_CLOSE_OK = map(LONG.pack, (Method.CONNECTION_CLOSE, Method.CONNECTION_CLOSE_OK))
@@ -35,8 +36,9 @@ _CONNECTION_CLOSE, _CONNECTION_CLOSE_OK = map(LONG.pack, (Method.CONNECTION_CLOS
 class AmqpConnection(ClientProtocol):
     """Frames are handled in order. While one waits, for a commit or for an alarm to clear, nothing more is read."""
 
-    def __init__(self, broker: Broker, client: Client) -> None:
+    def __init__(self, broker: Broker, routes: Routes, client: Client) -> None:
         self._broker = broker
+        self._routes = routes
         self._client = client
         self._link: Link
         self._handshake: Handshake
@@ -51,7 +53,9 @@ class AmqpConnection(ClientProtocol):
     # Transport
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """See `asyncio.Protocol`."""
-        self._link = Link(cast("asyncio.Transport", transport), self._client, self._broker.payloads)
+        self._link = Link(
+            cast("asyncio.Transport", transport), self._client, self._broker.payloads, self._broker.loop_pass
+        )
         self._handshake = Handshake(self._link, self._broker)
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -124,40 +128,38 @@ class AmqpConnection(ClientProtocol):
         at = 0
         available = len(data)
         limit = self._link.frame_max
-        congested = self._broker.publisher.congested
-        channels = self._channels
-        unpack = FRAME.unpack_from
-        while available - at > FRAME.size and not self._closing:
-            kind, number, size = unpack(data, at)
-            end = at + FRAME.size + size
+        may_publish = False
+        while available - at > FRAME.size and not (self._closing or self._pending):
+            kind, number, size = FRAME.unpack_from(data, at)
+            start = at + FRAME.size
+            end = start + size
             if size > limit or (end < available and data[end] != 0xCE):
                 problem = f"exceeds frame_max {limit}" if size > limit else "lacks its end marker"
                 self._fail(0, 0, AmqpError(Code.FRAME_ERROR, f"a frame of {size} bytes {problem}"))
             if end >= available or self._closing:
                 break
-            payload = data[at + FRAME.size : end]
-            channel = channels.get(number)
-            if congested and channel and kind == METHOD and payload.startswith(PUBLISH):
-                self._wait_for_capacity()
+            payload = data[start:end]
+            method = payload[:4] if kind == METHOD else b""
+            channel = self._channels.get(number)
+            if channel and method == PUBLISH and not (may_publish := may_publish or self._check_capacity()):
                 break
-            at = end + 1
             try:
-                if channel and (kind != METHOD or not payload.startswith((_OPEN, _CLOSE))):
-                    pending = channel.frame(kind, payload)
-                    if (
-                        kind == frames.BODY
-                        and channel.publishing.expected == METHOD
-                        and not (congested or channel.transaction)
-                    ):
-                        at = channel.publishing.publish_similar(data, at)
-                else:
+                if not channel or method in (_OPEN, _CLOSE):
                     pending = self._own_frame(kind, number, payload)
-            except Exception as error:  # noqa: BLE001 - it ends only this channel or connection
-                self._fail(number, _method_of(kind, payload), error)
-            else:
+                elif (
+                    method == PUBLISH
+                    and not channel.transaction
+                    and (after := channel.publishing.publish_complete(data, at, end))
+                ):
+                    at = after
+                    continue
+                else:
+                    pending = channel.frame(kind, payload)
                 if pending:
                     self._pending = asyncio.ensure_future(self._finish(number, _method_of(kind, payload), pending))
-                    break
+            except Exception as error:  # noqa: BLE001 - it ends only this channel or connection
+                self._fail(number, _method_of(kind, payload), error)
+            at = end + 1
         return at
 
     async def _finish(self, number: int, method: int, work: Coroutine[Any, Any, None]) -> None:
@@ -200,7 +202,9 @@ class AmqpConnection(ClientProtocol):
             if number > (limit := self._handshake.channel_max):
                 raise AmqpError(Code.NOT_ALLOWED, f"channel {number} exceeds channel_max {limit}: close unused ones")
             self._closing_channels.discard(number)
-            self._channels[number] = Channel(self._link, self._broker, number, partial(self._fail, number, 0))
+            self._channels[number] = Channel(
+                self._link, self._broker, self._routes, number, partial(self._fail, number, 0)
+            )
             self._link.send(number, Method.CHANNEL_OPEN_OK, b"")
         elif number not in self._closing_channels:
             raise AmqpError(
@@ -209,10 +213,14 @@ class AmqpConnection(ClientProtocol):
         return None
 
     # Flow control
-    def _wait_for_capacity(self) -> None:
+    def _check_capacity(self) -> bool:
+        """Return whether the client may publish now, or else start to wait."""
+        if not self._broker.publisher.congested:
+            return True
         self._congested = True
         self._broker.publisher.wait(self._resume)
         self._report_blocked(self._broker.blocked)
+        return False
 
     def _resume(self) -> None:
         self._congested = False

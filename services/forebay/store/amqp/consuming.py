@@ -3,15 +3,13 @@
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat, takewhile
-from struct import Struct
 
-from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import NotFoundError, ServiceError
 from forebay.store.amqp.link import Link
-from forebay.store.amqp_codec import frames, properties
+from forebay.store.amqp_codec import frames
+from forebay.store.amqp_codec.deliveries import DeliveryEncoder
 from forebay.store.amqp_codec.errors import AmqpError, Code
-from forebay.store.amqp_codec.fields import LONG, short_string
-from forebay.store.amqp_codec.frames import END, Method
+from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.subscription import UNLIMITED, Subscription, SubscriptionFactory
 from forebay.store.listeners.output import CHUNK_BYTES
 from forebay.store.queueing.delivery.consumers import Consumer, SharedPrefetch
@@ -19,7 +17,6 @@ from forebay.store.queueing.queue_process import QueueProcess
 
 MAX_CONSUMERS = 1000
 """Per channel."""
-_TAG = Struct(">Q?")
 
 Delivery = tuple[int, tuple[Subscription, int]]
 """A delivery tag, its subscription, and what to add to the tag to get its number there."""
@@ -44,6 +41,7 @@ class Consuming:
         self._holders: dict[Subscription, None] = {}
         """Those of `basic.get` and of cancelled consumers, while they have unsettled deliveries."""
         self._getters: dict[QueueProcess, Subscription] = {}
+        self._encoders: dict[Subscription, DeliveryEncoder] = {}
         self._next_tag = 1
 
     # Consumers
@@ -62,6 +60,7 @@ class Consuming:
         subscription = self._subscribe(queue, consumer, self)
         subscription.start()
         self.consumers[tag] = subscription
+        self._encoders[subscription] = DeliveryEncoder(self._channel, self._link.frame_max, tag)
         if not no_ack:
             consumer.shared = self._shared
             self._shared.consumers[consumer] = None
@@ -128,6 +127,7 @@ class Consuming:
 
     def _close(self, subscription: Subscription) -> None:
         subscription.close()
+        self._encoders.pop(subscription, None)
         self._holders.pop(subscription, None)
         self._shared.consumers.pop(subscription.consumer, None)
         if self._getters.get(subscription.queue) is subscription:
@@ -148,40 +148,15 @@ class Consuming:
         if not subscription.consumer.no_ack:
             self.unacked.update(zip(tags, repeat((subscription, first - tags.start))))
         self._link.delivered += len(tags)
-        self._write(subscription, contents, earlier, tags.start)
-
-    def _write(self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], tag: int) -> None:
         queue = subscription.queue
-        channel = self._channel
-        frame_max = self._link.frame_max
-        if name := subscription.consumer.name:
-            method = LONG.pack(Method.BASIC_DELIVER) + short_string(name)
-            remaining = b""
-        else:
-            method = LONG.pack(Method.BASIC_GET_OK)
-            remaining = LONG.pack(queue.ready_messages)
+        encoder = self._encoders.get(subscription)
+        if encoder is None:
+            encoder = DeliveryEncoder(self._channel, self._link.frame_max, "", queue.ready_messages)
         counted = bool(queue.spec.always_persistent or queue.spec.delivery_limit)
-        parts: list[bytes] = []
-        origin = None
-        before = b""
-        after = b""
-        for message, count in zip(map(pb.Message.FromString, contents), earlier, strict=True):
-            if origin != (origin := (message.exchange or message.HasField("exchange"), message.address)):
-                after = short_string(properties.exchange_of(message)) + short_string(message.address) + remaining
-                before = frames.FRAME.pack(frames.METHOD, channel, len(method) + _TAG.size + len(after)) + method
-            encoded = message.amqp_properties
-            if not encoded or message.deaths or (count and counted):
-                limit = frame_max - frames.OVERHEAD - frames.CONTENT.size
-                encoded = properties.for_delivery(message, count * counted, limit)
-            parts += (before, _TAG.pack(tag, count), after, END)
-            if len(body := message.body) > CHUNK_BYTES:
-                self._link.write([*parts, frames.content_header(channel, encoded, len(body))])
-                self._link.write_body(channel, body)
-                parts = []
-            else:
-                parts += frames.content_frames(channel, encoded, body, frame_max)
-            tag += 1
-        self._link.write(parts)
+        for encoded, large_body in encoder.encode(contents, earlier, tags.start, CHUNK_BYTES, counted=counted):
+            self._link.gather(encoded)
+            if large_body:
+                self._link.write_body(self._channel, large_body)
 
     # Settlements
     def take(self, tag: int, *, multiple: bool) -> list[Delivery]:
@@ -208,8 +183,8 @@ class Consuming:
             else:
                 own.append([number, number + 1])
         for subscription, own in ranges.items():
-            for start, stop in own:
-                subscription.settle(range(start, stop), disposition)
-            self._close_if_done(subscription)
+            subscription.settle([(range(start, stop), disposition, 0) for start, stop in own])
+            if not subscription.started:
+                self._close_if_done(subscription)
         if self._shared.limit:
             self.wake()

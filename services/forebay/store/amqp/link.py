@@ -7,9 +7,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from forebay.store.amqp_codec.frames import FRAME_MAX, OVERHEAD, Method, body_frame, method_frame
+from forebay.store.broker.loop_pass import OUTPUT, LoopPass
 from forebay.store.broker.payloads import Payloads
 from forebay.store.listeners.client import Client
-from forebay.store.listeners.output import Output
+from forebay.store.listeners.output import CHUNK_BYTES, Output
 from forebay.util.qualified_names import qualify
 
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ MAX_UNREAD_REPLY_BYTES = 1 << 20
 class Link:
     """Output is gathered, and written once per read or iteration of the event loop."""
 
-    def __init__(self, transport: asyncio.Transport, client: Client, payloads: Payloads) -> None:
+    def __init__(self, transport: asyncio.Transport, client: Client, payloads: Payloads, loop_pass: LoopPass) -> None:
         self.transport = transport
         self.output = Output(transport, payloads)
         self.client = client
@@ -35,7 +36,9 @@ class Link:
         self.unread_replies = 0
         """Bytes other than deliveries since the transport's buffer became full."""
         self.published = self.delivered = 0
+        self._loop_pass = loop_pass
         self._gathered: list[bytes] = []
+        self._gathered_bytes = 0
         self._held: list[bytes] | None = None
 
     def qualify(self, name: str) -> str:
@@ -48,11 +51,18 @@ class Link:
 
     def reply(self, data: bytes) -> None:
         """Send frames that no prefetch limits."""
-        if not self._gathered:
-            asyncio.get_running_loop().call_soon(self.flush)
-        self._gathered.append(data)
+        self.gather(data)
         if not self.output.ready:
             self.unread_replies += len(data)
+
+    def gather(self, data: bytes) -> None:
+        """Send frames at the end of this pass, or now if there are enough to show that the client is slow."""
+        if not self._gathered:
+            self._loop_pass.add(OUTPUT, self.flush)
+        self._gathered.append(data)
+        self._gathered_bytes += len(data)
+        if self._gathered_bytes >= CHUNK_BYTES:
+            self.flush()
 
     def notify(self, frame: bytes) -> None:
         """Send a notification, after the reply to the method that may have caused it."""
@@ -81,8 +91,9 @@ class Link:
 
     def flush(self) -> None:
         """Write the gathered output."""
-        parts = self._gathered
-        self._gathered = []
-        if parts:
+        if self._gathered:
+            data = b"".join(self._gathered)
+            self._gathered = []
+            self._gathered_bytes = 0
             self.has_written = True
-            self.output.write(b"".join(parts))
+            self.output.write(data)

@@ -1,49 +1,53 @@
 """The publishing side of a channel: assembles messages from frames, routes them, and sends confirms and returns."""
 
 import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
 from struct import Struct
-from typing import Any, NamedTuple
+from typing import Any
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.proto_wire import field_header
 from forebay.store.amqp.link import Link
+from forebay.store.amqp.routes import Route, Routes
 from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.errors import AmqpError, Code
-from forebay.store.amqp_codec.fields import LONG_LONG, short_string
-from forebay.store.amqp_codec.frames import Method
+from forebay.store.amqp_codec.fields import short_string
+from forebay.store.amqp_codec.frames import BASIC, BODY, BODY_START, CONTENT, END, FRAME, HEADER, HEADER_START, Method
 from forebay.store.amqp_codec.properties import Properties, exchange_of, milliseconds
+from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, translate
 from forebay.store.broker.arguments import short_text
 from forebay.store.broker.broker import Broker
 from forebay.store.queueing.publishing.topology import ExchangeSpec
 
 DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"
-DELAY_HEADER = "x-forebay-delay"
+MAX_METHOD_BYTES = 519
+"""Size of `basic.publish` with the longest exchange and routing key."""
 MAX_COPIES = 100
 """Maximum number of routing keys in `CC` and in `BCC`."""
-MAX_CACHED_BYTES = 1024
-"""Larger properties are not kept for the next message, since an idle channel would hold them."""
+_DIRECT_REPLY_TO = short_string(DIRECT_REPLY_TO)
 _BODY = pb.Message.BODY_FIELD_NUMBER
-_BODY_FRAME = Struct(">cBHI")
-"""The end of a content header, and the start of a body frame."""
 _CONFIRM = Struct(">BHIIQ?c")
 
 
-class Envelope(NamedTuple):
-    """Everything about a message but its body. Consecutive messages often share one."""
+@dataclass(slots=True)
+class Envelope:
+    """Everything about a message but its body."""
 
-    attributes: pb.Message
+    route: Route
     serialized: bytes
-    exchange: ExchangeSpec
-    mandatory: bool
-    copies: list[str]
+    attributes: pb.Message
+    """See `SharedPublisher.publish`."""
+    copies: Sequence[str] = ()
     """Further routing keys."""
+    delayed: bool = False
 
 
 class Publishing:
     """A `Sender`. Methods raise `AmqpError` or `ServiceError`."""
 
-    def __init__(self, link: Link, broker: Broker, channel: int) -> None:
+    def __init__(self, link: Link, broker: Broker, routes: Routes, channel: int) -> None:
         self.expected = frames.METHOD
         """The type of the channel's next frame."""
         self.confirming = False
@@ -51,12 +55,12 @@ class Publishing:
         """The name that stands for `DIRECT_REPLY_TO`, while the channel consumes from that."""
         self.size = self.received = 0
         """Bytes of the body that is arriving."""
-        self.envelope: Envelope | None = None
+        self._envelope: Envelope | None = None
         self._link = link
         self._channel = channel
         self._broker = broker
-        self._method = self._properties = b""
-        self._fields: list[Any] = []
+        self._routes = routes
+        self._method = b""
         self._parts = bytearray()
         self._confirmed = 0
         """The last delivery tag that was confirmed. Messages from before `confirm.select` make it negative."""
@@ -65,32 +69,57 @@ class Publishing:
         """The reason for the latest refusal."""
         self._drained: asyncio.Event | None = None
 
+    def publish_complete(self, data: bytes, at: int, method_end: int) -> int:
+        """Publish the message whose method frame starts at an offset, if its header and one body frame follow.
+
+        Returns the offset after it, or 0 if its frames must be handled one by one.
+        """
+        properties_at = method_end + HEADER_START.size
+        if properties_at > len(data) or self.expected != frames.METHOD:
+            return 0
+        _, kind, channel, length, class_id, size = HEADER_START.unpack_from(data, method_end)
+        properties_end = properties_at + length - CONTENT.size
+        body_at = properties_end + BODY_START.size
+        end: int = body_at + size
+        frame_max = self._link.frame_max
+        if not (
+            (kind, channel, class_id) == (HEADER, self._channel, BASIC)
+            and CONTENT.size <= length <= frame_max
+            and 0 < size <= frame_max
+            and data[end : end + 1] == END
+            and BODY_START.unpack_from(data, properties_end) == (END, BODY, channel, size)
+        ):
+            return 0
+        envelope = self._read_envelope(data[at + FRAME.size : method_end], data[properties_at:properties_end], size)
+        if envelope.delayed and not self._link.session.can_delay:
+            return 0
+        bodies = [data[body_at:end]]
+        # Messages that repeat every byte up to the body need no further checks.
+        before_body = data[at:body_at]
+        step = end + 1 - at
+        while data.startswith(before_body, end + 1) and data.startswith(END, end + step):
+            end += step
+            bodies.append(data[end - size : end])
+        self.publish(envelope, bodies)
+        return end + 1
+
     def begin(self, method: bytes) -> None:
         """Handle `basic.publish`."""
-        if method != self._method:
-            self._fields = frames.decode_method(method)[1]
-            self._method = method
-            self.envelope = None
-        self.expected = frames.HEADER
+        if len(method) > MAX_METHOD_BYTES:
+            raise AmqpError(Code.FRAME_ERROR, f"basic.publish has {len(method)} bytes, more than its fields can take")
+        self._method = method
+        self.expected = HEADER
 
     def header(self, payload: bytes) -> Envelope:
         """Handle a content header."""
-        if len(payload) < frames.CONTENT.size:
+        if len(payload) < CONTENT.size:
             raise AmqpError(Code.FRAME_ERROR, f"a content header of {len(payload)} bytes is too short")
-        class_id, _, self.size = frames.CONTENT.unpack_from(payload)
-        if class_id != frames.BASIC:
-            raise AmqpError(Code.UNEXPECTED_FRAME, f"the content header is of class {class_id}, not {frames.BASIC}")
-        envelope = self.envelope
-        properties = payload[frames.CONTENT.size :]
-        if (
-            envelope is None
-            or properties != self._properties
-            or self._broker.topology.exchanges.get(envelope.exchange.name) is not envelope.exchange
-        ):
-            self.envelope = envelope = self._read_envelope(Properties.decode(properties))
-            self._properties = properties
-        self.expected = frames.BODY
-        return envelope
+        class_id, _, self.size = CONTENT.unpack_from(payload)
+        if class_id != BASIC:
+            raise AmqpError(Code.UNEXPECTED_FRAME, f"the content header is of class {class_id}, not {BASIC}")
+        self._envelope = self._read_envelope(self._method, payload[CONTENT.size :], self.size)
+        self.expected = BODY
+        return self._envelope
 
     def body(self, payload: bytes) -> tuple[Envelope, bytes] | None:
         """Handle a body frame, and return the message if it is complete."""
@@ -103,107 +132,76 @@ class Publishing:
                 return None
             payload = bytes(self._parts)
             self._parts = bytearray()
-        envelope = self.envelope
+        envelope = self._envelope
         self.expected = frames.METHOD
         self.received = 0
-        if len(self._properties) > MAX_CACHED_BYTES:
-            self.envelope = None
-            self._properties = b""
+        self._envelope = None
         return (envelope, payload) if envelope else None
 
-    def _read_envelope(self, properties: Properties) -> Envelope:
+    def _read_envelope(self, method: bytes, properties: bytes, body_size: int) -> Envelope:
         link = self._link
-        session = self._link.session
-        exchange, key, mandatory, immediate = self._fields
-        if immediate:
-            raise AmqpError(Code.NOT_IMPLEMENTED, "immediate=true")  # py-amqp compares the whole text
-        spec = session.check_publish(link.qualify(exchange), key)
-        headers = properties.headers()
-        try:
-            session.check_user_id(properties.text("user_id"))
-        except PermissionDeniedError as error:
-            raise AmqpError(Code.PRECONDITION_FAILED, error.message) from None
-        if properties.text("reply_to") == DIRECT_REPLY_TO:
+        route = self._routes.find(method, link.session, link.virtual_host)
+        fields, attributes, found, has_routing_headers = translate(properties)
+        if "user_id" in found:
+            try:
+                link.session.check_user_id(Properties(found).text("user_id"))
+            except PermissionDeniedError as error:
+                raise AmqpError(Code.PRECONDITION_FAILED, error.message) from None
+        if found.get("reply_to") == _DIRECT_REPLY_TO:
             if not self.reply_queue:
                 raise AmqpError(Code.PRECONDITION_FAILED, f"consume from {DIRECT_REPLY_TO} on this channel first")
-            properties["reply_to"] = short_string(self.reply_queue)
+            found["reply_to"] = short_string(self.reply_queue)
+            fields = translate(b"".join((properties[:2], *found.values())))[0]
+        if has_routing_headers:
+            envelope = self._apply_routing_headers(route, fields, Properties(found))
+        else:
+            envelope = Envelope(route, route.fields + fields, attributes)
+        if problem := self._broker.size_problem(len(envelope.serialized) + body_size):
+            raise AmqpError(Code.PRECONDITION_FAILED, f"the message is too large: {problem}")
+        return envelope
+
+    def _apply_routing_headers(self, route: Route, fields: bytes, properties: Properties) -> Envelope:
+        headers = properties.headers()
         copies = [*_keys(headers, "CC"), *_keys(headers, "BCC")]
         for copy in copies:
-            session.check_publish(spec.name, copy)
-        if headers.pop("BCC", None) is not None:
+            self._link.session.check_publish(route.exchange.name, copy)
+        if "BCC" in headers:
             properties.change_headers({}, ["BCC"])
-        message = properties.message(headers)
-        message.address = key
-        message.exchange = spec.name
-        message.delay_ms = _delay(headers, spec)
+            fields = translate(properties.encode())[0]
+        message = pb.Message.FromString(route.fields + fields)
+        message.delay_ms = _delay(headers, route.exchange)
         if copies and message.delay_ms:
             raise AmqpError(Code.PRECONDITION_FAILED, "a delayed message cannot have CC or BCC: publish each copy")
-        return Envelope(message, message.SerializeToString(), spec, mandatory, copies)
+        return Envelope(route, message.SerializeToString(), message, copies, delayed=message.delay_ms > 0)
 
-    def publish(self, envelope: Envelope, body: bytes) -> None:
-        """Route a message, and pass it on for the next commit."""
+    def publish(self, envelope: Envelope, bodies: Sequence[bytes]) -> None:
+        """Route messages, and pass them on for the next commit."""
         broker = self._broker
+        route = envelope.route
+        targets = route.targets
+        if targets is None or route.version != broker.topology.version or envelope.copies or envelope.delayed:
+            targets = self._route(envelope)
+        self._link.published += len(bodies)
+        self._unconfirmed += len(bodies)
+        for body in bodies:
+            if not targets and route.mandatory:
+                self._return(envelope, body)
+            content = envelope.serialized + field_header(_BODY, len(body)) + body
+            broker.publisher.publish(self, envelope.attributes, content, targets)
+
+    def _route(self, envelope: Envelope) -> tuple[str, ...]:
+        message = pb.Message.FromString(envelope.serialized)
+        targets = list(self._broker.route(message))
+        for key in envelope.copies:
+            targets += self._broker.topology.route(message.exchange, key, message.headers)
+        return tuple(dict.fromkeys(targets))
+
+    def _return(self, envelope: Envelope, body: bytes) -> None:
         link = self._link
-        message, serialized, exchange, mandatory, copies = envelope
-        targets = broker.route(message)
-        if copies:
-            further = (name for key in copies for name in broker.topology.route(exchange.name, key, message.headers))
-            targets = tuple(dict.fromkeys((*targets, *further)))
-        if mandatory and not targets:
-            code = Code.NO_ROUTE
-            link.send(self._channel, Method.BASIC_RETURN, code, code.name, exchange_of(message), message.address)
-            link.reply(b"".join(frames.content_frames(self._channel, message.amqp_properties, body, link.frame_max)))
-        link.published += 1
-        self._unconfirmed += 1
-        broker.publisher.publish(self, message, serialized + field_header(_BODY, len(body)) + body, targets)
-
-    def publish_similar(self, data: bytes, at: int) -> int:
-        """Publish the messages at an offset that differ from the last one only in their body, which is one frame.
-
-        Returns the offset after them. This is the same as handling their frames, but faster.
-        """
-        envelope = self.envelope
-        broker = self._broker
-        channel = self._channel
-        properties = self._properties
-        if not envelope or envelope.copies or not data.startswith(self._method, at + frames.FRAME.size):
-            return at
-        message = envelope.attributes
-        serialized = envelope.serialized
-        if broker.topology.exchanges.get(envelope.exchange.name) is not envelope.exchange or not (
-            targets := broker.route(message)
-        ):
-            return at
-        prefix = frames.FRAME.pack(frames.METHOD, channel, len(self._method)) + self._method + frames.END
-        prefix += frames.content_header(channel, properties, 0)[: frames.FRAME.size + 4]
-        skip = len(prefix) + LONG_LONG.size + len(properties) + _BODY_FRAME.size
-        limit = min(self._link.frame_max, broker.max_message_bytes - len(serialized))
-        contents = []
-        size = 0
-        before_body = b""
-        fields = b""
-        while at + skip < len(data):
-            if not (size and data.startswith(before_body, at)):
-                if not 0 < (size := LONG_LONG.unpack_from(data, at + len(prefix))[0]) <= limit:
-                    break
-                before_body = (
-                    prefix
-                    + LONG_LONG.pack(size)
-                    + properties
-                    + _BODY_FRAME.pack(frames.END, frames.BODY, channel, size)
-                )
-                if not data.startswith(before_body, at):
-                    break
-                fields = serialized + field_header(_BODY, size)
-            if not data.startswith(frames.END, end := at + skip + size):
-                break
-            contents.append(fields + data[at + skip : end])
-            at = end + 1
-        self._link.published += len(contents)
-        self._unconfirmed += len(contents)
-        for content in contents:
-            broker.publisher.publish(self, message, content, targets)
-        return at
+        message = pb.Message.FromString(envelope.serialized)
+        code = Code.NO_ROUTE
+        link.send(self._channel, Method.BASIC_RETURN, code, code.name, exchange_of(message), message.address)
+        link.reply(b"".join(frames.content_frames(self._channel, message.amqp_properties, body, link.frame_max)))
 
     def start_confirms(self) -> None:
         """Confirm the messages that follow."""
@@ -220,7 +218,7 @@ class Publishing:
             self._link.client.refused("MESSAGE_REFUSED", refusal)
         if self.confirming and self._confirmed > 0:
             method = Method.BASIC_ACK if refusal is None else Method.BASIC_NACK
-            fields = method, self._confirmed, count > 1, frames.END
+            fields = method, self._confirmed, count > 1, END
             self._link.reply(_CONFIRM.pack(frames.METHOD, self._channel, _CONFIRM.size - frames.OVERHEAD, *fields))
         if self._drained and not self._unconfirmed:
             self._drained.set()

@@ -12,6 +12,8 @@ MAX_DEPTH = 64
 """Maximum nesting of tables and arrays."""
 BYTE, SHORT, LONG, LONG_LONG = (Struct(f">{kind}") for kind in "BHIQ")
 _NUMBERS = {ord(kind): Struct(f">{form}") for kind, form in zip("tbBsuIilLfdT", "?bBhHiIqqfdQ", strict=True)}
+VALUE_SIZES = {kind: form.size for kind, form in _NUMBERS.items()} | {ord("V"): 0, ord("D"): 5}
+"""By type. The values of the other types start with their length."""
 
 
 class Timestamp(int):
@@ -65,7 +67,7 @@ class Reader:
         inner, table = self._nested(depth), {}
         while inner.at < len(inner.data):
             name = inner.short_bytes().decode(errors="replace")
-            table[name] = inner._value(depth + 1)
+            table[name] = inner.value(depth + 1)
         return table
 
     def entries(self) -> Iterator[tuple[bytes, bytes]]:
@@ -73,7 +75,7 @@ class Reader:
         inner = self._nested(0)
         while (start := inner.at) < len(inner.data):
             name = inner.short_bytes()
-            inner._value(1)
+            inner.value(1)
             yield name, inner.data[start : inner.at]
 
     def _nested(self, depth: int) -> "Reader":
@@ -81,7 +83,8 @@ class Reader:
             raise AmqpError(Code.FRAME_ERROR, f"tables and arrays are nested more than {MAX_DEPTH} levels deep")
         return Reader(self.long_bytes())
 
-    def _value(self, depth: int) -> Any:
+    def value(self, depth: int) -> Any:
+        """Read a value that starts with its type, within `depth` tables and arrays."""
         kind = self.take(1)
         if kind == b"S":
             return self.long_bytes().decode(errors="replace")
@@ -94,7 +97,7 @@ class Reader:
         if kind == b"A":
             inner, items = self._nested(depth), []
             while inner.at < len(inner.data):
-                items.append(inner._value(depth + 1))
+                items.append(inner.value(depth + 1))
             return items
         if kind == b"x":
             return b64encode(self.long_bytes()).decode()

@@ -24,6 +24,10 @@ BASIC = 60
 CONTENT = Struct(">HHQ")
 """The start of a content header: class, weight and size of the body."""
 _CONTENT_FRAME = Struct(">BHIHHQ")
+HEADER_START = Struct(">cBHIH2xQ")
+"""From the `END` of a method to the properties: type, channel, size of the payload, class and size of the body."""
+BODY_START = Struct(">cBHI")
+"""From the `END` of a content header to the body."""
 
 
 class Method(IntEnum):
@@ -159,13 +163,14 @@ def content_header(channel: int, properties: bytes, size: int) -> bytes:
 
 
 def content_frames(channel: int, properties: bytes, body: bytes, frame_max: int) -> list[bytes]:
-    """Return the parts of a content header and of its body frames."""
-    size = len(body)
+    """Encode a content header and its body."""
+    return [content_header(channel, properties, len(body)), *body_frames(channel, body, frame_max)]
+
+
+def body_frames(channel: int, body: bytes, frame_max: int) -> list[bytes]:
+    """Encode a whole body."""
     step = frame_max - OVERHEAD
-    if 0 < size <= step:
-        return [content_header(channel, properties, size), FRAME.pack(BODY, channel, size), body, END]
-    parts = (body_frame(channel, body[start : start + step]) for start in range(0, size, step))
-    return [content_header(channel, properties, size), *parts]
+    return [body_frame(channel, body[start : start + step]) for start in range(0, len(body), step)]
 
 
 def body_frame(channel: int, part: bytes) -> bytes:

@@ -1,25 +1,27 @@
-"""Maps the properties of an AMQP message to the fields of a stored message, and back. No I/O."""
+"""Edits the properties of an AMQP message, and builds those of a stored message. No I/O."""
 
 from collections.abc import Collection
 from typing import Any
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.octets_pb2 import AmqpOctets
 from forebay.store.amqp_codec import fields
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import BYTE, SHORT, Reader, Timestamp, short_string
-from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, header_text
+from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.util.qualified_names import split
 
 NAMES = (
     *("content_type", "content_encoding", "headers", "delivery_mode", "priority", "correlation_id", "reply_to"),
     *("expiration", "message_id", "timestamp", "type", "user_id", "app_id", "cluster_id"),
 )
-_FLAGS = {name: 0x8000 >> index for index, name in enumerate(NAMES)}
-_SIZES = {"delivery_mode": 1, "priority": 1, "timestamp": 8}
+FLAGS = {name: 0x8000 >> index for index, name in enumerate(NAMES)}
+SIZES = {"delivery_mode": 1, "priority": 1, "timestamp": 8}
 _TEXTS = ("content_type", "content_encoding", "reply_to", "message_id")
 """Properties that are text fields of a `Message`, with the same names."""
-_TRANSIENT, _PERSISTENT = b"\1", b"\2"
+_TRANSIENT = b"\1"
+PERSISTENT = b"\2"
 _NO_HEADERS = fields.table({})
 _REASONS = {number: name.removeprefix("DEATH_REASON_").lower() for name, number in pb.DeathReason.items()}
 
@@ -33,10 +35,10 @@ class Properties(dict[str, bytes]):
         reader, found = Reader(data), cls()
         if (flags := reader.number(SHORT)) & 3:
             raise AmqpError(Code.FRAME_ERROR, f"the property flags {flags:#06x} name an unknown property")
-        for name, flag in _FLAGS.items():
+        for name, flag in FLAGS.items():
             if flags & flag:
                 start = reader.at
-                reader.take(_SIZES.get(name) or int.from_bytes(reader.take(4 if name == "headers" else 1)))
+                reader.take(SIZES.get(name) or int.from_bytes(reader.take(4 if name == "headers" else 1)))
                 found[name] = data[start : reader.at]
         reader.finish()
         return found
@@ -49,7 +51,7 @@ class Properties(dict[str, bytes]):
         found = cls(
             {name: short_string(text) for name in (*_TEXTS, "correlation_id") if (text := getattr(message, name))}
         )
-        found["delivery_mode"] = _TRANSIENT if message.transient else _PERSISTENT
+        found["delivery_mode"] = _TRANSIENT if message.transient else PERSISTENT
         if message.headers:
             found["headers"] = fields.table(dict(sorted(message.headers.items())))
         if message.priority:
@@ -60,7 +62,7 @@ class Properties(dict[str, bytes]):
 
     def encode(self) -> bytes:
         """Undo `decode`."""
-        return SHORT.pack(sum(_FLAGS[name] for name in self)) + b"".join(self.get(name, b"") for name in NAMES)
+        return SHORT.pack(sum(FLAGS[name] for name in self)) + b"".join(self.get(name, b"") for name in NAMES)
 
     def text(self, name: str) -> str | None:
         """Return a short string."""
@@ -76,22 +78,6 @@ class Properties(dict[str, bytes]):
         kept = (entry for name, entry in Reader(self.get("headers", _NO_HEADERS)).entries() if name not in replaced)
         self["headers"] = fields.table(added, b"".join(kept))
 
-    def message(self, headers: dict[str, Any]) -> pb.Message:
-        """Return a message with these properties. Raises `AmqpError` for an invalid expiration."""
-        expiration = self.text("expiration")
-        message = pb.Message(
-            amqp_properties=self.encode(),
-            headers={name: header_text(value) for name, value in headers.items()},
-            transient=self.get("delivery_mode") != _PERSISTENT,
-            priority=self.get("priority", b"\0")[0],
-            correlation_id=self.get("correlation_id", b"")[1:],
-            ttl_ms=None if expiration is None else milliseconds("expiration", expiration),
-        )
-        for name in _TEXTS:
-            if name in self:
-                setattr(message, name, self.text(name))
-        return message
-
 
 def milliseconds(name: str, value: object) -> int:
     """Convert a duration that is a number or its text. Raises `AmqpError`."""
@@ -102,7 +88,7 @@ def milliseconds(name: str, value: object) -> int:
     return int(text)
 
 
-def exchange_of(source: pb.Message | pb.Death) -> str:
+def exchange_of(source: pb.Message | pb.Death | AmqpOctets) -> str:
     """Return the name of a message's exchange within its virtual host."""
     return split(source.exchange)[1] if source.HasField("exchange") else TOPIC_EXCHANGE
 

@@ -18,6 +18,7 @@ from forebay.store.broker import arguments
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
+from forebay.store.broker.loop_pass import LoopPass
 from forebay.store.broker.payloads import Payloads
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
@@ -61,7 +62,8 @@ class Broker:
         self.deliveries = hub.memory.deliveries
         """The memory for messages that are being sent."""
         self.hosts = {DEFAULT_HOST}
-        self.publisher = SharedPublisher(hub)
+        self.loop_pass = LoopPass()
+        self.publisher = SharedPublisher(hub, self.loop_pass)
         """The publisher of the protocols other than gRPC."""
         self.payloads = Payloads()
         self.table = Table(InternalQueue(hub, DEFINITIONS_QUEUE, lifecycle.allow_unmanaged), clock)
@@ -167,7 +169,7 @@ class Broker:
 
     def subscription(self, queue: QueueProcess, consumer: Consumer, receiver: Receiver) -> Subscription:
         """Return a subscription that has not started yet."""
-        return Subscription(queue, consumer, receiver, self.deliveries)
+        return Subscription(queue, consumer, receiver, self.deliveries, self.loop_pass)
 
     # Inspection
     def snapshot(self) -> StoreSnapshot:

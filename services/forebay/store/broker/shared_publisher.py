@@ -3,13 +3,13 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
 from functools import cached_property
 from itertools import groupby
 from typing import NamedTuple, Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
+from forebay.store.broker.loop_pass import INPUT, LoopPass
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.session import HubPublisher
@@ -49,8 +49,10 @@ class OnConfirm:
 class SharedPublisher:
     """One publisher session for many senders. A batch costs far more than a message."""
 
-    def __init__(self, hub: QueueHub) -> None:
+    def __init__(self, hub: QueueHub, loop_pass: LoopPass) -> None:
         self._hub = hub
+        self._intake = hub.intake
+        self._loop_pass = loop_pass
         self._pending: list[tuple[Sender, pb.Message, bytes, tuple[str, ...]]] = []
         self._pending_bytes = 0
         self._origins: list[Origin] = []
@@ -69,7 +71,7 @@ class SharedPublisher:
     @property
     def congested(self) -> bool:
         """Whether senders must wait, because of an alarm or because too much is unconfirmed."""
-        return bool(self._hub.blocked) or self._hub.intake.exhausted
+        return bool(self._hub.blocked) or self._intake.exhausted
 
     def wait(self, resume: Callable[[], None]) -> None:
         """Call `resume` once, when the congestion has ended."""
@@ -94,7 +96,7 @@ class SharedPublisher:
         targets: tuple[str, ...],
         origin: Origin | None = None,
     ) -> None:
-        """Add a routed message. `content` is serialized, and `attributes` has its fields except for the body."""
+        """Add a routed message. `attributes` has at least its `transient`, `priority`, `ttl_ms` and `delay_ms`."""
         if origin:
             last = self._origins[-1] if self._origins else None
             if not (last and last.publisher == origin.publisher and last.number < origin.number):
@@ -103,7 +105,7 @@ class SharedPublisher:
         elif self._origins:
             self.flush()
         if not self._pending:
-            asyncio.get_running_loop().call_soon(self.flush)
+            self._loop_pass.add(INPUT, self.flush)
         self._pending.append((sender, attributes, content, targets))
         self._pending_bytes += len(content)
         if self._pending_bytes >= MAX_BATCH_BYTES:
@@ -116,7 +118,8 @@ class SharedPublisher:
         senders, attributes, contents, targets = zip(*self._pending, strict=True)
         self._pending = []
         self._pending_bytes = 0
-        self._senders.extend((sender, len(list(group))) for sender, group in groupby(senders))
+        for sender, group in groupby(senders):
+            self._senders.append((sender, len(list(group))))
         messages = Messages(list(contents), lambda: attributes)
         if self._origins:
             names, numbers, ordered = zip(*self._origins, strict=True)
@@ -128,16 +131,19 @@ class SharedPublisher:
         self._session.publish(first, messages)
 
     def _take_outcomes(self) -> None:
-        with suppress(UnavailableError):  # The service is stopping, and ends the connections.
-            for outcome in self._session.take():
-                left = outcome.count
-                refusal = outcome.reason if outcome.outcome == pb.OUTCOME_REFUSED else None
-                while left:
-                    sender, count = self._senders.popleft()
-                    if count > left:
-                        self._senders.appendleft((sender, count - left))
-                        count = left
-                    left -= count
-                    sender.confirm(count, refusal)
+        try:
+            outcomes = self._session.take()
+        except UnavailableError:
+            return  # The service is stopping, and ends the connections.
+        for outcome in outcomes:
+            left = outcome.count
+            refusal = outcome.reason if outcome.outcome == pb.OUTCOME_REFUSED else None
+            while left:
+                sender, count = self._senders.popleft()
+                if count > left:
+                    self._senders.appendleft((sender, count - left))
+                    count = left
+                left -= count
+                sender.confirm(count, refusal)
         if self._waiting:
             asyncio.get_running_loop().call_soon(self.resume)

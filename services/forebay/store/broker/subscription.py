@@ -1,13 +1,13 @@
 """A consumer whose deliveries are pushed to a connection."""
 
-import asyncio
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
+from forebay.store.broker.loop_pass import DELIVERY, LoopPass
 from forebay.store.queueing.delivery.consumers import Consumer
-from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.queue_process import QueueProcess, Settlement
 
 UNLIMITED = (1 << 32) - 1
 
@@ -34,14 +34,17 @@ class Receiver(Protocol):
 class Subscription:
     """One consumer of one queue. Without `start`, it receives messages only through `get`."""
 
-    __slots__ = ("_budget", "_receiver", "_scheduled", "consumer", "queue", "started")
+    __slots__ = ("_budget", "_loop_pass", "_receiver", "_scheduled", "consumer", "queue", "started")
 
-    def __init__(self, queue: QueueProcess, consumer: Consumer, receiver: Receiver, budget: TransferBudget) -> None:
+    def __init__(
+        self, queue: QueueProcess, consumer: Consumer, receiver: Receiver, budget: TransferBudget, loop_pass: LoopPass
+    ) -> None:
         self.queue = queue
         self.consumer = consumer
         self.started = False
         self._receiver = receiver
         self._budget = budget
+        self._loop_pass = loop_pass
         self._scheduled = False
         consumer.credit = 1 << 62
         consumer.receive_limit = UNLIMITED
@@ -66,7 +69,7 @@ class Subscription:
         """Send and request deliveries soon, but not from within the queue's own call."""
         if not self._scheduled:
             self._scheduled = True
-            asyncio.get_running_loop().call_soon(self._pump)
+            self._loop_pass.add(DELIVERY, self._pump)
 
     def _pump(self) -> None:
         self._scheduled = False
@@ -90,9 +93,9 @@ class Subscription:
                 earlier += run.deliveries or bytes(len(contents) - len(earlier))
             self._receiver.deliver(self, contents, earlier, consumer.batch_first)
 
-    def settle(self, numbers: range, disposition: int) -> None:
+    def settle(self, settlements: Sequence[Settlement]) -> None:
         """Settle deliveries, unless the queue has already taken them back."""
-        self._on_queue(self.queue.settle, [(numbers, disposition, 0)])
+        self._on_queue(self.queue.settle, settlements)
 
     def cancel(self) -> None:
         """Stop consuming. The deliveries so far can still be settled."""

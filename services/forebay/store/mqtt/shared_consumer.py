@@ -22,7 +22,7 @@ class SharedDelivery(NamedTuple):
 
     def settle(self, disposition: int = pb.DISPOSITION_ACK) -> None:
         """Remove it from its queue."""
-        self.source.settle(range(self.number, self.number + 1), disposition)
+        self.source.settle([(range(self.number, self.number + 1), disposition, 0)])
 
 
 class SharedConsumer:

@@ -9,7 +9,7 @@ from support.store.amqp_peer import AmqpPeer
 
 @pytest.fixture
 async def peer(core):
-    peer = await AmqpPeer(core.broker).open()
+    peer = await AmqpPeer(core).open()
     yield peer
     peer.transport.close()
     await asyncio.sleep(0)

@@ -6,6 +6,7 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, PermissionDeniedError
+from forebay.store.broker.loop_pass import INPUT, OUTPUT, LoopPass
 from forebay.store.broker.shared_publisher import OnConfirm
 from support.store.broker import FakeUser
 from support.store.hub import restart_quickly
@@ -124,3 +125,15 @@ async def test_each_sender_of_a_shared_batch_gets_its_own_outcome(core):
         core.broker.publisher.publish(sender, message, message.SerializeToString(), (name,))
     await core.until(lambda: len(outcomes) == 3)
     assert outcomes == {0: True, 1: False, 2: True}
+
+
+async def test_loop_pass_runs_later_phases_at_once_despite_a_failing_step():
+    loop_pass = LoopPass()
+    ran = []
+    loop_pass.add(INPUT, lambda: 1 / 0)
+    loop_pass.add(INPUT, lambda: loop_pass.add(INPUT, lambda: ran.append("input")))
+    loop_pass.add(INPUT, lambda: loop_pass.add(OUTPUT, lambda: ran.append("output")))
+    await asyncio.sleep(0)
+    assert ran == ["output"]
+    await asyncio.sleep(0)
+    assert ran == ["output", "input"]

@@ -17,3 +17,17 @@ class PublishOctets(_message.Message):
     messages: _containers.RepeatedScalarFieldContainer[bytes]
     origin: bytes
     def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[bytes]] = ..., origin: _Optional[bytes] = ...) -> None: ...
+
+class AmqpOctets(_message.Message):
+    __slots__ = ("address", "body", "death", "exchange", "amqp_properties")
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    DEATH_FIELD_NUMBER: _ClassVar[int]
+    EXCHANGE_FIELD_NUMBER: _ClassVar[int]
+    AMQP_PROPERTIES_FIELD_NUMBER: _ClassVar[int]
+    address: str
+    body: bytes
+    death: bytes
+    exchange: str
+    amqp_properties: bytes
+    def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., death: _Optional[bytes] = ..., exchange: _Optional[str] = ..., amqp_properties: _Optional[bytes] = ...) -> None: ...

@@ -23,6 +23,7 @@ BUILT_IN_EXCHANGES = {
 MAX_CACHED_ADDRESSES = 10_000
 """The cache of routes is cleared when it reaches this size."""
 MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
+_COMPACT_JSON = json.JSONEncoder(separators=(",", ":"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +54,7 @@ class Binding(NamedTuple):
 
 def header_text(value: Any) -> str:
     """Return a JSON value as it appears in `Message.headers`."""
-    return value if isinstance(value, str) else json.dumps(value, separators=(",", ":"))
+    return str(value) if type(value) in (str, int) else _COMPACT_JSON.encode(value)
 
 
 class _HeaderTest(NamedTuple):
@@ -180,6 +181,8 @@ class Topology:
         """Each binding with the number of its owners: a resource and a client can both define it."""
         self.subscribers: Callable[[str, str], list[str]] | None = None
         """Returns further queues for a virtual host and an address on its `amq.topic`."""
+        self.version = 0
+        """Increases whenever a route may have changed."""
         self._queues = queues
         self._from: dict[str, dict[Binding, None]] = {}
         self._to: dict[tuple[str, bool], dict[Binding, None]] = {}
@@ -190,6 +193,7 @@ class Topology:
     def changed(self) -> None:
         """Forget the cached routes."""
         self._cache = {}
+        self.version += 1
 
     def add_host(self, virtual_host: str) -> None:
         """Create the built-in exchanges of a virtual host, unless they exist."""
@@ -256,6 +260,11 @@ class Topology:
             if cacheable:
                 self._cache[exchange, key] = found
         return found
+
+    def fixed_route(self, exchange: str, key: str) -> tuple[str, ...] | None:
+        """Like `route`, but return None if that depends on the headers."""
+        self.route(exchange, key, {})
+        return self._cache.get((exchange, key))
 
     def _find(self, exchange: str | None, key: str, headers: Mapping[str, str]) -> tuple[tuple[str, ...], bool]:
         queues: dict[str, None] = {}

@@ -1,0 +1,89 @@
+"""Encodes stored messages as the frames of `basic.deliver` or `basic.get-ok`, in one pass."""
+
+from collections.abc import Sequence
+from struct import Struct
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.octets_pb2 import AmqpOctets
+from forebay.store.amqp_codec.fields import LONG, short_string
+from forebay.store.amqp_codec.frames import (
+    BASIC,
+    BODY,
+    BODY_START,
+    CONTENT,
+    END,
+    FRAME,
+    HEADER,
+    HEADER_START,
+    METHOD,
+    OVERHEAD,
+    Method,
+    body_frames,
+)
+from forebay.store.amqp_codec.properties import exchange_of, for_delivery
+
+_TAG = Struct(">Q?")
+"""The delivery tag, and whether it is a redelivery."""
+
+
+class DeliveryEncoder:
+    """Encodes for one consumer."""
+
+    __slots__ = ("_after_tag", "_before_tag", "_channel", "_frame_max", "_method", "_origin", "_suffix")
+
+    def __init__(self, channel: int, frame_max: int, consumer_tag: str, remaining: int = 0) -> None:
+        """Without a consumer tag it answers `basic.get`, which also reports the `remaining` messages."""
+        self._channel = channel
+        self._frame_max = frame_max
+        if consumer_tag:
+            self._method = LONG.pack(Method.BASIC_DELIVER) + short_string(consumer_tag)
+            self._suffix = b""
+        else:
+            self._method = LONG.pack(Method.BASIC_GET_OK)
+            self._suffix = LONG.pack(remaining)
+        self._origin: object = None
+        self._before_tag = b""
+        self._after_tag = b""
+
+    def encode(
+        self, contents: Sequence[bytes], earlier: Sequence[int], tag: int, large_bytes: int, *, counted: bool
+    ) -> list[tuple[bytes, bytes]]:
+        """Return frames in pieces, each with the body above `large_bytes` that must follow it, if any.
+
+        `earlier` has each message's number of earlier deliveries. If `counted`, that becomes a header.
+        """
+        channel = self._channel
+        max_body_bytes = min(self._frame_max - OVERHEAD, large_bytes)
+        pieces = []
+        parts: list[bytes] = []
+        for content, count in zip(contents, earlier, strict=True):
+            message = AmqpOctets.FromString(content)
+            origin = message.exchange or message.HasField("exchange"), message.address[:255]
+            if origin != self._origin:
+                self._origin = origin
+                self._prepare_method(message)
+            properties = message.amqp_properties
+            if not properties or message.death or (count and counted):
+                limit = self._frame_max - OVERHEAD - CONTENT.size
+                properties = for_delivery(pb.Message.FromString(content), count if counted else 0, limit)
+            body = message.body
+            size = len(body)
+            header = HEADER_START.pack(END, HEADER, channel, CONTENT.size + len(properties), BASIC, size)
+            parts += self._before_tag, _TAG.pack(tag, count), self._after_tag, header, properties
+            if 0 < size <= max_body_bytes:
+                parts += BODY_START.pack(END, BODY, channel, size), body
+            parts.append(END)
+            if size > large_bytes:
+                pieces.append((b"".join(parts), body))
+                parts = []
+            elif size > max_body_bytes:
+                parts += body_frames(channel, body, self._frame_max)
+            tag += 1
+        if parts:
+            pieces.append((b"".join(parts), b""))
+        return pieces
+
+    def _prepare_method(self, message: AmqpOctets) -> None:
+        self._after_tag = short_string(exchange_of(message)) + short_string(message.address) + self._suffix
+        size = len(self._method) + _TAG.size + len(self._after_tag)
+        self._before_tag = FRAME.pack(METHOD, self._channel, size) + self._method

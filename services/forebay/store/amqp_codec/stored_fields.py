@@ -1,0 +1,120 @@
+"""Translates the properties of a content header to the serialized fields of a stored message, in one pass.
+
+It writes protobuf's encoding directly, which for short ASCII text is a tag followed by AMQP's own bytes.
+"""
+
+import struct
+from functools import lru_cache
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.grpc.proto_wire import LENGTH_DELIMITED, field_header, tag, varint
+from forebay.store.amqp_codec.errors import AmqpError, Code
+from forebay.store.amqp_codec.fields import LONG, VALUE_SIZES, Reader
+from forebay.store.amqp_codec.properties import FLAGS, PERSISTENT, SIZES, milliseconds
+from forebay.store.queueing.publishing.topology import header_text
+
+DELAY_HEADER = "x-forebay-delay"
+ROUTING_HEADERS = frozenset({b"CC", b"BCC", b"x-delay", DELAY_HEADER.encode()})
+SHORT_ENTRY_BYTES = 128
+"""A smaller header has lengths of one byte in protobuf, and is cached, because most repeat from message to message."""
+_TAGS = {
+    name: tag(pb.Message.DESCRIPTOR.fields_by_name[name].number, LENGTH_DELIMITED)
+    for name in ("content_type", "content_encoding", "correlation_id", "reply_to", "message_id")
+}
+_SHORT_ENTRY = b"%b%%c%b%%b%b%%b" % tuple(
+    tag(number, LENGTH_DELIMITED) for number in (pb.Message.HEADERS_FIELD_NUMBER, 1, 2)
+)
+"""Formats an entry of `headers` from its size, and from its name and value with their lengths."""
+_PROPERTIES = pb.Message.AMQP_PROPERTIES_FIELD_NUMBER
+_TEXT = ord("S")
+
+
+def translate(data: bytes) -> tuple[bytes, pb.Message, dict[str, bytes], bool]:
+    """Validate and translate properties. Raises `AmqpError`.
+
+    Returns the serialized fields; a shared message with only `transient`, `priority` and `ttl_ms`; the encoded
+    properties by name; and whether there are any `ROUTING_HEADERS`.
+    """
+    parts = [field_header(_PROPERTIES, len(data)), data]
+    found: dict[str, bytes] = {}
+    headers: dict[bytes, bytes] = {}
+    at = 2
+    try:
+        for name, size, field_tag in _layout(data[0] << 8 | data[1]):
+            if name == "headers":
+                end = at + LONG.size + LONG.unpack_from(data, at)[0]
+                headers = _header_entries(data, at + LONG.size, end)
+            else:
+                end = at + (size or 1 + data[at])
+            found[name] = value = data[at:end]
+            if field_tag and value[0]:
+                parts.append(field_tag + value if value.isascii() else _text_field(name, value[1:]))
+            at = end
+    except (IndexError, struct.error):
+        raise _truncated() from None
+    if at != len(data):
+        raise AmqpError(Code.FRAME_ERROR, f"the properties take {at} bytes, but their frame has {len(data)} for them")
+    attributes, serialized = _attributes(found.get("delivery_mode"), found.get("priority"), found.get("expiration"))
+    parts += headers.values()
+    parts.append(serialized)
+    return b"".join(parts), attributes, found, not ROUTING_HEADERS.isdisjoint(headers)
+
+
+@lru_cache(maxsize=128)
+def _layout(flags: int) -> list[tuple[str, int | None, bytes | None]]:
+    """Return the properties that are present, each with its fixed size and the tag of its field, if it has those."""
+    if flags & 3:
+        raise AmqpError(Code.FRAME_ERROR, f"the property flags {flags:#06x} name an unknown property")
+    return [(name, SIZES.get(name), _TAGS.get(name)) for name, flag in FLAGS.items() if flags & flag]
+
+
+def _header_entries(data: bytes, at: int, stop: int) -> dict[bytes, bytes]:
+    """Return the serialized entries of a table by name. Of a repeated name, the last counts."""
+    entries = {}
+    size_of = VALUE_SIZES.get
+    read_length = LONG.unpack_from
+    while at < stop:
+        end = at + data[at] + 2
+        size = size_of(data[end - 1])
+        end += read_length(data, end)[0] + 4 if size is None else size
+        name, serialized = (_short_entry if end - at < SHORT_ENTRY_BYTES else _entry)(data[at:end])
+        entries[name] = serialized
+        at = end
+    if at > stop:
+        raise _truncated()
+    return entries
+
+
+@lru_cache(maxsize=1024)
+def _short_entry(entry: bytes) -> tuple[bytes, bytes]:
+    kind_at = entry[0] + 1
+    if entry[kind_at] != _TEXT or not entry.isascii():
+        return _entry(entry)
+    # The type and three of the four bytes of the length give way to two tags.
+    return entry[1:kind_at], _SHORT_ENTRY % (len(entry) - 2, entry[:kind_at], entry[kind_at + 4 :])
+
+
+def _entry(entry: bytes) -> tuple[bytes, bytes]:
+    kind_at = entry[0] + 1
+    name = entry[1:kind_at].decode(errors="replace").encode()
+    text = header_text(Reader(entry, kind_at).value(1)).encode()
+    pair = field_header(1, len(name)) + name + field_header(2, len(text)) + text
+    return name, field_header(pb.Message.HEADERS_FIELD_NUMBER, len(pair)) + pair
+
+
+def _text_field(name: str, value: bytes) -> bytes:
+    if name != "correlation_id":
+        value = value.decode(errors="replace").encode()
+    return _TAGS[name] + varint(len(value)) + value
+
+
+@lru_cache(maxsize=256)
+def _attributes(mode: bytes | None, priority: bytes | None, expiration: bytes | None) -> tuple[pb.Message, bytes]:
+    message = pb.Message(transient=mode != PERSISTENT, priority=priority[0] if priority else 0)
+    if expiration is not None:
+        message.ttl_ms = milliseconds("expiration", expiration[1:].decode(errors="replace"))
+    return message, message.SerializeToString()
+
+
+def _truncated() -> AmqpError:
+    return AmqpError(Code.FRAME_ERROR, "a field extends past the end of its frame or table")

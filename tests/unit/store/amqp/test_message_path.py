@@ -1,0 +1,85 @@
+"""The shortcuts on a message's path change no result, and keep its cost low."""
+
+import asyncio
+import sys
+from collections import Counter
+
+from pika.spec import Basic, Confirm, Queue, Tx
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.access.principal import UNRESTRICTED
+from support.store.amqp_peer import AmqpPeer, publish_frames
+
+LAYERS = tuple(f"forebay.store.{name}" for name in ("amqp", "broker", "listeners", "access"))
+MAX_CALLS = 75
+
+
+async def test_lone_task_takes_few_calls_above_the_queues(peer):
+    calls = Counter()
+
+    def count(frame, event, _):
+        if event == "call" and frame.f_globals.get("__name__", "").startswith(LAYERS):
+            calls[frame.f_code.co_qualname] += 1
+
+    async def round_trip(tag):
+        headers = {"id": f"task-{tag}", "limits": [None, None], **{f"header-{n}": n for n in range(13)}}
+        peer.publish(b"x", headers=headers, correlation_id=f"task-{tag}", priority=3, expiration="3600000")
+        assert {(await peer.receive()).NAME for _ in range(2)} == {"Basic.Ack", "Basic.Deliver"}
+        peer.send(Basic.Ack(tag))
+
+    await peer.call(Confirm.Select())
+    await peer.call(Basic.Consume(0, "orders", "worker"))
+    await round_trip(1)
+    sys.setprofile(count)
+    try:
+        for tag in range(2, 12):
+            await round_trip(tag)
+    finally:
+        sys.setprofile(None)
+    assert 0 < calls.total() <= 10 * MAX_CALLS, calls
+
+
+async def test_deliveries_from_several_queues_share_one_write(core, peer):
+    await peer.call(Basic.Qos(0, 1))
+    for name in "abc":
+        await core.declare(name)
+        await core.publish(name, b"first", b"second", exchange="")
+        await peer.call(Basic.Consume(0, name, name))
+        await peer.receive()
+    before = peer.transport.writes
+    peer.send(Basic.Ack(3, multiple=True))
+    assert [(await peer.receive()).body for _ in range(3)] == [b"second"] * 3
+    assert peer.transport.writes == before + 1
+
+
+async def test_cached_route_of_one_user_does_not_authorize_another(core, peer):
+    await core.session().declare_exchange(pb.Exchange(name="secret", type="fanout"))
+    administrator = await AmqpPeer(core, UNRESTRICTED).open()
+    for client, code in ((administrator, 312), (peer, 403)):
+        client.publish(b"x", "", "secret", mandatory=True)
+        assert (await client.receive()).reply_code == code
+
+
+async def test_transaction_is_routed_at_its_commit(peer):
+    await peer.call(Tx.Select())
+    peer.publish(b"x", "", "amq.fanout")
+    await peer.call(Queue.Bind(0, "orders", "amq.fanout"))
+    await peer.call(Tx.Commit())
+    assert await peer.bodies() == [b"x"]
+
+
+async def test_damaged_frames_have_the_same_effect_whole_and_byte_by_byte(core):
+    message = b"".join(publish_frames(b"body", "none", mandatory=True, headers={"a": "b"}))
+
+    async def replies(parts):
+        client = await AmqpPeer(core).open()
+        for part in parts:
+            client.write(part)
+        await asyncio.sleep(0)  # A method on channel 0 is handled by a task.
+        client.transport.close()
+        return bytes(client.transport.unread), list(client.client.refusals)
+
+    for at in range(len(message)):
+        for mask in (1, 0x80):
+            data = message + message[:at] + bytes([message[at] ^ mask]) + message[at + 1 :] + message
+            assert await replies([data]) == await replies(bytes([byte]) for byte in data)
