@@ -1,7 +1,7 @@
 """Background upkeep of a data directory: reclaim the garbage that no write would trigger, and maintain the reserve."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from time import monotonic
 
@@ -30,6 +30,9 @@ class Reclaimer:
     def __init__(self, disk: Disk, stores: Sequence[MessageStore], indexes: IndexUsage, reserve: Reserve) -> None:
         self.low_space_bytes = LOW_SPACE_BYTES
         """Free space below which all garbage is reclaimed at once."""
+        self.after_round: Callable[[bool], None] = lambda _: None
+        """Called on the event loop after each round, with whether space is low."""
+        self._low_space = False
         self._disk = disk
         self._stores = stores
         self._indexes = indexes
@@ -53,11 +56,13 @@ class Reclaimer:
                 await finished(asyncio.get_running_loop().run_in_executor(None, self.reclaim))
             except OSError as error:
                 log.error("cannot reclaim disk space", error=str(error))
+            self.after_round(self._low_space)
 
     def reclaim(self) -> None:
         """Run one round. Blocks."""
         self._reserve.adjust(self._indexes.total.size + sum(store.size_bytes for store in self._stores))
         low_space = self._reserve.in_use or self._disk.free_bytes() < self.low_space_bytes
+        self._low_space = low_space
         for store in self._stores:
             store.reclaim(low_space=low_space)
         deadline = monotonic() + MAX_WORK_SECONDS

@@ -57,9 +57,9 @@ def new_marker() -> bytes:
     return os.urandom(MARKER_SIZE)
 
 
-def encode_file_head(head: FileHead, magic: bytes = MAGIC) -> bytes:
+def encode_file_head(head: FileHead, magic: bytes = MAGIC, version: int = VERSION) -> bytes:
     """Encode a file header."""
-    start = _FILE.pack(magic, VERSION, 0, head.number, head.marker, 0)[:-4]
+    start = _FILE.pack(magic, version, 0, head.number, head.marker, 0)[:-4]
     return start + _CRC.pack(value(start))
 
 

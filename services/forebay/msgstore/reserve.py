@@ -103,6 +103,8 @@ class Reserve:
         self.size = ballast.size() if ballast else 0
         """Bytes that are set aside now."""
         self.target = self.size
+        self.volume_bytes = 0
+        """The size of the volume at the last `adjust`; 0 if it is unknown."""
         self.in_use = False
         """Space has been released and not regained. New data must not take it."""
 
@@ -116,7 +118,8 @@ class Reserve:
         if self._ballast is None:
             return
         with self._lock, suppress(OSError):
-            limit = min(MAX_BYTES, self._ballast.volume()[0] // VOLUME_DIVISOR)
+            self.volume_bytes = self._ballast.volume()[0]
+            limit = min(MAX_BYTES, self.volume_bytes // VOLUME_DIVISOR)
             wanted = min(limit, MIN_BYTES << (2 * data_bytes // MIN_BYTES).bit_length())
             if not wanted <= self.target <= min(limit, 2 * wanted):
                 self.target = wanted

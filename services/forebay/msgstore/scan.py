@@ -51,11 +51,15 @@ class Damage(NamedTuple):
     torn: bool
     """The range is at the end of the file, so it is probably an unconfirmed write that a crash interrupted."""
 
+    def describe(self) -> str:
+        """Return a line for a report."""
+        return f"{self.file}: {self.size} bytes at offset {self.offset} are damaged"
+
 
 class Scanner:
     """Finds the valid records of one file. Once `blocks` is exhausted, `damages` lists the skipped ranges."""
 
-    def __init__(self, file: Readable, codec: Codec, *, bodies: bool = True) -> None:
+    def __init__(self, file: Readable, codec: Codec, *, bodies: bool = True, start: int = FILE_HEAD_SIZE) -> None:
         """Without `bodies`, a large record is verified block by block, and `body` and `starts` cannot be used."""
         self._bodies = bodies
         self.first_hole: int | None = None
@@ -63,7 +67,7 @@ class Scanner:
         self.damages: list[Damage] = []
         self._file = file
         self._codec = codec
-        self._at = FILE_HEAD_SIZE
+        self._at = start
         self._end = file.size()
         self._wanted = BLOCK
         self._data = b""

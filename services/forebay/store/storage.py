@@ -25,11 +25,14 @@ from forebay.msgstore import (
     RealDisk,
     SlabIndex,
 )
+from forebay.msgstore.bodies.store import UNCOUNTED
 from forebay.msgstore.queue_index.files import Kind
-from forebay.msgstore.queue_index.open_journals import OpenJournals
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reclaimer import Reclaimer
 from forebay.msgstore.reserve import Reserve
+from forebay.msgstore.wal.log import WriteAheadLog
+from forebay.msgstore.wal.logged_indexes import LoggedIndexes
+from forebay.msgstore.wal.trimmer import LogTrimmer
 from forebay.runtime.allocator import reuse_large_buffers
 from forebay.runtime.clock import Clock
 from forebay.store.backing import queue_directory
@@ -75,7 +78,7 @@ class CountedBodies:
 
     def __init__(self, store: MessageStore) -> None:
         self._store = store
-        self.counted = store.report.clean or not store.report.files
+        self.counted = UNCOUNTED not in store.stats.holds
         self.complete = store.report.clean
         """No queue refers to a missing body, as far as a clean stop or a recount has shown."""
 
@@ -100,10 +103,13 @@ class Storage:
     environment: QueueEnvironment
     """Template with which queues are opened."""
     preloaded: dict[str, QueueIndex]
-    """Indexes that a mirror keeps open, by directory. Queues take them over, so that a promotion reads no file."""
+    """Indexes that recovery or a mirror has opened, by directory. Queues take them over without reading a file."""
     indexes: IndexUsage
     reserve: Reserve
     reclaimer: Reclaimer
+    wal: WriteAheadLog
+    logged: LoggedIndexes
+    trimmer: LogTrimmer
 
     @classmethod
     async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> "Storage":
@@ -160,21 +166,24 @@ class Storage:
         )
         if not spare.size:
             await in_thread(lambda: spare.adjust(persistent.size_bytes))
+        usage = IndexUsage()
+        wal = await in_thread(lambda: WriteAheadLog(disk, persistent.deferred, spare))
+        logged = LoggedIndexes(disk, wal, persistent, usage, spare)
+        preloaded: dict[str, QueueIndex] = {**await in_thread(logged.recover)}
+
+        def open_index(_: Disk, directory: str) -> QueueIndex:
+            return preloaded.pop(directory) if directory in preloaded else logged.open(directory)
+
         bodies = CountedBodies(persistent)
-        preloaded: dict[str, QueueIndex] = {}
-        journals, usage = OpenJournals(), IndexUsage()
-
-        def open_index(disk: Disk, directory: str) -> QueueIndex:
-            if directory in preloaded:
-                return preloaded.pop(directory)
-            return QueueIndex(
-                disk, directory, journals, usage=usage, reserve=spare, postponed=lambda: persistent.postponed
-            )
-
         environment = QueueEnvironment(disk, "", bodies, transient, clock, checked, open_index)
+        trimmer = LogTrimmer(disk, wal, logged, persistent, usage, spare)
+        trimmer.report_usage()
         reclaimer = Reclaimer(disk, (persistent, transient), usage, spare)
+        reclaimer.after_round = trimmer.run_round
         reclaimer.start(clock)
-        return cls(disk, persistent, transient, bodies, environment, preloaded, usage, spare, reclaimer)
+        return cls(
+            disk, persistent, transient, bodies, environment, preloaded, usage, spare, reclaimer, wal, logged, trimmer
+        )
 
     def temporary_environment(self) -> QueueEnvironment:
         """Return the environment of a new temporary queue."""
@@ -185,6 +194,7 @@ class Storage:
         """Apply a Store's memory and disk limits."""
         self.indexes.memory_budget = spec.memory.limit // UNSAVED_MEMORY_DIVISOR
         self.reclaimer.low_space_bytes = int(spec.storage.free_limit * LOW_SPACE_FACTOR)
+        self.trimmer.update_limit()
 
     @property
     def recount_needed(self) -> bool:
@@ -201,7 +211,8 @@ class Storage:
             lambda: [self._preload(each.directory) for uid in detached for each in self._levels(uid)]
         )
         references = chain.from_iterable(queue.references() for queue in (*queues, *others))
-        missing = set(await in_thread(lambda: self.persistent.recount(references)))
+        async with self.trimmer.lock:
+            missing = set(await in_thread(lambda: self.persistent.recount(references)))
         self.bodies.counted, self.bodies.complete = True, not missing
         log.info("message references recounted", queues=len(queues), missing=len(missing))
         if not missing:
@@ -260,10 +271,13 @@ class Storage:
             yield replace(self.environment, directory=directory)
 
     async def close(self) -> None:
-        """Commit pending contents and stop the threads."""
+        """Commit pending contents, empty the log and stop the threads."""
+        self.logged.stopping = True
         try:
             await self.reclaimer.stop()
+            await self.trimmer.stop()
             await in_thread(self._close_preloaded)
+            await self.trimmer.close()
         finally:
             await asyncio.gather(in_thread(self.persistent.close), in_thread(self.transient.close))
 

@@ -8,7 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
+from forebay.msgstore.bodies.recovery import GUARD_NUMBER
 from forebay.msgstore.queue_index.files import Kind
+from forebay.msgstore.wal import files as wal_files
 from forebay_spark.errors import OptionError, UnsharedPathError
 from forebay_spark.sources.sequential_file import SequentialFile
 
@@ -48,9 +50,14 @@ class DataDirectory:
         return sorted(directory for directory in self._directories() if any(map(_is_index, directory.iterdir())))
 
     @property
+    def log_numbers(self) -> list[int]:
+        """The numbers of the files of a Store's write-ahead log. A clean shutdown leaves none."""
+        return wal_files.log_numbers(file.name for file in self.path.glob(f"{wal_files.DIRECTORY}/*"))
+
+    @property
     def shutdown_id(self) -> tuple[int, int] | None:
         """Identifies the last clean shutdown, or None. The data does not change while this value stays the same."""
-        if self.snapshot is None or (self.feed is not None and not (self.feed / "clean").exists()):
+        if self.snapshot is None or self.log_numbers or (self.feed is not None and not (self.feed / "clean").exists()):
             return None
         found = self.snapshot.stat()
         return found.st_ino, found.st_mtime_ns
@@ -71,6 +78,7 @@ class DataDirectory:
                 with suppress(FileNotFoundError):  # deleted by the running service
                     if entry.name.endswith(MESSAGES):
                         found[int(entry.name.removesuffix(MESSAGES))] = entry.stat().st_size
+        found.pop(GUARD_NUMBER, None)
         return dict(sorted(found.items()))
 
     def _directories(self) -> Iterator[Path]:

@@ -4,8 +4,9 @@ Transient messages are omitted, because a restart discards them.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,6 +16,7 @@ from forebay.msgstore.queue_index.files import Kind
 from forebay.msgstore.queue_index.records import (
     ACKNOWLEDGE,
     DELIVER,
+    LOGGED,
     PUBLISH,
     QueueEntry,
     decode_acknowledge,
@@ -23,8 +25,11 @@ from forebay.msgstore.queue_index.records import (
 )
 from forebay.msgstore.queue_index.segment import ENTRIES
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, decode_file_head
-from forebay.msgstore.scan import Scanner, guess_marker
+from forebay.msgstore.scan import ScannedRecord, Scanner, guess_marker
+from forebay.msgstore.wal.files import DIRECTORY as LOG_DIRECTORY
+from forebay.msgstore.wal.records import Section
 from forebay_spark.sources.data_directory import DataDirectory
+from forebay_spark.sources.message_log import MessageLog
 from forebay_spark.sources.sequential_file import SequentialFile
 
 _COLUMNS = ["queue", "seq", "id", "size", "expiry", "embedded", "deliveries", "damage"]
@@ -37,9 +42,9 @@ class IndexRecord(NamedTuple):
     """A publish, deliver or acknowledge record."""
 
     kind: int
-    stamp: int
-    id: bytes
-    body: bytes
+    seqs: range
+    entry: QueueEntry | None = None
+    deliveries: int = 0
 
 
 @dataclass(frozen=True)
@@ -47,6 +52,8 @@ class QueuePart:
     """The queues that one task reads."""
 
     directories: Sequence[Path]
+    is_first: bool = True
+    """This task also reports damage in the write-ahead log."""
 
 
 class QueueEntries:
@@ -63,16 +70,20 @@ class QueueEntries:
     def parts(self, count: int) -> list[QueuePart]:
         """Divide the queues into `count` parts or more, if there are that many."""
         queues, count = self._directory.queues, max(count, MIN_PARTS)
-        return [QueuePart(queues[first::count]) for first in range(min(count, len(queues)))]
+        return [QueuePart(queues[first::count], first == 0) for first in range(min(count, len(queues)))]
 
     def read(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
         """Yield the rows of one part. Raises `FormatError` for a newer format."""
-        for directory in part.directories:
+        queues = {str(directory.relative_to(self._directory.path)): directory for directory in part.directories}
+        log = MessageLog(self._directory, queues)
+        for name, directory in queues.items():
             index = _Index(self._directory, directory)
-            name = str(directory.relative_to(self._directory.path))
-            for entries in index.segments():
-                yield _batch(name, entries)
+            for entries in index.segments(log.sections.pop(name, [])):
+                log.update_bodies()
+                yield _batch(name, entries, log.bodies)
             yield _damages(name, index.damage)
+        if part.is_first and log.damage:
+            yield _damages(LOG_DIRECTORY, log.damage)
 
     def batches(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
         """Same as `read`. Queue entries are too few to need the NumPy path."""
@@ -86,14 +97,20 @@ class _Index:
         self.damage: list[str] = []
         self._directory = directory
         self._queue = queue
+        self._saved_section = 0
 
-    def segments(self) -> Iterator[list[QueueEntry]]:
+    def segments(self, logged: Sequence[Section]) -> Iterator[list[QueueEntry]]:
         """Yield the pending entries of each segment."""
-        journaled: defaultdict[int, list[IndexRecord]] = defaultdict(list)
+        records: list[IndexRecord] = []
         for file in sorted(self._queue.glob(f"*.{Kind.JOURNAL.value}")):
-            for record in self._records(file, Kind.JOURNAL):
-                for number in _affected_segments(record):
-                    journaled[number].append(record)
+            records += self._records(file, Kind.JOURNAL)
+        for section in logged:
+            if section.number > self._saved_section:
+                records += _logged_records(section)
+        journaled: defaultdict[int, list[IndexRecord]] = defaultdict(list)
+        for record in records:
+            for number in range(record.seqs.start // ENTRIES, (record.seqs.stop - 1) // ENTRIES + 1):
+                journaled[number].append(record)
         files = {int(file.stem): file for file in self._queue.glob(f"*.{Kind.SEGMENT.value}")}
         for number in sorted(files.keys() | journaled.keys()):
             segment = _Segment(number)
@@ -111,14 +128,13 @@ class _Index:
         with file:
             marker = self._marker(file, kind)
             scanner = Scanner(file, Codec(marker))
-            records = [
-                IndexRecord(found.kind, found.stamp, found.id, scanner.body(found))
-                for block in scanner.blocks()
-                for found in block
-                if found.kind in _MESSAGE_KINDS
-            ]
-            damages = [damage for damage in scanner.damages if not damage.torn]
-            self.damage += [f"{file.name}: {size} bytes at offset {at} are damaged" for _, at, size, _, _ in damages]
+            records = []
+            for found in chain.from_iterable(scanner.blocks()):
+                if found.kind in _MESSAGE_KINDS:
+                    records.append(_decode(found, scanner.body(found)))
+                elif found.kind == LOGGED:
+                    self._saved_section = max(self._saved_section, found.stamp)
+            self.damage += [damage.describe() for damage in scanner.damages if not damage.torn]
         return records
 
     def _marker(self, file: SequentialFile, kind: Kind) -> bytes:
@@ -141,14 +157,13 @@ class _Segment:
 
     def add(self, records: Sequence[IndexRecord]) -> None:
         """Apply records. Repeated publish records count once, and never revive an acknowledged entry."""
-        for kind, stamp, id, body in records:
-            if kind == PUBLISH:
-                self._publish(decode_publish(stamp, id, body))
+        for kind, seqs, entry, deliveries in records:
+            if entry:
+                self._publish(entry)
             elif kind == DELIVER:
-                seqs, deliveries = decode_deliver(stamp, body)
                 self._delivered |= dict.fromkeys(self._in_segment(seqs), deliveries)
             else:
-                for seq in self._in_segment(decode_acknowledge(stamp, body)):
+                for seq in self._in_segment(seqs):
                     self._pending.pop(seq, None)
 
     def pending(self) -> list[QueueEntry]:
@@ -166,24 +181,31 @@ class _Segment:
         return range(max(seqs.start, self._seqs.start), min(seqs.stop, self._seqs.stop))
 
 
-def _affected_segments(record: IndexRecord) -> range:
-    kind, stamp, _, body = record
-    seqs = range(stamp, stamp + 1)
-    if kind == DELIVER:
-        seqs, _ = decode_deliver(stamp, body)
-    elif kind != PUBLISH:
-        seqs = decode_acknowledge(stamp, body)
-    return range(seqs.start // ENTRIES, (seqs.stop - 1) // ENTRIES + 1)
+def _decode(found: ScannedRecord, body: bytes) -> IndexRecord:
+    if found.kind == PUBLISH:
+        return IndexRecord(PUBLISH, range(found.stamp, found.stamp + 1), decode_publish(found.stamp, found.id, body))
+    if found.kind == DELIVER:
+        seqs, deliveries = decode_deliver(found.stamp, body)
+        return IndexRecord(DELIVER, seqs, deliveries=deliveries)
+    return IndexRecord(ACKNOWLEDGE, decode_acknowledge(found.stamp, body))
 
 
-def _batch(queue: str, entries: Sequence[QueueEntry]) -> pa.RecordBatch:
+def _logged_records(section: Section) -> Iterator[IndexRecord]:
+    for kind, first, count, value in section.changes:
+        if kind == PUBLISH:
+            yield from (IndexRecord(kind, range(entry.seq, entry.seq + 1), entry) for entry in value.entries())
+        elif kind in _MESSAGE_KINDS:
+            yield IndexRecord(kind, range(first, first + count), deliveries=value)
+
+
+def _batch(queue: str, entries: Sequence[QueueEntry], logged_bodies: Set[bytes]) -> pa.RecordBatch:
     columns = [
         pa.repeat(queue, len(entries)),
         pa.array([entry.seq for entry in entries], pa.int64()),
         pa.array([entry.id for entry in entries], pa.binary()),
         pa.array([entry.size for entry in entries], pa.int64()),
         pa.array([entry.expiry for entry in entries], pa.int64()),
-        pa.array([entry.body is not None for entry in entries], pa.bool_()),
+        pa.array([entry.body is not None or entry.id in logged_bodies for entry in entries], pa.bool_()),
         pa.array([entry.deliveries for entry in entries], pa.int64()),
         pa.nulls(len(entries), pa.string()),
     ]

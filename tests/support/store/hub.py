@@ -195,6 +195,7 @@ class HubHarness:
         self.hub._committer._writer.close()
         storage = self.hub._storage
         await storage.reclaimer.stop()
+        await storage.trimmer.stop()
         for store in (storage.persistent, storage.transient):
             store._collector.close()
             store._committer.close()

@@ -21,6 +21,8 @@ from forebay_spark.sources.message_snapshot import MessageSnapshot
 from forebay_spark.sources.messages import MessageTable
 from support.outfeed.feed_logs import key
 from support.spark.data_directories import flip, locate_body, message_files, opened
+from support.store.hub import HubHarness
+from support.store.hub import queue as queue_spec
 
 
 def rows(table: MessageTable, parts: int = 1) -> list[dict]:
@@ -238,3 +240,21 @@ def test_entries_are_read_from_compacted_levels_that_share_marks(tmp_path):
         level.close()
     assert index.stats.compactions == 1
     assert [(row["seq"], row["deliveries"], row["damage"]) for row in found] == [(49, 2, None), (50, 0, None)]
+
+
+async def test_entries_table_includes_the_write_ahead_log_and_its_damage(tmp_path):
+    queues = HubHarness(RealDisk(tmp_path / "running"))
+    await queues.open(queue_spec("q"))
+    await queues.publish("q", b"saved and removed", b"saved")
+    await queues.reopen()
+    for body in (b"damaged", b"logged", bytes(10_000), bytes(100_000)):
+        await queues.publish("q", body)
+    await queues.hub.queue("q").get(1)
+    killed = shutil.copytree(tmp_path / "running", tmp_path / "killed")
+    await queues.close()
+    (log,) = killed.glob("wal/*")
+    flip(log, log.read_bytes().index(b"damaged"))
+    *entries, damage = rows(QueueEntries(DataDirectory(killed)))
+    assert [(row["seq"], row["embedded"]) for row in entries] == [(1, True), (3, True), (4, True), (5, False)]
+    assert damage["damage"].startswith("wal/0000000001.wal")
+    assert [row["state"] for row in rows(MessageFiles(DataDirectory(killed)))] == [INTACT]

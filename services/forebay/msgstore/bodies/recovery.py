@@ -33,6 +33,8 @@ _make_entry: Callable[[tuple[bytes, int, int, int]], IndexEntry] = partial(tuple
 """Equivalent to `IndexEntry._make` but twice as fast. It is called for every message."""
 
 _NAME = re.compile(r"(\d{10})\.messages")
+GUARD_NUMBER = 0
+"""The number of a file that holds no messages; see `wal.files`."""
 
 log = LibraryLogger(__name__)
 
@@ -91,8 +93,7 @@ class Recovery:
     def _add_files(self) -> dict[int, FileHead | None]:
         heads: dict[int, FileHead | None] = {}
         for name in self._disk.names(self._directory):
-            if match := _NAME.fullmatch(name):
-                number = int(match[1])
+            if (match := _NAME.fullmatch(name)) and (number := int(match[1])) != GUARD_NUMBER:
                 file = MessageFile(number, file_name(self._directory, number))
                 handle = self._disk.open(file.name)
                 file.size = max(handle.size(), FILE_HEAD_SIZE)

@@ -126,6 +126,11 @@ class SharedState:
         with self.lock:
             self._flying_writes.discard_all(writes)
 
+    def add_references(self, references: list[tuple[bytes, int]]) -> Sequence[bool]:
+        """Add to the counts of stored messages, and return for each whether it is stored."""
+        with self.lock:
+            return self.index.count(references)
+
     def release(self, ids: Sequence[bytes]) -> None:
         """Remove one reference from each ID, from a flying write if there is one. Atomic per ID."""
         for chunk in _chunks(ids):

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Sequence
 
 from forebay.msgstore.bodies import snapshot
+from forebay.msgstore.bodies.deferred import DeferredBodies
 from forebay.msgstore.bodies.flying_writes import FlyingWrite, Put
 from forebay.msgstore.bodies.garbage_collector import Collector
 from forebay.msgstore.bodies.index import MessageIndex
@@ -30,6 +31,7 @@ LOW_SPACE_GARBAGE_BYTES = 64 << 10
 """Garbage for which `reclaim` collects a file by itself, normally and when space is low."""
 IDLE_ROUNDS = 3
 """Calls of `reclaim` without a change after which the store is idle."""
+DEFERRED_PER_PUT = 2048
 
 log = LibraryLogger(__name__)
 
@@ -52,6 +54,9 @@ class MessageStore:
         reserve = reserve or Reserve()
         self.postponed: dict[bytes, Put] = {}
         """Bodies that the owner holds back until the disk has space, by ID. `fetch` finds them too."""
+        self.deferred = DeferredBodies()
+        """Bodies that the owner has made durable elsewhere. `fetch`, `remove` and `recount` include them."""
+        self._settings = settings
         self._activity, self._idle_rounds = (0, 0), 0
         self._disk = disk
         self._directory = TRANSIENT if transient else PERSISTENT
@@ -135,13 +140,43 @@ class MessageStore:
             done = self._committer.send(UrgentWrites(writes) if urgent else writes, weight)
         await done
 
+    def can_defer(self, size: int) -> bool:
+        """Return whether `put` would have room for the deferred bodies and this many further bytes."""
+        needed = self.deferred.size_bytes + size + self._settings.reserve
+        return not self._writer.failed and needed <= self._disk.free_bytes()
+
+    async def store_deferred(self) -> None:
+        """Write the bodies that are deferred now. Raises like `put`, and must not run during `recount`."""
+        ids = self.deferred.ids()
+        for start in range(0, len(ids), DEFERRED_PER_PUT):
+            bodies = self.deferred.find(ids[start : start + DEFERRED_PER_PUT])
+            # Each has a reference of its own until its real count, which keeps changing, is handed over.
+            await self.put([Put(id, (body,)) for id, body in bodies.items()], urgent=True)
+            self.deferred.hand_over(list(bodies), self._shared.add_references)
+            self._shared.release(list(bodies))
+
+    def recover_deferred(self, puts: Sequence[Put]) -> None:
+        """Add bodies that were deferred before a restart. All are kept until `recount`."""
+        with self._shared.lock:
+            locations = self._shared.index.find([put.id for put in puts])
+        self.deferred.add(put for put, location in zip(puts, locations, strict=True) if location is None)
+        self.report.clean = False
+        self.hold(UNCOUNTED)
+
+    def count_damage(self, records: int) -> None:
+        """Include damage that the owner has found where it keeps the deferred bodies."""
+        self._shared.stats.damaged += records
+
     def remove(self, ids: Sequence[bytes]) -> None:
         """Remove one reference from each ID. Unknown IDs are ignored.
 
         A message without references is deleted, and garbage collection reclaims its space later. If it has not been
         written yet, the write is cancelled.
         """
-        self._shared.release(ids)
+        if self.deferred.size_bytes:
+            ids = self.deferred.release(ids)
+        if ids:
+            self._shared.release(ids)
 
     def read(self, ids: Sequence[bytes]) -> list[Body]:
         """Return the bodies in the order of the IDs, without waiting for the disk.
@@ -154,13 +189,11 @@ class MessageStore:
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
         """Like `read`, but read bodies that are not in the page cache on a thread."""
-        postponed = self.postponed
+        unwritten = self.deferred.find(ids) if self.deferred else {}
+        if self.postponed:
+            unwritten |= {id: b"".join(self.postponed[id].parts) for id in ids if id in self.postponed}
         bodies = await self._reader.fetch(ids)
-        if not postponed:
-            return bodies
-        return [
-            b"".join(postponed[id].parts) if id in postponed else body for id, body in zip(ids, bodies, strict=True)
-        ]
+        return list(map(unwritten.get, ids, bodies)) if unwritten else bodies
 
     def recount(self, refs: Iterable[tuple[bytes, int]]) -> list[bytes]:
         """Replace all reference counts, and return the referenced IDs that are not stored. Blocks.
@@ -168,7 +201,7 @@ class MessageStore:
         `refs` yields (ID, count), and counts for the same ID add up. Unreferenced messages become garbage. Call this
         after opening the store and before the first `put` or `remove`.
         """
-        missing = self._shared.recount(refs)
+        missing = self._shared.recount(self.deferred.recount(refs) if self.deferred else refs)
         if missing:
             log.error("referenced messages are missing from the store", count=len(missing))
         self.allow(UNCOUNTED)
@@ -206,6 +239,8 @@ class MessageStore:
         """A snapshot of the statistics."""
         stats = self._shared.current_stats()
         stats.flying = self._committer.weight
+        stats.messages += len(self.deferred)
+        stats.live_bytes += self.deferred.size_bytes
         return stats
 
     def close(self) -> None:
@@ -216,7 +251,7 @@ class MessageStore:
         self._committer.close()
         self._collector.close()
         self._reader.close()
-        if not (self._transient or self._writer.failed or UNCOUNTED in self.stats.holds):
+        if not (self._transient or self._writer.failed or self.deferred or UNCOUNTED in self.stats.holds):
             self._save_index()
         self._shared.close()
 

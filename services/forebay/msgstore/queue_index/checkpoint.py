@@ -15,7 +15,7 @@ from forebay.msgstore.stats import QueueIndexStats
 from forebay.util.library_log import LibraryLogger
 
 MAX_COMPACTION_BYTES = 32 << 20
-"""A checkpoint starts no further compaction after copying this much, because the queue's commits wait for it."""
+"""A checkpoint starts no further compaction after copying this much, because the queue's reads wait for it."""
 
 log = LibraryLogger(__name__)
 
@@ -47,7 +47,7 @@ class Checkpoint:
         finished = [saving.segment for saving in work if saving.done]
         if sum(self._files.resize(segment.number, 0) for segment in finished):
             with suppress(OSError):  # a full disk must not prevent the deletions
-                self._announce(next_seq, self._files.segment_bytes)
+                self.append_horizon(next_seq, self._files.segment_bytes)
         for segment in finished:
             self._delete(segment)
         copied = 0
@@ -63,9 +63,12 @@ class Checkpoint:
     def _horizon(self, next_seq: int, segment_bytes: int) -> bytes:
         return encode_horizon(self._files.codec, next_seq, segment_bytes) if next_seq else b""
 
-    def _announce(self, next_seq: int, segment_bytes: int) -> None:
-        """Record that the segment files are about to shrink, or a crash would make that look like a loss."""
-        self._reserve.retry(lambda: self._journal.append([self._horizon(next_seq, segment_bytes)]))
+    def append_horizon(self, next_seq: int, segment_bytes: int, records: bytes = b"") -> None:
+        """Append a horizon and further records to the journal, durably.
+
+        This must precede any shrinking of the segment files, or a crash would make that look like a loss.
+        """
+        self._reserve.retry(lambda: self._journal.append([self._horizon(next_seq, segment_bytes) + records]))
         self._journal.sync()
 
     def _delete(self, segment: Segment) -> None:
@@ -102,7 +105,7 @@ class Checkpoint:
             segment.damaged = True
             return 0
         try:
-            self._announce(next_seq, files.segment_bytes - max(0, files.segment_sizes[number] - copy.size))
+            self.append_horizon(next_seq, files.segment_bytes - max(0, files.segment_sizes[number] - copy.size))
             files.disk.rename(copy.name, files.name(Kind.SEGMENT, number))
         except OSError:
             with suppress(OSError):

@@ -38,6 +38,7 @@ from forebay.msgstore.queue_index.open_journals import OpenJournals
 from forebay.msgstore.queue_index.records import (
     BOUNDARY,
     GENERATION,
+    LOGGED,
     MarkCopy,
     QueueEntry,
     encode_acknowledge,
@@ -49,7 +50,7 @@ from forebay.msgstore.queue_index.records import (
     interleave_bodies,
 )
 from forebay.msgstore.queue_index.recovery import IndexRecovery
-from forebay.msgstore.queue_index.segment import JournaledBatch, Segment, SegmentTable
+from forebay.msgstore.queue_index.segment import JournaledBatch, Segment, SegmentSave, SegmentTable
 from forebay.msgstore.queue_index.usage import IndexUsage, Usage
 from forebay.msgstore.record import FILE_HEAD_SIZE
 from forebay.msgstore.recovery_report import RecoveryReport
@@ -169,13 +170,15 @@ class QueueIndex:
             log.error("an index file is missing or truncated: its messages are lost", directory=directory)
         self.recovered_bytes = recovery.total_bytes()
         """Total size of the recovered messages."""
-        self._finish_recovery(checkpointed=recovery.checkpointed(self.report))
+        self.saved_section = recovery.saved_section
+        """The last section of the write-ahead log that the files include; see `wal.logged_index`."""
+        self._finish_recovery(recovery)
         self.report.messages = len(self)
         self.report.seconds = perf_counter() - begun
 
-    def _finish_recovery(self, *, checkpointed: bool) -> None:
+    def _finish_recovery(self, recovery: IndexRecovery) -> None:
         with suppress(DiskFullError):
-            if not checkpointed or self._sparse_segments():
+            if not recovery.checkpointed(self.report) or self._sparse_segments():
                 self.checkpoint()
             elif self._files.found:
                 self._journal.initial_size = self._journal.size()
@@ -209,10 +212,12 @@ class QueueIndex:
     @property
     def usage(self) -> Usage:
         """The disk space and memory that the index uses."""
-        files, journal, totals = self._files, self._journal, self._totals
-        size = files.segment_bytes + journal.size()
-        needed = totals.live_bytes + journal.initial_size + FILE_HEAD_SIZE * len(files.segment_sizes)
-        return Usage(size, max(0, size - needed), 0 if self._closed else totals.unsaved_bytes + totals.unsaved_overhead)
+        size = self._files.segment_bytes + self._journal.size()
+        memory = 0 if self._closed else self._totals.unsaved_bytes + self._totals.unsaved_overhead
+        return Usage(size, max(0, size - self._needed_bytes()), memory)
+
+    def _needed_bytes(self) -> int:
+        return self._totals.live_bytes + self._journal.initial_size + FILE_HEAD_SIZE * len(self._files.segment_sizes)
 
     @property
     def checkpoint_due(self) -> bool:
@@ -315,8 +320,11 @@ class QueueIndex:
         home = self._home
         with home._buffer_lock:
             marks = home._marks.copy()
-            marks.update(change.mark for change in home._buffer.waiting if change.mark)
+            marks.update(home._unwritten_marks())
             return marks.values()
+
+    def _unwritten_marks(self) -> list[tuple[bytes, int]]:
+        return [change.mark for change in self._buffer.waiting if change.mark]
 
     def seqs_after_marks(self) -> list[range]:
         """Return the sequence numbers that recovery found after the last mark. Their marks may have been lost."""
@@ -458,7 +466,7 @@ class QueueIndex:
         with self._buffer_lock:
             segments = self._table.segments()
             to_copy = sum(segment.journaled_bytes() for segment in segments)
-            gain = sum(map(self._gain, segments)) + self._journal.size() - self._journal.initial_size - to_copy
+            gain = sum(map(self._gain, segments)) + max(0, self._journal.size() - self._journal.initial_size - to_copy)
         try:
             if gain > to_copy or (self.unsaved_bytes and self._usage.total.memory > self._usage.memory_budget):
                 self._save(everything=False)
@@ -484,19 +492,26 @@ class QueueIndex:
             if marks is None:
                 marks = self._marks.copy() if changes else self._marks
                 marks.update(change.mark for change in changes if change.mark)
+        with self._saving(work):
+            self._checkpoint.save(work, sparse, next_seq, self._journal_start(marks, self.saved_section))
+            with self._buffer_lock:
+                self._buffer.remove(changes)
+                self._buffer.journaled -= journaled
+                self._marks = marks
+                self._written_seq = next_seq
+
+    @contextmanager
+    def _saving(self, work: list[SegmentSave]) -> Iterator[None]:
+        """Enclose the writing of a checkpoint, and keep its changes for the next one if that fails."""
         saved = False
         try:
-            self._checkpoint.save(work, sparse, next_seq, self._journal_start(marks))
+            yield
             saved = True
         except OSError as error:
             raise self._health.translate_error(error) from error
         finally:
             with self._buffer_lock:
                 self._table.end_saving(work, saved=saved)
-                if saved:
-                    self._buffer.remove(changes)
-                    self._buffer.journaled -= journaled
-                    self._marks, self._written_seq = marks, next_seq
         if self.shared and self.shared.home is self:
             self.shared.carried.clear()
             self.generation += 1
@@ -508,12 +523,15 @@ class QueueIndex:
         self.stats.checkpoints += 1
         self._divisor, self._unmarked_bytes = 1, 0
 
-    def _journal_start(self, marks: QueueMarks) -> bytes:
+    def _journal_start(self, marks: QueueMarks, section: int) -> bytes:
         records = [*marks.records(self._codec), *(encode_copy(self._codec, copy) for copy in self._copies)]
         if self.generation:
             # Until the levels have joined, the marks lack what the others carry, so their copies must stay valid.
             records.append(encode_empty(self._codec, GENERATION, self.generation + bool(self.shared)))
-        return b"".join(records)
+        return b"".join(records) + self._section_record(section)
+
+    def _section_record(self, section: int) -> bytes:
+        return encode_empty(self._codec, LOGGED, section) if section else b""
 
     # For `shared_marks`
     def _carried_records(self, carried: Mapping[bytes, int]) -> list[bytes]:

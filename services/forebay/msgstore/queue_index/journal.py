@@ -27,12 +27,12 @@ class DiskHealth:
     def __init__(self, directory: str, stats: QueueIndexStats) -> None:
         self._directory = directory
         self._stats = stats
-        self._failed: StoreFailedError | None = None
+        self.failed: StoreFailedError | None = None
 
     def check(self) -> None:
         """Raise `StoreFailedError` if the disk has failed before."""
-        if self._failed:
-            raise self._failed
+        if self.failed:
+            raise self.failed
 
     def translate_error(self, error: OSError) -> MessageStoreError:
         """Return `DiskFullError` if a retry may succeed. Record any other error as fatal; see `check`."""
@@ -55,9 +55,9 @@ class DiskHealth:
         self._stats.sync_seconds += perf_counter() - begun
 
     def _fail(self, error: OSError) -> StoreFailedError:
-        if self._failed is None:
-            self._failed = StoreFailedError(f"disk error in {self._directory} ({error}): check the disk, then restart")
-        return self._failed
+        if self.failed is None:
+            self.failed = StoreFailedError(f"disk error in {self._directory} ({error}): check the disk, then restart")
+        return self.failed
 
 
 class JournalPosition(NamedTuple):

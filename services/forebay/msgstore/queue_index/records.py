@@ -11,6 +11,7 @@ They use the framing in `record`. The stamp is the sequence number, or the first
     copy         like a mark, but of another priority level; the ID is its generation (journals only)
     generation   empty; the stamp is the generation of the marks that all priority levels share (journals only)
     boundary     empty; the marks of all earlier entries have been written (journals only)
+    logged       empty; the stamp is the last section of the write-ahead log that the files include (journals only)
 
 Readers skip records of unknown kinds.
 """
@@ -32,6 +33,7 @@ HORIZON = 5
 COPY = 6
 GENERATION = 7
 BOUNDARY = 8
+LOGGED = 9
 
 EMBED_BELOW = 4096
 """Messages of this size or larger go to the message store even if only one queue receives them."""
@@ -162,7 +164,7 @@ def encode_copy(codec: Codec, copy: MarkCopy) -> bytes:
 
 
 def encode_empty(codec: Codec, kind: int, stamp: int = 0) -> bytes:
-    """Encode a generation or boundary record."""
+    """Encode a record without a body."""
     return codec.head(_NO_ID, (), 0, stamp, kind)
 
 

@@ -18,6 +18,7 @@ from forebay.msgstore.queue_index.records import (
     EMBEDDED,
     GENERATION,
     HORIZON,
+    LOGGED,
     MARK,
     PERSISTENT,
     PUBLISH,
@@ -55,6 +56,7 @@ class IndexRecovery:
         """See `shared_marks`; 0 if this index is not the home of shared marks."""
         self.copies: dict[bytes, MarkCopy] = {}
         """The last copy of each mark that this index carries for another."""
+        self.saved_section = 0
         self._horizon = 0
         self._segment_bytes = 0
         self._replayed_changes = False
@@ -132,7 +134,7 @@ class IndexRecovery:
         gathered: list[QueueEntry] = []
         for scanner, block in blocks:
             for found in block:
-                self._replayed_changes |= found.kind not in (HORIZON, MARK, COPY, GENERATION)
+                self._replayed_changes |= found.kind not in (HORIZON, MARK, COPY, GENERATION, LOGGED)
                 if found.kind == PUBLISH:
                     gathered.append(decode_publish(found.stamp, found.id, scanner.body(found)))
                     self._marks.published(found.stamp)
@@ -153,11 +155,16 @@ class IndexRecovery:
             first, ids, sizes, expiries, bodies, persistent, _ = batch
             heads = encode_heads(self._files.codec, first, ids, sizes, expiries, bodies, persistent=persistent)
             self._table.publish(journaled := JournaledBatch.of(batch, heads))
-            for seqs in split_by_segment(batch.seqs):
-                part = slice(seqs.start - first, seqs.stop - first)
-                self._note_sizes(seqs.start, sizes[part], journaled.lengths[part] if journaled.lengths else None)
+            self.note_batch(journaled)
             if not persistent:
                 self._table.acknowledge(batch.seqs)
+
+    def note_batch(self, journaled: JournaledBatch) -> None:
+        """Record the sizes of entries that were added to the table, for `total_bytes`."""
+        batch = journaled.batch
+        for seqs in split_by_segment(batch.seqs):
+            part = slice(seqs.start - batch.first, seqs.stop - batch.first)
+            self._note_sizes(seqs.start, batch.sizes[part], journaled.lengths[part] if journaled.lengths else None)
 
     def _replay_other(self, found: ScannedRecord, body: bytes, *, saved: bool) -> None:
         if found.kind == MARK:
@@ -166,6 +173,8 @@ class IndexRecovery:
             self.copies[body] = MarkCopy(int.from_bytes(found.id), body, found.stamp)
         elif found.kind == GENERATION:
             self.generation = max(self.generation, found.stamp)
+        elif found.kind == LOGGED:
+            self.saved_section = max(self.saved_section, found.stamp)
         elif found.kind == BOUNDARY:
             self._marks.after_last_mark.clear()
         elif found.kind == HORIZON:
@@ -185,7 +194,7 @@ class IndexRecovery:
 
 def _implies_earlier_stored(found: ScannedRecord, body: bytes) -> bool:
     """Return whether a record implies that the earlier ones were stored. Behind a hole, that would hide their loss."""
-    return found.kind in (COPY, GENERATION, BOUNDARY) or (found.kind == MARK and not body.startswith(PINNED))
+    return found.kind in (COPY, GENERATION, BOUNDARY, LOGGED) or (found.kind == MARK and not body.startswith(PINNED))
 
 
 def _record_runs(block: Sequence[ScannedRecord]) -> Iterator[Sequence[ScannedRecord]]:

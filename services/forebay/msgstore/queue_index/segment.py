@@ -327,7 +327,13 @@ class Segment:
         saving, self.unsaved = self.unsaved, UnsavedChanges()
         published, saving.published = saving.published, deque()
         for journaled in published:
-            (saving if journaled.batch.first < stop else self.unsaved).published.append(journaled)
+            seqs = journaled.batch.seqs
+            if seqs.start < stop < seqs.stop:
+                saving.published.append(journaled.part(0, stop - seqs.start))
+                self.unsaved.published.append(journaled.part(stop - seqs.start, len(seqs)))
+                self._totals.unsaved_overhead += BATCH_OVERHEAD
+            else:
+                (saving if seqs.start < stop else self.unsaved).published.append(journaled)
         return saving
 
     def records(self, saving: UnsavedChanges, codec: Codec) -> SegmentRecords:

@@ -17,6 +17,7 @@ from forebay.util.aliases import renamed
 
 GROUP = "forebay.backing_queues"
 """Entry points of this group are `Opener`s."""
+BUILT_IN = "variable"
 
 
 @renamed(passing="transient_bodies", folder="directory")

@@ -1,7 +1,8 @@
 """Group commit: the changes of all queues are made durable together, then become visible and are confirmed.
 
 One commit runs at a time. Changes made meanwhile accumulate for the next, so batches grow with load.
-Contents are written before any index refers to them.
+A commit is one record in the write-ahead log. Large contents go to the message store before it, and plug-in queues
+write their own changes after it.
 
 New messages that do not fit on the disk are postponed and retried. Meanwhile the acknowledgements of their queues are
 committed without them, because those free the space.
@@ -10,6 +11,7 @@ committed without them, because those free the space.
 import asyncio
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from math import inf
@@ -18,12 +20,14 @@ from typing import Literal, NamedTuple, Protocol
 
 import structlog
 
-from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError
+from forebay.msgstore import DiskFullError, JournalPosition, MessageStore, Put, StoreFailedError
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.queue_index.journal import Removals, Urgent
+from forebay.msgstore.wal.logged_index import LoggedPosition
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.protocol import Batch
+from forebay.store.storage import Storage
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -32,11 +36,14 @@ RETRY_SECONDS = 1.0
 LAZY_COMMIT_SECONDS = 0.003
 """Maximum delay of a change that is not urgent, so that it can share a commit."""
 WRITERS = 4
-"""Number of threads that write and sync indexes."""
+"""Number of threads for checkpoints, and for the writes of queues that are not logged."""
 
 
 class CommitParticipant(Protocol):
     """A queue that takes part in group commits. Methods handle their own errors unless documented otherwise."""
+
+    logged: bool
+    """Whether the log can write its batches. `write` and `sync` are then unused, and checkpoints delay no commit."""
 
     def take(self) -> Batch | None:
         """Return the changes to write, or None if there are none."""
@@ -135,6 +142,11 @@ class _Contents:
         """Whether taken contents are not stored yet."""
         return any(self.taken)
 
+    @property
+    def empty(self) -> bool:
+        """Whether there are neither taken nor new contents."""
+        return not (any(self.taken) or any(self.new))
+
 
 class _WriteResult(NamedTuple):
     participant: CommitParticipant
@@ -179,14 +191,18 @@ class GroupCommitter:
 
     def __init__(
         self,
-        persistent: MessageStore,
-        transient: MessageStore,
+        storage: Storage,
         clock: Clock,
         policy: FsyncPolicy,
         followers: Followers | None = None,
     ) -> None:
-        self._stores = (persistent, transient)
-        self._published, self._letters = _Contents(), _Contents()
+        self._stores = (storage.persistent, storage.transient)
+        self._wal = storage.wal
+        self._trimmer = storage.trimmer
+        self._published = _Contents()
+        self._letters = _Contents()
+        self._has_contents = False
+        """Whether either of them may have any."""
         self._postponed: dict[CommitParticipant, None] = {}
         """Participants with changes that wait for disk space."""
         self._full = ""
@@ -201,7 +217,7 @@ class GroupCommitter:
         self.writes = 0
         """Number of index writes since startup."""
         self.syncs = 0
-        """Number of index syncs since startup."""
+        """Number of syncs since startup, except those of the log."""
         self.sync_seconds = 0.0
         """Total duration of those syncs."""
         self._followers = followers
@@ -213,7 +229,7 @@ class GroupCommitter:
         self._lazy_timer: asyncio.TimerHandle | None = None
         self._waiting: list[asyncio.Future[None]] = []
         self._writer: Committer[Callable[[], None]] = Committer("store-commit", _run_all, limit=1)
-        """Writes the first part of each commit. A handoff to it costs far less than one to the pool."""
+        """Writes the log. A handoff to it costs far less than one to the pool."""
         self._pool = ThreadPoolExecutor(WRITERS, "store-index")
 
     def add(self, participant: CommitParticipant) -> None:
@@ -230,6 +246,7 @@ class GroupCommitter:
     def put(self, puts: Sequence[Put], *, persistent: bool, letters: bool = False) -> None:
         """Add contents to write in the next commit, before the indexes that refer to them."""
         (self._letters if letters else self._published).new[0 if persistent else 1].extend(puts)
+        self._has_contents = True
         self._work.set()
 
     async def barrier(self) -> None:
@@ -286,16 +303,27 @@ class GroupCommitter:
         if self._lazy_timer:
             self._lazy_timer.cancel()
             self._lazy_timer = None
-        may_store = self._retry_due or not self._published.waiting
+        may_store = self._retry_due or not (self._has_contents and self._published.waiting)
         waiting, self._waiting = self._waiting, []
         batches = self._take()
-        await self._store_contents(published=may_store)
-        failed, settled = await self._write_indexes(batches)
+        if self._has_contents:
+            await self._log_contents(batches)
+            await self._store_contents(published=may_store)
+            self._has_contents = not (self._published.empty and self._letters.empty)
+        postponed = [each for each in batches if self._must_wait(each[0])] if self._full else []
+        ready = [each for each in batches if not self._must_wait(each[0])] if postponed else batches
+        failed = await self._write(ready)
+        removals = await self._write_on_full_disk(ready, postponed, failed) if failed or postponed else []
+        if trimming := self._trimmer.check():
+            await asyncio.wait([trimming])
         if self._followers:
             await self._followers.commit()
-        for settle in settled:
-            settle()
-        self._finish_commit([participant for participant, _ in batches], failed)
+        for participant, batch in ready:
+            if participant not in failed:
+                participant.settle(batch)
+        for participant, batch in removals:
+            participant.settle_removals(batch)
+        self._finish_commit(batches, failed)
         for future in waiting:
             if not future.done():
                 future.set_result(None)
@@ -304,30 +332,52 @@ class GroupCommitter:
         """Take the changes and contents of a commit, and send them to the mirrors."""
         if self._retry_due:
             self._dirty |= self._postponed
-            self._postponed, self._retry_due = {}, False
-        participants = [participant for participant in self._dirty if participant not in self._checkpoints]
-        batches = [(participant, participant.take()) for participant in participants]
-        for participant in participants:
-            self._dirty.pop(participant, None)
-        puts = self._published.take() + self._letters.take()
+            self._postponed = {}
+            self._retry_due = False
+        batches = []
+        for participant in [*self._dirty]:
+            if participant.logged or participant not in self._checkpoints:
+                batches.append((participant, participant.take()))
+                self._dirty.pop(participant, None)
+        puts = self._published.take() + self._letters.take() if self._has_contents else []
         if self._followers:
-            # A queue in a checkpoint skips this commit, but its messages are shipped and need their numbers.
+            # A queue that skips this commit has its messages shipped too, and they need their numbers.
             for participant in list(self._dirty):
                 participant.mark_sequences()
             self._followers.ship(puts)
         return batches
 
-    async def _write_indexes(
-        self, batches: Batches
-    ) -> tuple[dict[CommitParticipant, Exception], list[Callable[[], None]]]:
-        """Write as much as fits. Returns the errors, and the calls that settle what was written."""
-        postponed = [each for each in batches if self._must_wait(each[0])] if self._full else []
-        if postponed:
-            batches = [each for each in batches if not self._must_wait(each[0])]
-        failed = await self._write(batches)
-        removals = await self._write_on_full_disk(batches, postponed, failed) if failed or postponed else []
-        complete = [partial(participant.settle, batch) for participant, batch in batches if participant not in failed]
-        return failed, [*complete, *removals]
+    async def _log_contents(self, batches: Batches) -> None:
+        """Write the persistent contents in one record with the changes that refer to them, if the log takes them."""
+        published, transient = self._published.taken
+        letters, transient_letters = self._letters.taken
+        puts = published + letters
+        # A queue that writes its own files could make them durable before the log.
+        all_logged = not self._dirty and all(participant.logged for participant, _ in batches)
+        if self._full or transient or transient_letters or not (puts and all_logged and self._trimmer.accepts(puts)):
+            return
+        with suppress(DiskFullError):
+            if written := self._append(batches, puts, JournalPosition):
+                await written
+            published.clear()
+            letters.clear()
+
+    def _append(
+        self, batches: Batches, puts: Sequence[Put], mode: type[JournalPosition]
+    ) -> "asyncio.Future[None] | None":
+        """Start writing the record of the logged queues, if there is anything to write."""
+        indexes = []
+        sync = self.policy.mode == "always"
+        for participant, batch in batches:
+            if batch and participant.logged:
+                sync = sync or participant.has_letters
+                for position in batch.taken:
+                    if type(position) is LoggedPosition and position.owner.unlogged:
+                        indexes.append(position.owner)  # noqa: PERF401 - mostly there is one
+        if not (indexes or puts):
+            return None
+        self.writes += len(indexes)
+        return self._writer.send(partial(self._wal.append, indexes, puts, sync=sync, mode=mode))
 
     async def _store_contents(self, *, published: bool) -> None:
         """Commit the taken contents, or leave them for a retry. Without `published`, only dead letters are tried."""
@@ -359,25 +409,25 @@ class GroupCommitter:
 
     async def _write_on_full_disk(
         self, batches: Batches, postponed: Batches, failed: dict[CommitParticipant, Exception]
-    ) -> list[Callable[[], None]]:
-        """Write what frees space, out of the batches that did not fit. Returns the calls that settle removals.
+    ) -> list[tuple[CommitParticipant, Batch]]:
+        """Write what frees space, out of the batches that did not fit. Returns the removals that were written.
 
         Participants whose whole batch has been written after all are removed from `failed`.
         """
         urgent = [
-            (participant, batch._replace(taken=tuple(Urgent(*each) for each in batch.taken)))
+            (participant, batch)
             for participant, batch in batches
-            if batch and isinstance(failed.get(participant), DiskFullError) and not participant.has_publishes
+            if isinstance(failed.get(participant), DiskFullError) and not participant.has_publishes
         ]
-        for participant, _ in urgent:
+        for participant, batch in urgent:  # One by one, because the dead letters of another may not fit.
             del failed[participant]
-        failed |= await self._write(urgent)
+            failed |= await self._write([(participant, batch)], Urgent)
         postponed = [*postponed, *(each for each in batches if isinstance(failed.get(each[0]), DiskFullError))]
         self._postponed |= dict.fromkeys(participant for participant, _ in postponed)
-        removals = [(participant, _removals(batch)) for participant, batch in postponed if batch]
-        unwritten = await self._write(removals)
+        removals = [(each, batch._replace(arrivals=(0,) * len(batch.arrivals))) for each, batch in postponed if batch]
+        unwritten = await self._write(removals, Removals)
         failed |= unwritten
-        return [partial(each.settle_removals, batch) for each, batch in removals if each not in unwritten]
+        return [(participant, batch) for participant, batch in removals if participant not in unwritten]
 
     def _report_full(self, error: DiskFullError) -> None:
         if not self._full:
@@ -390,19 +440,33 @@ class GroupCommitter:
         self._retry, self._retry_due = None, True
         self._work.set()
 
-    async def _write(self, taken: Batches) -> dict[CommitParticipant, Exception]:
+    async def _write(
+        self, batches: Batches, mode: type[JournalPosition] = JournalPosition
+    ) -> dict[CommitParticipant, Exception]:
         """Write the batches that need it, and return the errors."""
-        batches = [(participant, batch) for participant, batch in taken if batch and batch.needs_disk]
-        if not batches:
-            return {}
+        failed: dict[CommitParticipant, Exception] = {}
+        if written := self._append(batches, (), mode):
+            try:
+                await written
+            except DiskFullError as error:
+                failed = {each: error for each, batch in batches if each.logged and batch and batch.needs_disk}
+        others = []
+        for participant, batch in batches:
+            if not participant.logged and batch and batch.needs_disk:
+                taken = batch.taken if mode is JournalPosition else tuple(mode(*each) for each in batch.taken)
+                others.append((participant, batch._replace(taken=taken)))
+        return failed | await self._write_separately(others) if others else failed
+
+    async def _write_separately(
+        self, batches: Sequence[tuple[CommitParticipant, Batch]]
+    ) -> dict[CommitParticipant, Exception]:
+        """Let queues that are not logged write their batches, and return the errors."""
         sync = self.policy.mode == "always"
         self.writes += len(batches)
         written: list[_WriteResult] = []
-        first, *others = (
-            partial(_write_part, batches[start::WRITERS], sync, written) for start in range(min(WRITERS, len(batches)))
-        )
         loop = asyncio.get_running_loop()
-        for write in [self._writer.send(first), *(loop.run_in_executor(self._pool, part) for part in others)]:
+        parts = [batches[start::WRITERS] for start in range(min(WRITERS, len(batches)))]
+        for write in [loop.run_in_executor(self._pool, _write_part, part, sync, written) for part in parts]:
             await write
         if sync:
             self._count_syncs(len(written), sum(each.seconds for each in written))
@@ -414,9 +478,7 @@ class GroupCommitter:
         self.syncs += number
         self.sync_seconds += seconds
 
-    def _finish_commit(
-        self, participants: Sequence[CommitParticipant], failed: dict[CommitParticipant, Exception]
-    ) -> None:
+    def _finish_commit(self, batches: Batches, failed: dict[CommitParticipant, Exception]) -> None:
         """Handle write errors, start the checkpoints that are due, and schedule the retry of what was postponed."""
         for participant, error in failed.items():
             if isinstance(error, StoreFailedError):
@@ -425,7 +487,7 @@ class GroupCommitter:
                 self._report_full(error)
             else:
                 participant.crash(error)
-        for participant in participants if self._clock.monotonic() >= self._checkpoints_from else ():
+        for participant, _ in batches if self._clock.monotonic() >= self._checkpoints_from else ():
             if participant not in failed and participant.checkpoint_due and participant not in self._checkpoints:
                 self._checkpoints[participant] = asyncio.ensure_future(self._checkpoint(participant))
         if not self._full:
@@ -456,6 +518,8 @@ class GroupCommitter:
         participants = [participant for participant in self._written if participant.unsynced]
         self._written.clear()
         loop = asyncio.get_running_loop()
+        if self._wal.unsynced:
+            await loop.run_in_executor(None, self._wal.sync)
         for participant in participants:
             started = perf_counter()
             try:
@@ -463,11 +527,6 @@ class GroupCommitter:
             except DiskFullError:
                 self._written[participant] = None
             self._count_syncs(1, perf_counter() - started)
-
-
-def _removals(batch: Batch) -> Batch:
-    """Reduce a batch to its acknowledgements and deliveries."""
-    return Batch(tuple(Removals(*each) for each in batch.taken), (0,) * len(batch.arrivals), batch.releases)
 
 
 def _run_all(jobs: Sequence[Callable[[], None]]) -> None:

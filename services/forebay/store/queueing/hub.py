@@ -83,7 +83,7 @@ class QueueHub:
         self._full = {False: "", True: ""}
         """The disk error of the other queues' commits, and of the temporary queues'."""
         self._blocked = ""
-        self._committer = GroupCommitter(storage.persistent, storage.transient, clock, fsync_policy(spec), followers)
+        self._committer = GroupCommitter(storage, clock, fsync_policy(spec), followers)
         self._followers = followers
         self._committer.on_full = partial(self._on_disk_full, False)
         self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
@@ -241,12 +241,14 @@ class QueueHub:
 
     def snapshot(self) -> StoreSnapshot:
         """Return the current store-wide statistics."""
+        self._storage.trimmer.report_usage()
+        logged = self._storage.wal.stats
         return StoreSnapshot(
             persistent=self._storage.persistent.stats,
             transient=self._storage.transient.stats,
             index_writes=self._committer.writes,
-            index_syncs=self._committer.syncs,
-            index_sync_seconds=self._committer.sync_seconds,
+            index_syncs=self._committer.syncs + logged.syncs,
+            index_sync_seconds=self._committer.sync_seconds + logged.sync_seconds,
             unconfirmed=sum(publisher.unconfirmed for publisher in self._publishers),
             disk_free=self._storage.disk.free_bytes(),
             disk_limit=self._spec.storage.free_limit,
@@ -326,8 +328,7 @@ class QueueHub:
         if not queue.temporary:
             return self._committer
         if self._temporary_committer is None:
-            stores = self._storage.persistent, self._storage.transient
-            self._temporary_committer = GroupCommitter(*stores, self._clock, FsyncPolicy("none"))
+            self._temporary_committer = GroupCommitter(self._storage, self._clock, FsyncPolicy("none"))
             self._temporary_committer.on_full = partial(self._on_disk_full, True)
             self._running.append(self._tasks.spawn("commit of temporary queues", self._temporary_committer.run))
         return self._temporary_committer
@@ -467,6 +468,7 @@ class QueueHub:
         """Flush and close all queues. All sessions must have been closed."""
         await self.flush()
         self.memory.check_due = lambda: None
+        self._storage.logged.stopping = True
         await asyncio.gather(*(process.stop() for process in self._queues.values()))
         for task in self._running:
             task.cancel()

@@ -15,6 +15,7 @@ from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import BackingQueue, Batch
 from forebay.store.backing.queue_reader import LOAD_BYTES, split_by_size
+from forebay.store.backing.registry import BUILT_IN
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import dead_letters, limits
 from forebay.store.queueing.claims.claim import QueueClaim
@@ -78,13 +79,15 @@ class LiveQueue:
     ) -> None:
         self.on_ready: Callable[[], None] | None = None
         """Called when messages have become ready, for a reader that is not a consumer."""
+        self.logged = spec.implementation == BUILT_IN and not spec.temporary
+        """See `CommitParticipant`."""
         self._memory = memory
         self._committer = committer
         self._wakeup = asyncio.Event()
         self._failure: Exception | None = None
         self._ended = False
         self.sequences = PublisherSequences(backing.mark)
-        self._letters_arrived = self._letters_taken = False
+        self._letters_arrived = self.has_letters = False
         """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
         self._publishes_arrived = self.has_publishes = False
         self._committing: list[CommitWaiter] = []
@@ -241,7 +244,7 @@ class LiveQueue:
             self._mark_sequences()
             self._committing += core.take_waiters()
             self._taken = (core.uncommitted, core.uncommitted_bytes)
-            self._letters_taken |= self._letters_arrived
+            self.has_letters |= self._letters_arrived
             self.has_publishes |= self._publishes_arrived
             self._letters_arrived = self._publishes_arrived = False
             batch = core.backing.take()
@@ -259,7 +262,7 @@ class LiveQueue:
 
     def write(self, batch: Batch, *, sync: bool) -> None:
         """See `CommitParticipant`."""
-        self.core.backing.write(batch, sync=sync or self._letters_taken)
+        self.core.backing.write(batch, sync=sync or self.has_letters)
 
     def settle(self, batch: Batch | None) -> None:
         """See `CommitParticipant`."""
@@ -274,7 +277,7 @@ class LiveQueue:
         core.uncommitted -= count
         core.uncommitted_bytes -= size_bytes
         self._taken = (0, 0)
-        self._letters_taken = self.has_publishes = False
+        self.has_letters = self.has_publishes = False
         waiters, self._committing = self._committing, []
         for waiter in waiters:
             waiter.committed()
@@ -285,11 +288,6 @@ class LiveQueue:
             self._limiter.trim()
             # The streams that were just woken run first, so the messages are dispatched while their confirms travel.
             asyncio.get_running_loop().call_soon(self._guarded, self._dispatch)
-
-    @property
-    def has_letters(self) -> bool:
-        """See `CommitParticipant`."""
-        return self._letters_taken
 
     def settle_removals(self, batch: Batch) -> None:
         """See `CommitParticipant`."""

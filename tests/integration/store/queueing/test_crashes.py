@@ -2,9 +2,9 @@
 
 import pytest
 
-from forebay.msgstore import StoreFailedError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
+from support.common.power_loss import PowerLossDisk
 from support.store.hub import (
     CONFIRMED,
     REFUSED,
@@ -78,7 +78,7 @@ async def test_consumers_are_notified_of_a_queue_crash_and_can_reattach(queues):
 
 
 @pytest.mark.parametrize(
-    "method", ["publish", "take", "write", "settle", "fetch", "cold", "octets", "ack", "requeue", "next_expiry"]
+    "method", ["publish", "take", "settle", "fetch", "cold", "octets", "ack", "requeue", "next_expiry"]
 )
 @pytest.mark.slow
 async def test_failure_in_any_backing_queue_method_does_not_affect_other_queues(queues, method):
@@ -104,7 +104,7 @@ async def test_failure_in_any_backing_queue_method_does_not_affect_other_queues(
 
 async def test_publish_interrupted_by_a_queue_crash_is_refused_with_a_retry_hint(queues):
     await queues.open(queue("bad", bindings=("a",)), queue("good", bindings=("a",)))
-    inject_fault(queues, "bad", "write")
+    inject_fault(queues, "bad", "settle")
     source = RecordingPublisher(queues.hub)
     source.send([message("a", b"x")])
     assert await source.outcomes(1) == [REFUSED]
@@ -149,7 +149,7 @@ async def test_queue_keeps_its_messages_through_repeated_crashes(queues):
 async def test_get_interrupted_by_a_queue_crash_raises_unavailable(queues):
     await queues.open(queue("q"))
     await queues.publish("q", b"x")
-    inject_fault(queues, "q", "write")
+    inject_fault(queues, "q", "settle")
     with pytest.raises(UnavailableError):
         await queues.hub.queue("q").get(1)
 
@@ -159,7 +159,7 @@ async def test_dead_letters_are_resent_after_their_target_queue_crashes(queues):
     await queues.publish("q", b"1", b"2")
     tap = RecordingConsumer(queues.hub, "q")
     await tap.deliveries(2)
-    inject_fault(queues, "dead", "write")
+    inject_fault(queues, "dead", "settle")
     tap.settle(1, 2, REJECT)
     await queues.until(lambda: tap.poll() or tap.settled == [1, 2])
     bodies = set(await queues.contents("dead"))
@@ -185,16 +185,13 @@ async def test_failed_checkpoint_restarts_its_queue_without_losing_messages(queu
 
 
 async def test_disk_failure_crashes_the_whole_store(queues):
+    queues.disk = PowerLossDisk()
     await queues.open(queue("q"))
-    backing = live(queues, "q").core.backing
-
-    def fail(*_, **__):
-        raise StoreFailedError("the disk is gone")
-
-    backing.write = fail
-    RecordingPublisher(queues.hub).send([message("q", b"x")])
+    queues.disk.sync_errors = 1
+    source = RecordingPublisher(queues.hub)
+    source.send([message("q", b"x")])
     assert "StoreFailedError" in str(await queues.tasks.crashed())
-    del backing.write
+    assert source.poll() == []
 
 
 async def test_erasing_a_queue_preserves_bodies_shared_with_another_queue(queues):

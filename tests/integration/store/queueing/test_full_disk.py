@@ -106,8 +106,8 @@ async def test_the_status_counts_embedded_bodies_and_their_garbage(queues):
     await queues.apply(queue("q"))
     await queues.hub.queue("q").get(2)
     status = store_status(queues.hub.snapshot())
-    assert status.index_bytes + status.garbage_bytes == queues.disk.used() > 20 * EMBEDDED
-    assert 2 * EMBEDDED < status.garbage_bytes < 3 * EMBEDDED
+    assert status.index_bytes + status.garbage_bytes == pytest.approx(queues.disk.used(), abs=100)
+    assert 18 * EMBEDDED < status.index_bytes < 19 * EMBEDDED
 
 
 @pytest.mark.parametrize("max_priority", [0, 3])

@@ -4,7 +4,6 @@ import random
 
 import pytest
 
-from forebay.msgstore import DiskFullError
 from support.common.eventually import eventually
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
@@ -59,31 +58,23 @@ async def test_body_reference_counts_are_correct_after_power_loss():
 class TestFullDisk:
     """A disk without free space."""
 
-    async def test_full_disk_blocks_publishers_and_loses_no_confirmed_message(self, timed, monkeypatch):
+    async def test_full_disk_blocks_publishers_and_loses_no_confirmed_message(self, timed):
+        timed.disk = PowerLossDisk()
         await timed.open(queue("q"), queue("o", bindings=("q",)))
         changes = []
         timed.hub.on_blocked = changes.append
         await timed.publish("q", b"0")
-        live = timed.hub.router.queues["q"].live
-        full = True
-        write = live.core.backing.write
-
-        def refuse(batch, *, sync=True):
-            if full:
-                raise DiskFullError("no room")
-            write(batch, sync=sync)
-
-        live.core.backing.write = refuse
+        timed.disk.limit = timed.disk.used()
         source = RecordingPublisher(timed.hub)
         source.send([message("q", b"1"), message("q", bytes(10_000))])
-        await timed.until(lambda: changes == ["DISK: no room"])
+        await timed.until(lambda: changes and changes[0].startswith("DISK: disk full"))
         tap = RecordingConsumer(timed.hub, "q")
         assert [d.message.body for d in tap.received] == [b"0"]
         tap.settle(1)
         await timed.pass_time(3)
         assert source.poll() == []
         assert tap.settled == []
-        full = False
+        timed.disk.limit = 1 << 40
 
         async def answered():  # a write that was refused earlier may return late, and wait for the clock again
             await timed.pass_time(1)

@@ -37,7 +37,8 @@ SIZES = {
     "forebay.msgstore.queue_index.index.JOURNAL_LIMIT": 24,
     "forebay.store.replication.primary.catch_up.BATCH_MESSAGES": 3,
     "forebay.store.replication.primary.catch_up.WINDOW_FRACTION": 1 / 32_000,
-    "forebay.store.storage.UNSAVED_MEMORY_DIVISOR": 150_000,
+    "forebay.msgstore.wal.young_entries.MAX_SPAN": 12,
+    "forebay.store.storage.UNSAVED_MEMORY_DIVISOR": 40_000,
     "forebay.msgstore.reserve.MIN_BYTES": 4096,
     "forebay.msgstore.queue_index.usage.MIN_GARBAGE_BYTES": 500,
     "forebay.msgstore.queue_index.usage.IDLE_GARBAGE_BYTES": 500,
@@ -58,6 +59,7 @@ class Process:
         """While it is paused: the callbacks that became due."""
         self.crash_in = 0
         """Disk operations until it is killed; 0 for never."""
+        self.crash_loses_power = False
         self.files = []
         self.tasks = {}
         self.calls = []
@@ -210,7 +212,7 @@ class Node:
 
 
 class _Disks:
-    """Kills a process at a chosen disk operation, and tracks what each has synced."""
+    """Kills a process before a chosen write, sync or removal."""
 
     def before_write(self, path):
         process = PROCESS.get()
@@ -240,6 +242,7 @@ def _tracked_file(real):
             return super().append(buffers)
 
         def datasync(self):
+            _Disks().before_write(self._path)
             if self._process and self._process.alive:
                 self._process.node.synced.pop(self._key, None)
 

@@ -108,7 +108,8 @@ class Schedule:
 
     def crash_on_disk(self, node):
         if node.process:
-            node.process.crash_in = self.random.randint(1, 20)
+            node.process.crash_in = self.random.randint(1, 40)
+            node.process.crash_loses_power = "fsync" not in self.world.spec and self.random.random() < 0.5
         return node.process is not None
 
     def stop(self, node):

@@ -93,8 +93,8 @@ class World:
             self.copies[each.uid.removeprefix("uid-"), pb.Message.FromString(each.content).body].add(process.name)
 
     def crashed(self, process):
-        self.note(f"{process.name} is killed at a disk operation")
-        process.node.kill()
+        self.note(f"{process.name} {'loses power' if process.crash_loses_power else 'is killed'} at a disk operation")
+        process.node.kill(power_loss=process.crash_loses_power)
         self.later(self.random.uniform(0.1, 8), process.node.start)
 
     def deposed(self, process, problem):

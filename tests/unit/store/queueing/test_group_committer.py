@@ -7,7 +7,9 @@ import pytest
 from forebay.msgstore import JournalPosition
 from forebay.store.backing.protocol import Batch
 from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
+from forebay.store.storage import Storage
 from support.common.fake_clock import FakeClock
+from support.common.power_loss import PowerLossDisk
 
 
 class FakeQueue:
@@ -15,6 +17,7 @@ class FakeQueue:
 
     checkpoint_due = False
     unsynced = False
+    logged = False
 
     def __init__(self):
         self.changes = 0
@@ -42,12 +45,14 @@ class FakeQueue:
 
 @pytest.fixture
 async def committer():
-    committer = GroupCommitter(None, None, FakeClock(), FsyncPolicy())
+    storage = await Storage.open_on(PowerLossDisk(), FakeClock())
+    committer = GroupCommitter(storage, FakeClock(), FsyncPolicy())
     running = asyncio.ensure_future(committer.run())
     yield committer
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
     await committer.close()
+    await storage.close()
 
 
 async def test_lazy_change_is_committed_without_other_activity(committer):

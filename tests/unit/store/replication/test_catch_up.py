@@ -264,8 +264,8 @@ async def test_a_mirror_bounds_the_index_entries_in_its_memory_across_queues(wor
     world.configure()
     await asyncio.sleep(1)
     for name in names:
-        assert await world.publish(name, 2, size=400)
+        assert await world.publish(name, 2, size=2000)
     await asyncio.sleep(1)
     pod = world.mirrors()[0].process.pod
     unsaved = sum(index.unsaved_bytes for levels in pod.volume.replica.queues.values() for index in levels)
-    assert 0 < unsaved <= pod.volume.replica.storage.indexes.memory_budget < 12 * 2 * 400
+    assert 0 < unsaved <= pod.volume.replica.storage.indexes.memory_budget < 12 * 2 * 2000

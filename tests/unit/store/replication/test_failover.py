@@ -260,7 +260,9 @@ async def test_a_promotion_states_the_risk_and_the_better_replica_keeps_its_data
 @scenario
 async def test_a_message_resent_after_a_failover_is_stored_once_even_if_its_queue_was_being_checkpointed(world):
     old = world.primary
-    old.hub._committer._checkpoints[old.hub._queues["uid-plain"].live] = None  # one that never ends
+    live = old.hub._queues["uid-plain"].live
+    live.logged = False  # like a plug-in, whose commits wait for its checkpoints
+    old.hub._committer._checkpoints[live] = None  # one that never ends
     sending = asyncio.ensure_future(world.publish_numbered(old, "both", 3))
     await asyncio.sleep(1)
     await failover_seconds(world, Node.kill)

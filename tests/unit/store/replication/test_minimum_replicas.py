@@ -108,15 +108,13 @@ async def interrupt_step(world, operation):
     await asyncio.sleep(3)
     (mirror,) = world.mirrors()
     mirror.process.crash_in = operation
-    for file in mirror.process.files:
-        file.datasync = int  # what it writes until then stays in the page cache
     publishing = world.publish("both", 2)
     await world.until(lambda: mirror.process is None, within=0.5, every=0.001)
     return mirror, publishing
 
 
-OPERATIONS = [1, 2, 3, 4]
-"""The writes of that publish: its bodies, and the journals of three priority levels."""
+OPERATIONS = [1, 2]
+"""The write of that publish's record, and its sync."""
 
 
 @pytest.mark.parametrize("operation", OPERATIONS)
@@ -143,7 +141,7 @@ def test_the_simulation_counts_exactly_the_copies_that_a_mirror_recovers(operati
         world.primary.node.kill()
         await world.until(lambda: world.primary)
         held = {(queue, body) for queue in world.queues for body in await world.contents(queue)}
-        assert len(held) < 6
+        assert len(held) == (2 if operation == 1 else 6)
         assert {pair for pair, pods in world.copies.items() if mirror.name in pods} == held
 
     simulate(run, mirrors=1)

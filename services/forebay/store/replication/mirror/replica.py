@@ -13,8 +13,9 @@ from pathlib import Path
 
 from forebay.api.v1alpha1 import IndexStorage
 from forebay.lifecycle import catalog_file
-from forebay.msgstore import DiskFullError, EntryBatch, JournalPosition, Put, QueueIndex
+from forebay.msgstore import DiskFullError, EntryBatch, Put, QueueIndex
 from forebay.msgstore.queue_index.shared_marks import share_marks
+from forebay.msgstore.wal.logged_index import LoggedPosition
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
@@ -45,7 +46,6 @@ class Replica:
         self.failed = False
         """A step has failed, so the replica has to be reopened."""
         self._changed: dict[QueueIndex, None] = {}
-        self._unsynced: dict[QueueIndex, None] = {}
         self._released: list[bytes] = []
 
     @classmethod
@@ -93,8 +93,10 @@ class Replica:
         )
 
     def was_cut_off(self) -> bool:
-        """Return whether recovery found a journal missing or torn, which a power loss and damage both cause."""
-        return any(index.report.torn or not index.report.files for index in self._indexes())
+        """Return whether recovery found a file missing or torn, which a power loss and damage both cause."""
+        return bool(self.storage.wal.report.torn) or any(
+            index.report.torn or not index.report.files for index in self._indexes()
+        )
 
     def inventory(self) -> list[pb.QueueInventory]:
         """Describe what each queue holds."""
@@ -112,8 +114,12 @@ class Replica:
     async def apply(self, step: ReceivedStep, *, sync: bool) -> None:
         """Apply a step. `sync` makes it durable, with all steps before it."""
         self.failed = True
-        # Bodies are durable before an index refers to them.
-        if puts := self._puts(step.changes, step.bodies):
+        puts = self._puts(step.changes, step.bodies) if step.bodies else []
+        logs_bodies = bool(puts) and all(map(self._is_routine, step.changes)) and self.storage.trimmer.accepts(puts)
+        # Bodies are durable no later than the entries that refer to them, also if the step fails.
+        if logs_bodies:
+            self.storage.persistent.postponed = {put.id: put for put in puts}
+        elif puts:
             try:
                 await self.storage.persistent.put(puts)
             except DiskFullError:
@@ -121,15 +127,23 @@ class Replica:
                 raise
         for change in step.changes:
             await self._change(change)
-        await self._write(sync=sync)
+        await self._write(puts if logs_bodies else [], sync=sync)
         if catalog := step.last.catalog:
             await in_thread(lambda: catalog_file.write(self.directory, catalog))
         self.failed = False
 
+    def _is_routine(self, change: pb.QueueChange) -> bool:
+        """Return whether no checkpoint can store a change, or the earlier ones, before the log has the step."""
+        kind = change.WhichOneof("change")
+        if kind == "published":
+            index = find_index(self.queues, change.uid, change.level)
+            return index is not None and change.published.first >= index.next_seq
+        return kind in ("acknowledged", "delivered", "marked")
+
     def _puts(self, changes: Sequence[pb.QueueChange], bodies: dict[bytes, list[bytes]]) -> list[Put]:
         """Return the bodies of new messages, with a reference for each queue."""
         references: Counter[bytes] = Counter()
-        for change in changes if bodies else ():
+        for change in changes:
             if change.HasField("published"):
                 entries, index = change.published, find_index(self.queues, change.uid, change.level)
                 held = _held(index, range(entries.first, entries.first + len(entries.sizes)))
@@ -214,28 +228,25 @@ class Replica:
                 index = self.storage.preloaded.pop(directory)
                 self._released += (id for id, _ in index.references())
                 self._changed.pop(index, None)
-                self._unsynced.pop(index, None)
                 index.erase()
             queue_directory.erase(self.storage.disk, path)
 
         await in_thread(erase)
 
-    async def _write(self, *, sync: bool) -> None:
-        self._unsynced.update(self._changed)
-        writes = [
-            partial(index.write, index.take() or JournalPosition(0), sync=sync)
-            for index in (self._unsynced if sync else self._changed)
-        ]
-        results = await asyncio.gather(*map(in_thread, writes), return_exceptions=True)
-        if error := next(filter(None, results), None):
-            raise error
-        if sync:
-            self._unsynced.clear()
+    async def _write(self, puts: Sequence[Put], *, sync: bool) -> None:
+        wal = self.storage.wal
+        taken = [index.take() for index in self._changed]
+        indexes = [position.owner for position in taken if isinstance(position, LoggedPosition)]
+        if indexes or (sync and wal.unsynced):
+            await in_thread(partial(wal.append, indexes, puts, sync=sync))
+        self.storage.persistent.postponed = {}
         released, self._released = self._released, []
         self.storage.persistent.remove(released)
 
     async def checkpoint(self) -> None:
         """Checkpoint the indexes that need it. Call it after a step has been answered."""
+        if trimming := self.storage.trimmer.check():
+            await asyncio.wait([trimming])
         changed, self._changed = self._changed, {}
         for index in changed:
             if index.checkpoint_due:

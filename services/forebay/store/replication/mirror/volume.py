@@ -117,8 +117,9 @@ class Volume:
     # As the source of a primary
     async def size(self) -> int:
         """See `Source`."""
+        storage = self.replica.storage
         indexes = await in_thread(lambda: _size_of(self.directory / DATA / QUEUES))
-        return indexes + self.replica.storage.persistent.stats.live_bytes
+        return indexes + storage.indexes.total.memory + storage.persistent.stats.live_bytes
 
     def has_damage(self) -> bool:
         """See `Source`."""

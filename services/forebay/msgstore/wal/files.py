@@ -1,0 +1,133 @@
+"""The files of the write-ahead log. All methods block and raise `OSError`. A clean shutdown leaves none of them.
+
+wal/0000000007.wal               records, which are only appended
+wal.json                         the numbers of those files, so that a missing one is noticed
+persistent/0000000000.messages   only a header of version 2, for which releases without the log refuse the data
+"""
+
+import json
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import closing, suppress
+
+from forebay.msgstore.bodies.recovery import GUARD_NUMBER
+from forebay.msgstore.bodies.store import PERSISTENT
+from forebay.msgstore.bodies.writer import file_name
+from forebay.msgstore.disk import Disk, File, Readable, replace
+from forebay.msgstore.record import (
+    FILE_HEAD_SIZE,
+    HEAD_SIZE,
+    Codec,
+    FileHead,
+    decode_file_head,
+    encode_file_head,
+    new_marker,
+)
+from forebay.msgstore.scan import Damage, Scanner, guess_marker
+from forebay.msgstore.wal.records import Commit, decode_commit
+
+DIRECTORY = "wal"
+MANIFEST = "wal.json"
+GUARD = file_name(PERSISTENT, GUARD_NUMBER)
+GUARD_VERSION = 2
+MAGIC = b"FOREBAYW"
+
+_NAME = re.compile(r"(\d{10})\.wal")
+
+
+def log_name(number: int) -> str:
+    """Return the path of a log file."""
+    return f"{DIRECTORY}/{number:010d}.wal"
+
+
+def log_numbers(names: Iterable[str]) -> list[int]:
+    """Return the ascending numbers of the log files among the names in `DIRECTORY`."""
+    return sorted(int(match[1]) for match in map(_NAME.fullmatch, names) if match)
+
+
+def decode_manifest(content: bytes) -> list[int]:
+    """Return the numbers that a manifest lists. A damaged one lists none, because the files suffice."""
+    try:
+        return list(map(int, json.loads(content)["files"]))
+    except (ValueError, KeyError, TypeError):
+        return []
+
+
+class LogReader:
+    """Reads one log file. Raises `FormatError` for a newer format."""
+
+    def __init__(self, file: Readable, offset: int = FILE_HEAD_SIZE) -> None:
+        self.offset = offset
+        """The end of the last record that has been read."""
+        head = decode_file_head(file.pread(FILE_HEAD_SIZE, 0), file.name, MAGIC)
+        marker = head.marker if head else guess_marker(file)
+        self._scanner = Scanner(file, Codec(marker or new_marker()), start=offset)
+        self._header_damage = []
+        if head is None and file.size() > FILE_HEAD_SIZE:
+            self._header_damage.append(Damage(file.name, 0, FILE_HEAD_SIZE, "", torn=False))
+
+    @property
+    def damages(self) -> list[Damage]:
+        """The ranges that `commits` has skipped."""
+        return self._header_damage + self._scanner.damages
+
+    def commits(self) -> Iterator[tuple[int, Commit]]:
+        """Yield the stamp and the content of each valid record."""
+        for block in self._scanner.blocks():
+            for found in block:
+                self.offset = found.offset + HEAD_SIZE + found.size
+                yield found.stamp, decode_commit(self._scanner.body(found))
+
+
+class LogDirectory:
+    """Creates and deletes log files. Not thread-safe."""
+
+    def __init__(self, disk: Disk) -> None:
+        self._disk = disk
+        self.numbers = log_numbers(disk.names(DIRECTORY))
+        """The files that exist."""
+        self.missing = sorted(set(self._listed()).difference(self.numbers))
+        """The files that the manifest listed at the start, but that did not exist."""
+        self._highest = max([0, *self.numbers, *self.missing])
+
+    def _listed(self) -> list[int]:
+        if not self._disk.exists(MANIFEST):
+            return []
+        with closing(self._disk.open(MANIFEST)) as file:
+            return decode_manifest(file.pread(file.size(), 0))
+
+    def create(self, marker: bytes) -> tuple[int, File]:
+        """Create the next file durably, and return it with its number."""
+        self._disk.make_folder(DIRECTORY)
+        if not self._disk.exists(GUARD):
+            replace(self._disk, GUARD, encode_file_head(FileHead(GUARD_NUMBER, marker), version=GUARD_VERSION))
+        number = self._highest + 1
+        with suppress(FileNotFoundError):  # left by a failed attempt
+            self._disk.unlink(log_name(number))
+        file = self._disk.create(log_name(number))
+        try:
+            file.append([encode_file_head(FileHead(number, marker), MAGIC)])
+            file.datasync()
+            self._disk.sync_folder(DIRECTORY)
+            self._list([*self.numbers, number])
+        except OSError:
+            file.close()
+            raise
+        self._highest = number
+        return number, file
+
+    def delete(self, numbers: list[int]) -> None:
+        """Delete files. The manifest and the guard go with the last one."""
+        self._list([number for number in self.numbers if number not in numbers])
+        for number in numbers:
+            with suppress(FileNotFoundError):
+                self._disk.unlink(log_name(number))
+        self._disk.sync_folder(DIRECTORY)
+        if not self.numbers:
+            for name in filter(self._disk.exists, (MANIFEST, GUARD)):
+                self._disk.unlink(name)
+            self._disk.sync_folder(PERSISTENT)
+
+    def _list(self, numbers: list[int]) -> None:
+        replace(self._disk, MANIFEST, json.dumps({"files": numbers}).encode())
+        self.numbers = numbers

@@ -1,0 +1,442 @@
+"""A queue index whose changes are made durable by the write-ahead log, and reach its own files only at a checkpoint.
+
+The index numbers its sections in the log. A checkpoint syncs the log, writes the segments, and then records the last
+section that they include. Recovery replays the later ones, which is harmless if the segments already have a part.
+"""
+
+import errno
+from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+from forebay.msgstore.disk import Disk
+from forebay.msgstore.errors import DiskFullError, StoreClosedError
+from forebay.msgstore.queue_index.entry_batch import EntryBatch
+from forebay.msgstore.queue_index.index import LevelGroup, QueueIndex
+from forebay.msgstore.queue_index.journal import JournalPosition, Removals
+from forebay.msgstore.queue_index.marks import PINNED, QueueMarks
+from forebay.msgstore.queue_index.open_journals import OpenJournals
+from forebay.msgstore.queue_index.records import ACKNOWLEDGE, DELIVER, HORIZON, MARK, PUBLISH, MarkCopy, encode_heads
+from forebay.msgstore.queue_index.recovery import IndexRecovery
+from forebay.msgstore.queue_index.segment import ENTRY_BYTES, ENTRY_OVERHEAD, JournaledBatch, Segment
+from forebay.msgstore.queue_index.usage import IndexUsage, Usage
+from forebay.msgstore.reserve import Reserve
+from forebay.msgstore.wal import young_entries
+from forebay.msgstore.wal.log import WriteAheadLog
+from forebay.msgstore.wal.records import Change, Section
+from forebay.msgstore.wal.young_entries import YoungEntries
+from forebay.util.library_log import LibraryLogger
+
+if TYPE_CHECKING:
+    from array import array
+
+MAX_APPENDED_BYTES = 4000
+"""A journal below this size, which fits in one block, is appended to instead of being replaced."""
+
+log = LibraryLogger(__name__)
+
+
+class LoggedPosition(JournalPosition):
+    """Stands for the changes that an index has taken, so that a commit can write those of many in one record."""
+
+    owner: "LoggedIndex"
+
+
+class LoggedIndex(QueueIndex):
+    """A `QueueIndex` and a `LogWriter`. Open it through `LoggedIndexes`. Writes do not wait for its checkpoints."""
+
+    def __init__(
+        self,
+        disk: Disk,
+        directory: str,
+        journals: OpenJournals,
+        wal: WriteAheadLog,
+        *,
+        usage: IndexUsage,
+        reserve: Reserve,
+        postponed: Callable[[], Collection[bytes]],
+    ) -> None:
+        self.directory = directory
+        self.unlogged: list[Change] = []
+        self.in_use = True
+        """False after `close`. If its checkpoint did not fit, `save_logged` can still make up for it."""
+        self.may_checkpoint_on_close: Callable[[], bool] = lambda: True
+        self.on_closed: Callable[[LoggedIndex], None] = lambda _: None
+        self._wal = wal
+        self._changes: list[Change] = []
+        """Those since the last `take`."""
+        self._young = YoungEntries()
+        """The segments have no entry from its first on."""
+        self._young_from = 0
+        """No lower sequence number has been young since the last checkpoint of all changes."""
+        self._segments_changed = False
+        self._marks_section = 0
+        """The last section with a mark."""
+        self._levels: list[LoggedIndex] = []
+        """The other priority levels, if this one keeps their marks."""
+        self._position = LoggedPosition(1)
+        self._position.owner = self
+        super().__init__(disk, directory, journals, usage=usage, reserve=reserve, postponed=postponed)
+
+    # Recovery
+    def _finish_recovery(self, recovery: IndexRecovery) -> None:
+        self._recovery: IndexRecovery | None = recovery
+        self.section = self.saved_section
+        self._young_from = self.next_seq
+        if not self._files.found:  # No commit syncs the new journal, and a missing one would count as damage.
+            self._journal.unsynced = True
+            self._journal.sync()
+        super()._finish_recovery(recovery)
+
+    def replay(self, section: Section, *, behind_gap: bool) -> None:
+        """Apply a section of the log, unless the files include it. A mark `behind_gap` would hide lost messages."""
+        if section.number <= self.section:
+            return
+        if section.number > self.section + 1:
+            log.error("changes of a queue are missing from the write-ahead log", directory=self.directory)
+            self.report.damaged += 1
+        changes = section.changes
+        if behind_gap:
+            changes = [change for change in changes if change[0] != MARK or change[3].startswith(PINNED)]
+            self._unmarked += (change[3].seqs for change in changes if change[0] == PUBLISH)
+        for kind, number, length, value in changes:
+            if kind == PUBLISH:
+                self.publish_batch(value)
+            elif kind == DELIVER:
+                self.deliver(range(number, number + length), value)
+            elif kind == ACKNOWLEDGE:
+                self.acknowledge(range(number, number + length))
+            if kind != MARK:  # A number must not be used again while the log has changes to it.
+                self.next_seq = max(self.next_seq, number + length)
+        self._changes.clear()
+        self._written_seq = self.next_seq
+        self._young_from = 0
+        self.section = section.number - 1
+        self.note_logged(changes)
+
+    def finish_replay(self) -> None:
+        """Include the replayed entries in the results of recovery."""
+        self._move_young()
+        if self._recovery and self.section > self.saved_section:
+            self.recovered_bytes = self._recovery.total_bytes()
+            self.report.messages = len(self)
+        self._recovery = None
+        self.report_usage()
+
+    # Changes
+    def publish_batch(self, batch: EntryBatch) -> None:
+        """See `QueueIndex`."""
+        first = batch.first
+        stop = first + len(batch.ids)
+        with self._buffer_lock:
+            if batch.persistent and first >= self.next_seq:
+                if stop - self._young.first > young_entries.MAX_SPAN:
+                    self._move_young_locked()
+                self._young.append(batch)
+            else:
+                self._move_young_locked()
+                self._add_to_segments(batch)
+            self.next_seq = max(self.next_seq, stop)
+            self._changes.append((PUBLISH, first, stop - first, batch) if batch.persistent else (HORIZON, stop, 0, 0))
+
+    def deliver(self, seqs: range, deliveries: int) -> None:
+        """See `QueueIndex`."""
+        with self._buffer_lock:
+            young = self._young
+            if seqs.start < young.first or not young.count:
+                self._table.deliver(seqs, deliveries)
+            if young.count:
+                young.deliver(seqs.start, seqs.stop, deliveries)
+            self._changes.append((DELIVER, seqs.start, len(seqs), deliveries))
+
+    def acknowledge(self, seqs: range) -> None:
+        """See `QueueIndex`."""
+        with self._buffer_lock:
+            young = self._young
+            if seqs.start < young.first or not young.count:
+                self._table.acknowledge(seqs)
+                self._segments_changed = True
+            if young.count:
+                young.acknowledge(seqs.start, seqs.stop)
+            self._changes.append((ACKNOWLEDGE, seqs.start, len(seqs), 0))
+
+    def mark(self, name: bytes, value: int) -> None:
+        """See `QueueIndex`."""
+        if self.shared and self.shared.home is not self:
+            self.shared.home.mark(name, value)
+            return
+        with self._buffer_lock:
+            self._changes.append((MARK, value, len(name), name))
+
+    def _unwritten_marks(self) -> list[tuple[bytes, int]]:
+        return [(name, value) for kind, value, _, name in (*self.unlogged, *self._changes) if kind == MARK]
+
+    def join(self, shared: LevelGroup) -> list[MarkCopy]:
+        """See `QueueIndex`."""
+        if shared.home is not self and isinstance(shared.home, LoggedIndex):
+            shared.home._levels.append(self)
+        return super().join(shared)
+
+    def _move_young(self) -> None:
+        """Move the young entries to the segments, which can answer every query."""
+        with self._buffer_lock:
+            self._move_young_locked()
+
+    def _move_young_locked(self) -> None:
+        if not self._young.count:
+            return
+        for batch in self._young.batches():
+            self._add_to_segments(batch._replace(deliveries=None))
+            start = batch.first
+            for times, group in groupby(batch.deliveries or ()):
+                stop = start + len(list(group))
+                if times:
+                    self._table.deliver(range(start, stop), times)
+                start = stop
+        self._young = YoungEntries()
+
+    def _add_to_segments(self, batch: EntryBatch) -> None:
+        first, ids, sizes, expiries, bodies, persistent, _ = batch
+        heads = encode_heads(self._codec, first, ids, sizes, expiries, bodies, persistent=persistent)
+        journaled = JournaledBatch.of(batch, heads)
+        self._table.publish(journaled)
+        self._segments_changed = True
+        if self._recovery:
+            self._recovery.note_batch(journaled)
+
+    # Writing
+    def take(self) -> JournalPosition | None:
+        """See `QueueIndex`."""
+        with self._buffer_lock:
+            self.unlogged += self._changes
+            self._changes.clear()
+            return self._position if self.unlogged else None
+
+    def note_logged(self, changes: list[Change]) -> None:
+        """See `LogWriter`."""
+        with self._buffer_lock:
+            self.section += 1
+            if len(changes) == len(self.unlogged):
+                self.unlogged.clear()
+            elif self.unlogged:
+                logged = set(map(id, changes))
+                self.unlogged = [change for change in self.unlogged if id(change) not in logged]
+            for kind, number, length, value in changes:
+                if kind == MARK:
+                    self._marks.set(value, number)
+                    self._marks_section = self.section
+                elif kind in (PUBLISH, HORIZON) and number + length > self._written_seq:
+                    self._written_seq = number + length
+
+    def write(self, taken: JournalPosition, *, sync: bool = True) -> None:
+        """See `QueueIndex`. The record includes what the other levels have taken, which the marks describe."""
+        if not taken.upto:
+            if sync:
+                self._wal.sync()
+            return
+        if not self.in_use:
+            raise StoreClosedError(f"the index in {self.directory} is closed")
+        indexes = [self, *(level for level in self._levels if level.in_use)]
+        if not isinstance(taken, Removals) and any(level._must_wait() for level in (self, *self._levels)):
+            raise self._health.translate_error(OSError(errno.ENOSPC, "new messages do not fit"))
+        self._wal.append(indexes, sync=sync, mode=type(taken))
+
+    def _must_wait(self) -> bool:
+        """Return whether it has taken entries that cannot be logged, because it is closed or their bodies wait."""
+        postponed = self._postponed()
+        batches = (change[3] for change in self.unlogged.copy() if change[0] == PUBLISH)
+        return any(not self.in_use or id in postponed for batch in batches for id in batch.ids)
+
+    @property
+    def unsynced(self) -> bool:
+        """See `QueueIndex`."""
+        return self._wal.unsynced
+
+    def sync(self) -> None:
+        """See `QueueIndex`."""
+        taken = self.take()
+        for level in self._levels if taken else ():
+            level.take()
+        self.write(taken or JournalPosition(0))
+
+    # Checkpoints
+    @property
+    def checkpoint_due(self) -> bool:
+        """See `QueueIndex`. After a disk error it is due, so that the queue learns of the error."""
+        if self._segments_changed:
+            self.report_usage()
+            self._segments_changed = super().checkpoint_due
+        return self._segments_changed or self._health.failed is not None
+
+    def reclaim(self) -> None:
+        """See `QueueIndex`."""
+        self._move_young()
+        super().reclaim()
+
+    def save_logged(self) -> None:
+        """Make the sections so far unnecessary. Safe at any time. Blocks, and raises like `checkpoint`."""
+        if not self._save_horizon():
+            self._save(everything=False, busy=self.in_use)
+        if not self.in_use:
+            self.abandon()
+
+    def _save_horizon(self) -> bool:
+        """Take the short way if the sections have left nothing but a higher sequence number, and return whether so."""
+        with self._writing():
+            with self._buffer_lock:
+                section = self.section
+                next_seq = self._written_seq
+                has_entries = not self._table.saved or (self._young.count and self._young.first < next_seq)
+                has_marks = self._marks_section > self.saved_section
+            if self._closed or has_entries or has_marks or self._journal.size() > MAX_APPENDED_BYTES:
+                return False
+            self._wal.sync()
+            try:
+                self._checkpoint.append_horizon(next_seq, self._files.segment_bytes, self._section_record(section))
+            except OSError as error:
+                raise self._health.translate_error(error) from error
+            self.saved_section = section
+            return True
+
+    def _save(self, *, everything: bool, busy: bool = False, marks: QueueMarks | None = None) -> None:
+        next_seq = self.next_seq
+        if everything and not self._closed:
+            self.sync()
+            with self._buffer_lock:
+                self._written_seq = max(self._written_seq, next_seq)
+        super()._save(everything=False, busy=busy, marks=marks)
+        if everything:
+            self._young_from = next_seq
+
+    def _save_locked(self, everything: bool, sparse: list[Segment], marks: QueueMarks | None) -> None:
+        with self._buffer_lock:
+            self._move_young_locked()
+            section = self.section
+            next_seq = self._written_seq
+            saved_marks = marks or self._marks.copy()
+            work = self._table.begin_saving(next_seq)
+        with self._saving(work):
+            # The files must not get ahead of the log, which has the bodies and the entries of the other levels.
+            self._wal.sync()
+            self._checkpoint.save(work, sparse, next_seq, self._journal_start(saved_marks, section))
+        self.saved_section = section
+        if marks:
+            self._marks = marks
+
+    # Reading
+    def __len__(self) -> int:
+        with self._buffer_lock:
+            return len(self._table) + self._young.count
+
+    @property
+    def low_seq(self) -> int:
+        """See `QueueIndex`."""
+        self._move_young()
+        return super().low_seq
+
+    @property
+    def unsaved_bytes(self) -> int:
+        """See `QueueIndex`."""
+        return self._totals.unsaved_bytes + self._young.body_bytes + ENTRY_BYTES * self._young.count
+
+    @property
+    def usage(self) -> Usage:
+        """See `QueueIndex`. The log counts its own files."""
+        size, _, memory = super().usage
+        needed = self._needed_bytes() - min(self._totals.unsaved_bytes, self._totals.live_bytes)
+        if not self._closed:
+            memory += self._young.body_bytes + (ENTRY_BYTES + ENTRY_OVERHEAD) * self._young.count
+        return Usage(size, max(0, size - needed), memory)
+
+    def report_usage(self) -> None:
+        """Update the totals of all indexes, which a commit leaves alone. It does not block."""
+        if self._disk_lock.acquire(blocking=False):
+            if not self._closed:
+                self._report_usage()
+            self._disk_lock.release()
+
+    def has_acknowledged(self, seqs: range) -> bool:
+        """See `QueueIndex`. Young entries leave no trace, so all numbers that may have been young count."""
+        if seqs.start >= self.next_seq:
+            return False
+        return seqs.stop > self._young_from or super().has_acknowledged(seqs)
+
+    def holding(self, seqs: range) -> list[range]:
+        """See `QueueIndex`."""
+        with self._buffer_lock:
+            older = self._table.holding(seqs) if self._totals.live else []
+            return older + self._young.holding(seqs)
+
+    def _move_young_in(self, seqs: range) -> None:
+        with self._buffer_lock:
+            if seqs.stop > self._young.first:
+                self._move_young_locked()
+
+    def read_batches(self, seqs: range) -> list[EntryBatch]:
+        """See `QueueIndex`."""
+        self._move_young_in(seqs)
+        return super().read_batches(seqs)
+
+    def delivery_counts(self, seqs: range) -> list[tuple[range, int]]:
+        """See `QueueIndex`."""
+        self._move_young_in(seqs)
+        return super().delivery_counts(seqs)
+
+    def next_expiry(self, seqs: range) -> int:
+        """See `QueueIndex`."""
+        self._move_young_in(seqs)
+        return super().next_expiry(seqs)
+
+    def take_expired(self, seqs: range, now: int) -> list[int]:
+        """See `QueueIndex`."""
+        self._move_young_in(seqs)
+        return super().take_expired(seqs, now)
+
+    def set_expiries(self, first: int, expiries: "array[int]") -> None:
+        """See `QueueIndex`."""
+        self._move_young_in(range(first, first + len(expiries)))
+        super().set_expiries(first, expiries)
+
+    def references(self) -> Iterator[tuple[bytes, int]]:
+        """See `QueueIndex`."""
+        self._move_young()
+        return super().references()
+
+    # Shutdown
+    def close(self) -> None:
+        """Sync, checkpoint and close. Without disk space or time, the checkpoint is skipped; the log suffices."""
+        if not self.in_use:
+            return
+        try:
+            self.sync()
+        except DiskFullError:
+            self.write(Removals(1))
+            raise
+        finally:
+            self.in_use = False
+            self._checkpoint_on_close()
+
+    def _checkpoint_on_close(self) -> None:
+        try:
+            changed = self.section > self.saved_section or not self._table.saved or self._sparse_segments()
+            if changed and self.may_checkpoint_on_close():
+                with suppress(DiskFullError):
+                    if self._sparse_segments() or not self._save_horizon():
+                        self._save(everything=False)
+        finally:
+            if self.section == self.saved_section:
+                self.abandon()
+
+    def abandon(self) -> None:
+        """Close the files without writing."""
+        self._close_journal()
+
+    def _close_journal(self) -> None:
+        self.in_use = False
+        super()._close_journal()
+        self.on_closed(self)
+
+    # Released names
+    unsaved_octets = unsaved_bytes
+    soonest = next_expiry

@@ -1,0 +1,133 @@
+"""Opens the indexes that share a write-ahead log, and brings them up to date with it."""
+
+from contextlib import suppress
+from threading import Lock
+
+from forebay.msgstore.bodies.store import MessageStore
+from forebay.msgstore.disk import Disk
+from forebay.msgstore.errors import DiskFullError, MessageStoreError
+from forebay.msgstore.queue_index.open_journals import OpenJournals
+from forebay.msgstore.queue_index.usage import IndexUsage
+from forebay.msgstore.reserve import Reserve
+from forebay.msgstore.wal.log import WriteAheadLog
+from forebay.msgstore.wal.logged_index import LoggedIndex
+from forebay.runtime.python_gc import collection_paused
+from forebay.util.library_log import LibraryLogger
+
+log = LibraryLogger(__name__)
+
+
+class LoggedIndexes:
+    """The indexes of a data directory. Methods are thread-safe."""
+
+    def __init__(
+        self, disk: Disk, wal: WriteAheadLog, bodies: MessageStore, usage: IndexUsage, reserve: Reserve
+    ) -> None:
+        self.stopping = False
+        """All indexes are about to close, so that their checkpoints share a time limit."""
+        self._disk = disk
+        self._wal = wal
+        self._bodies = bodies
+        self._usage = usage
+        self._reserve = reserve
+        self._journals = OpenJournals()
+        self._lock = Lock()
+        self._open: dict[str, LoggedIndex] = {}
+        self._closed: dict[str, int] = {}
+        """The last saved section of each closed index that the log has sections of."""
+
+    def find(self, directory: str) -> LoggedIndex | None:
+        """Return the index of a directory if its files are open."""
+        return self._open.get(directory)
+
+    def recover(self) -> dict[str, LoggedIndex]:
+        """Replay the log, and return the indexes that this has opened, by directory. Blocks."""
+        found: dict[str, LoggedIndex | None] = {}
+        with collection_paused():
+            for bodies, sections in self._wal.recover():
+                if bodies:
+                    self._bodies.recover_deferred(bodies)
+                for section in sections:
+                    if section.directory not in found:
+                        found[section.directory] = self._open_stored(section.directory)
+                    if (index := found[section.directory]) is not None:
+                        index.replay(section, behind_gap=self._wal.has_gap)
+        for index in self._open.values():
+            index.finish_replay()
+        self._bodies.count_damage(self._wal.report.damaged)
+        with suppress(DiskFullError):  # The first commit tries again.
+            self._wal.rotate()
+        return dict(self._open)
+
+    def _open_stored(self, directory: str) -> LoggedIndex | None:
+        """Open an index unless it is deleted or unreadable. The log keeps the changes of an unreadable one."""
+        if self._disk.exists(directory):
+            try:
+                self._open[directory] = self._create(directory)
+            except (MessageStoreError, OSError) as error:
+                log.error("cannot apply the write-ahead log to a queue", directory=directory, error=str(error))
+        return self.find(directory)
+
+    def open(self, directory: str) -> LoggedIndex:
+        """Open or create an index. Blocks, and raises like the constructor of `QueueIndex`."""
+        if (former := self.find(directory)) is not None:
+            former.abandon()
+        existed = self._disk.exists(directory)
+        index = self._create(directory)
+        try:
+            if existed:
+                for section in self._wal.sections_of(directory, index.saved_section):
+                    index.replay(section, behind_gap=self._wal.has_gap)
+            last = self._wal.last_section(directory)
+            if last > index.section:  # Those of a deleted index must never be replayed into this one.
+                index.report.damaged += existed
+                index.section = last
+                index.save_logged()
+            index.finish_replay()
+        except BaseException:
+            (index.abandon if existed else index.erase)()
+            raise
+        with self._lock:
+            self._open[directory] = index
+            self._closed.pop(directory, None)
+        return index
+
+    def _create(self, directory: str) -> LoggedIndex:
+        index = LoggedIndex(
+            self._disk,
+            directory,
+            self._journals,
+            self._wal,
+            usage=self._usage,
+            reserve=self._reserve,
+            postponed=lambda: self._bodies.postponed,
+        )
+        index.may_checkpoint_on_close = self._may_checkpoint_on_close
+        index.on_closed = self._note_closed
+        return index
+
+    def _may_checkpoint_on_close(self) -> bool:
+        return not self.stopping or self._journals.may_checkpoint_on_close()
+
+    def _note_closed(self, index: LoggedIndex) -> None:
+        with self._lock:
+            if self.find(index.directory) is index:
+                del self._open[index.directory]
+                if self._wal.last_section(index.directory):
+                    self._closed[index.directory] = index.saved_section
+
+    def saved_section(self, directory: str) -> int:
+        """Return the last section that the files of an index are known to include."""
+        with self._lock:
+            index = self.find(directory)
+            return self._closed.get(directory, 0) if index is None else index.saved_section
+
+    def forget_closed(self) -> None:
+        """Forget the closed indexes that the log no longer has sections of."""
+        with self._lock:
+            self._closed = {name: saved for name, saved in self._closed.items() if self._wal.last_section(name)}
+
+    def close(self) -> None:
+        """Close the files of the remaining indexes without writing. Blocks."""
+        for index in list(self._open.values()):
+            index.abandon()

@@ -1,0 +1,214 @@
+"""Keeps the write-ahead log short: moves what is still needed to the indexes and the message store, then deletes it."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
+
+from forebay.msgstore.bodies.flying_writes import Put
+from forebay.msgstore.bodies.store import MessageStore
+from forebay.msgstore.disk import Disk
+from forebay.msgstore.errors import DiskFullError, MessageStoreError
+from forebay.msgstore.queue_index import usage as index_usage
+from forebay.msgstore.queue_index.usage import IndexUsage, Usage
+from forebay.msgstore.reserve import Reserve
+from forebay.msgstore.scan import PAGE
+from forebay.msgstore.wal.files import DIRECTORY
+from forebay.msgstore.wal.log import LogFile, WriteAheadLog
+from forebay.msgstore.wal.logged_index import LoggedIndex
+from forebay.msgstore.wal.logged_indexes import LoggedIndexes
+from forebay.runtime.tasks import finished
+from forebay.util.library_log import LibraryLogger
+
+MAX_FILE_BYTES = 32 << 20
+VOLUME_DIVISOR = 32
+"""A file takes at most this fraction of the volume, so that the reserve suffices to empty the log."""
+OVERDUE_FACTOR = 2
+"""Trimming has fallen behind when the current file has this multiple of its limit."""
+MAX_BODY_BYTES = 65 << 10
+"""The largest body in the log: 64 KiB, and the message's properties."""
+MAX_COMMIT_BODY_BYTES = 1 << 20
+"""For more bodies than this, a second sync costs less than writing them twice."""
+INDEXES_PER_STEP = 16
+"""Checkpoints for one handoff to a thread. A shutdown waits for them."""
+
+log = LibraryLogger(__name__)
+
+
+class LogTrimmer:
+    """Decides when the log is trimmed, and does it in the background. Use it on the event loop."""
+
+    def __init__(
+        self,
+        disk: Disk,
+        wal: WriteAheadLog,
+        indexes: LoggedIndexes,
+        bodies: MessageStore,
+        usage: IndexUsage,
+        reserve: Reserve,
+    ) -> None:
+        self.lock = asyncio.Lock()
+        """Held while it trims."""
+        self._disk = disk
+        self._wal = wal
+        self._indexes = indexes
+        self._bodies = bodies
+        self._usage = usage
+        self._reserve = reserve
+        self._task: asyncio.Task[None] | None = None
+        self._may_start = True
+        """False after a failure until the next round."""
+        self._stopped = False
+        self._idle_rounds = 0
+        self._last_record = 0
+        self._reported: dict[str, int] = {}
+        """The section at which the usage of each index was last reported."""
+        self._problems: dict[str, str] = {}
+        self._limit = MAX_FILE_BYTES
+        self.update_limit()
+
+    def update_limit(self) -> None:
+        """Size the files by the volume and by the memory budget, because what is only in the log stays in memory."""
+        volume_share = self._reserve.volume_bytes // VOLUME_DIVISOR or MAX_FILE_BYTES
+        self._limit = min(MAX_FILE_BYTES, self._usage.memory_budget, volume_share)
+
+    def accepts(self, bodies: Sequence[Put]) -> bool:
+        """Return whether the bodies of a commit should go to the log instead of the message store."""
+        sizes = [sum(map(len, put.parts)) for put in bodies]
+        return (
+            max(sizes) <= MAX_BODY_BYTES
+            and sum(sizes) <= MAX_COMMIT_BODY_BYTES
+            and self._wal.current.weight < OVERDUE_FACTOR * self._limit
+            and self._bodies.deferred.size_bytes < self._limit
+            and self._bodies.can_defer(sum(sizes))
+        )
+
+    def check(self) -> "asyncio.Task[None] | None":
+        """Start trimming if the current file is full. Returns a task to wait for, if memory would grow otherwise."""
+        weight = self._wal.current.weight
+        if weight < self._limit:
+            return None
+        self._start(rotate=True)
+        overdue = weight >= OVERDUE_FACTOR * self._limit and self._usage.total.memory > self._usage.memory_budget
+        return self._task if overdue else None
+
+    def run_round(self, low_space: bool) -> None:
+        """Trim if the log is idle or space is low, and retry what has failed. Call it at regular intervals."""
+        self.update_limit()
+        self.report_usage()
+        self._may_start = True
+        self._idle_rounds = self._idle_rounds + 1 if self._wal.records == self._last_record else 0
+        self._last_record = self._wal.records
+        size = self._wal.current.size
+        idle = self._idle_rounds >= index_usage.IDLE_ROUNDS and size >= index_usage.IDLE_GARBAGE_BYTES
+        rotate = idle or (low_space and size >= index_usage.MIN_GARBAGE_BYTES)
+        if rotate or self._former_files():
+            self._start(rotate=rotate)
+
+    def report_usage(self) -> None:
+        """Include the latest commits in the totals of all indexes."""
+        sections: dict[str, int] = {}
+        for file in self._wal.files:
+            sections |= file.sections
+        for directory, _ in sections.items() - self._reported.items():
+            if (index := self._indexes.find(directory)) is not None:
+                index.report_usage()
+        self._reported = sections
+        size = max(0, sum(file.size for file in self._wal.files) - self._bodies.deferred.size_bytes)
+        self._usage.update(DIRECTORY, Usage(size, max(0, size - self._usage.total.memory)), None)
+
+    def _former_files(self) -> list[LogFile]:
+        files = self._wal.files
+        return [file for file in files if file is not self._wal.current]
+
+    def _start(self, *, rotate: bool) -> None:
+        if self._may_start and not self._stopped and (self._task is None or self._task.done()):
+            self._task = asyncio.ensure_future(self.trim(rotate=rotate))
+
+    async def trim(self, *, rotate: bool = True) -> None:
+        """Empty and delete the former files, as far as possible. With `rotate`, the current file becomes one."""
+        async with self.lock:
+            try:
+                if rotate:
+                    await self._rotate()
+                await self._empty(self._former_files())
+            except (MessageStoreError, OSError) as error:
+                self._report(DIRECTORY, error)
+            else:
+                self._problems.pop(DIRECTORY, None)
+            self.report_usage()
+
+    async def _rotate(self) -> None:
+        try:
+            await _in_thread(self._wal.rotate)
+        except DiskFullError:
+            self._may_start = False
+
+    async def _empty(self, files: list[LogFile]) -> None:
+        unsaved = dict.fromkeys(directory for file in files for directory in self._unsaved(file))
+        indexes = [index for index in map(self._indexes.find, unsaved) if index is not None]
+        for start in range(0, len(indexes), INDEXES_PER_STEP):
+            await _in_thread(partial(self._save, indexes[start : start + INDEXES_PER_STEP]))
+        if not all(file.bodies_stored for file in files):
+            await finished(self._bodies.store_deferred())
+            for file in files:
+                file.bodies_stored = True
+        await _in_thread(partial(self._delete_unneeded, files))
+
+    def _unsaved(self, file: LogFile) -> list[str]:
+        return [name for name, section in file.sections.items() if self._indexes.saved_section(name) < section]
+
+    def _save(self, indexes: Sequence[LoggedIndex]) -> None:
+        for index in indexes:
+            try:
+                if self._has_room(index.unsaved_bytes):
+                    index.save_logged()
+                    self._problems.pop(index.directory, None)
+            except MessageStoreError as error:
+                self._report(index.directory, error)
+
+    def _has_room(self, size: int) -> bool:
+        """Return whether a copy leaves the part of the reserve that acknowledgements need."""
+        needed = size + 2 * PAGE
+        return not size or needed <= self._disk.free_bytes() or self._reserve.make_room(needed)
+
+    def _delete_unneeded(self, files: list[LogFile]) -> None:
+        unneeded = []
+        for file in files:
+            unsaved = self._unsaved(file)
+            if not any(map(self._disk.exists, unsaved)):
+                # Without its last changes, a deleted index must not return after a power loss.
+                for parent in set(map(self._existing_parent, unsaved)):
+                    self._disk.sync_folder(parent)
+                unneeded.append(file)
+        if unneeded:
+            self._wal.delete(unneeded)
+            self._indexes.forget_closed()
+
+    def _existing_parent(self, directory: str) -> str:
+        parent = directory.rpartition("/")[0]
+        return self._existing_parent(parent) if parent and not self._disk.exists(parent) else parent
+
+    def _report(self, directory: str, error: Exception) -> None:
+        self._may_start = False
+        if self._problems.get(directory) != type(error).__name__:
+            self._problems[directory] = type(error).__name__
+            log.warning("cannot shorten the write-ahead log; retrying", directory=directory, error=str(error))
+
+    async def stop(self) -> None:
+        """Stop trimming in the background."""
+        self._stopped = True
+        if self._task:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    async def close(self) -> None:
+        """Close the log once the indexes are closed, and delete it unless the next start needs it."""
+        await _in_thread(self._indexes.close)
+        with suppress(MessageStoreError):  # `trim` meets it again, and reports it.
+            await _in_thread(self._wal.close)
+        await self.trim(rotate=False)
+
+
+async def _in_thread(work: Callable[[], None]) -> None:
+    await finished(asyncio.get_running_loop().run_in_executor(None, work))

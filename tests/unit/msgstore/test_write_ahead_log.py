@@ -1,0 +1,284 @@
+"""The write-ahead log with its indexes and bodies, under power loss, damage and a full disk."""
+
+import random
+from contextlib import asynccontextmanager, suppress
+from copy import deepcopy
+from itertools import count
+
+import pytest
+
+from forebay.msgstore import FormatError, MessageStoreError, Put, QueueEntry
+from forebay.msgstore.bodies import slab_index
+from forebay.msgstore.queue_index import segment
+from forebay.msgstore.record import FILE_HEAD_SIZE, FileHead, decode_file_head, encode_file_head
+from forebay.msgstore.wal import young_entries
+from forebay.msgstore.wal.files import GUARD, MANIFEST, log_name
+from forebay.store.storage import Storage
+from support.common.fake_clock import FakeClock
+from support.common.power_loss import PowerLossDisk
+
+NAMES = ("queues/a", "queues/b")
+
+
+@pytest.fixture(autouse=True)
+def small_parts(monkeypatch):
+    monkeypatch.setattr(segment, "ENTRIES", 8)
+    monkeypatch.setattr(young_entries, "MAX_SPAN", 6)
+    monkeypatch.setattr(slab_index, "SHARDS", 4)
+    monkeypatch.setattr(slab_index, "_SHARD_MASK", 3)
+
+
+class Queues:
+    """Indexes on one log, with the state that they should have."""
+
+    def __init__(self, storage, names):
+        self.storage = storage
+        self.indexes = {name: self.open(name) for name in names}
+        self.expected = {name: {} for name in names}
+        self.puts = []
+        self.released = []
+        self.numbers = count(1)
+
+    def open(self, name):
+        return self.storage.environment.open_index(self.storage.disk, name)
+
+    def publish(self, *names, body=None):
+        number = next(self.numbers)
+        body = body or b"body %d" % number
+        if len(names) > 1:
+            self.puts.append(Put(number.to_bytes(16), (body,), len(names)))
+        for name in names:
+            index = self.indexes[name]
+            self.expected[name][index.next_seq] = body, 0
+            self.expected[name]["mark"] = number
+            embedded = body if len(names) == 1 else None
+            index.publish([QueueEntry(index.next_seq, number.to_bytes(16), len(body), body=embedded)])
+            index.mark(b"mark", number)
+
+    def deliver(self, name, seq):
+        body, times = self.expected[name][seq]
+        self.expected[name][seq] = body, times + 1
+        self.indexes[name].deliver(range(seq, seq + 1), times + 1)
+
+    def acknowledge(self, name, seq):
+        body, _ = self.expected[name].pop(seq)
+        self.released.append(int(body.split()[1]).to_bytes(16))
+        self.indexes[name].acknowledge(range(seq, seq + 1))
+
+    def commit(self, *, sync=True):
+        self.storage.wal.append([index for index in self.indexes.values() if index.take()], self.puts, sync=sync)
+        self.storage.bodies.remove(self.released)
+        self.puts = []
+        self.released = []
+
+    async def found(self):
+        state = {}
+        for name, index in self.indexes.items():
+            state[name] = {mark.decode(): value for mark, value in index.marks().items()}
+            for entry in index.read(range(index.next_seq)):
+                body = entry.body or (await self.storage.persistent.fetch([entry.id]))[0]
+                state[name][entry.seq] = body, entry.deliveries
+        return state
+
+    async def bodies(self, name):
+        return [value[0] for key, value in (await self.found())[name].items() if key != "mark"]
+
+
+@asynccontextmanager
+async def opened(disk, names=NAMES):
+    storage = await Storage.open_on(disk, FakeClock())
+    try:
+        queues = Queues(storage, names)
+        if names == NAMES and storage.recount_needed:
+            await storage.recount(list(queues.indexes.values()), [])
+        yield queues
+        storage.preloaded.update(queues.indexes)
+    finally:
+        await storage.close()
+
+
+async def run_workload(queues, chance, allowed, commits):
+    """Keep in `allowed` the states that a power loss may leave."""
+    for step in range(commits):
+        committed = deepcopy(queues.expected)
+        for _ in range(chance.randint(1, 3)):
+            queues.publish(*chance.sample(NAMES, chance.randint(1, 2)))
+        if step % 3 == 1:  # with entries that are not logged yet
+            await queues.storage.trimmer.trim()
+        elif chance.random() < 0.3:
+            queues.indexes[chance.choice(NAMES)].checkpoint(taken_only=True)
+        for name in NAMES:
+            for seq in sorted(committed[name].keys() - {"mark"}):
+                chance.choice([queues.deliver, queues.acknowledge, queues.acknowledge])(name, seq)
+        allowed.append(deepcopy(queues.expected))
+        queues.commit()
+        del allowed[:-1]
+
+
+async def check_recovery(disk, allowed):
+    async with opened(disk) as queues:
+        found = await queues.found()
+        assert found in allowed
+        assert not queues.storage.wal.report.damaged
+        for name, index in queues.indexes.items():
+            assert not index.incomplete
+            assert index.recovered_bytes == sum(map(len, await queues.bodies(name)))
+    async with opened(disk) as queues:
+        assert await queues.found() == found
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(2))
+async def test_power_loss_at_any_operation_of_commits_and_rotations_keeps_whole_commits(seed):
+    for operation in count(1):
+        disk = PowerLossDisk()
+        allowed = [{name: {} for name in NAMES}]
+        with suppress(MessageStoreError, OSError):
+            async with opened(disk) as queues:
+                disk.crash_at = disk.operations + operation
+                await run_workload(queues, random.Random(seed), allowed, 9)
+        if not disk.crashed:
+            break
+        await check_recovery(disk.after_power_loss(random.Random(operation)), allowed)
+    assert operation > 100
+
+
+@pytest.mark.slow
+async def test_power_loss_at_any_operation_of_a_recovery_loses_nothing():
+    allowed = []
+    async with opened(PowerLossDisk()) as queues:
+        await run_workload(queues, random.Random(5), allowed, 10)
+        killed = queues.storage.disk.after_power_loss()
+    for operation in count(1):
+        disk = killed.after_power_loss()
+        disk.crash_at = operation
+        with suppress(MessageStoreError, OSError):
+            async with opened(disk) as queues:
+                await queues.storage.trimmer.trim()
+        if not disk.crashed:
+            break
+        await check_recovery(disk.after_power_loss(random.Random(operation)), allowed)
+    assert operation > 40
+
+
+@pytest.mark.parametrize("seed", range(5))
+async def test_random_commits_survive_a_power_loss(seed):
+    allowed = []
+    async with opened(PowerLossDisk()) as queues:
+        await run_workload(queues, random.Random(seed), allowed, 30 + seed)
+        assert await queues.found() in allowed
+        disk = queues.storage.disk.after_power_loss()
+    await check_recovery(disk, allowed)
+
+
+async def killed_after(*bodies, rotate_after=None):
+    async with opened(PowerLossDisk()) as queues:
+        for body in bodies:
+            queues.publish(*NAMES, body=body)
+            queues.commit()
+            if body == rotate_after:
+                queues.storage.wal.rotate()
+        return queues.storage.disk.after_power_loss()
+
+
+async def test_clean_stop_removes_the_log_and_the_guard_against_older_releases():
+    disk = await killed_after(b"first")
+    with pytest.raises(FormatError):
+        decode_file_head(bytes(disk.contents(GUARD)), GUARD)
+    async with opened(disk):
+        pass
+    assert not disk.names("wal")
+    assert not any(map(disk.exists, (GUARD, MANIFEST)))
+
+
+async def test_damaged_record_costs_only_its_commit_and_is_reported():
+    disk = await killed_after(b"first", b"second", b"third")
+    content = disk.contents(log_name(1))
+    content[content.index(b"second")] ^= 1
+    async with opened(disk) as queues:
+        assert await queues.bodies("queues/a") == [b"first", b"third"]
+        assert queues.storage.persistent.stats.damaged == 1
+        index = queues.indexes["queues/a"]
+        assert index.report.damaged == 1
+        assert index.marks() == {b"mark": 1}
+        assert index.seqs_after_marks() == [range(2, 3)]
+
+
+@pytest.mark.parametrize("fault", ["deleted", "truncated"])
+async def test_loss_in_a_former_file_is_reported(fault):
+    disk = await killed_after(b"first", b"second", b"third", rotate_after=b"second")
+    if fault == "deleted":
+        disk.unlink(log_name(1))
+    else:
+        del disk.contents(log_name(1))[-5:]
+    async with opened(disk) as queues:
+        assert b"third" in await queues.bodies("queues/a")
+        assert queues.storage.persistent.stats.damaged == 1
+
+
+async def test_log_keeps_the_changes_of_an_unreadable_index_until_it_opens():
+    disk = await killed_after(b"first")
+    newer = disk.create("queues/b/0000000009.segment")
+    newer.append([encode_file_head(FileHead(9, bytes(8)), b"FOREBAYS", version=9)])
+    async with opened(disk, NAMES[:1]) as queues:
+        await queues.storage.trimmer.trim()
+        assert len(disk.names("wal")) == 2
+        disk.unlink(newer.name)
+        queues.indexes["queues/b"] = queues.open("queues/b")
+        await queues.storage.trimmer.trim()
+        assert len(disk.names("wal")) == 1
+        assert [await queues.bodies(name) for name in NAMES] == [[b"first"]] * 2
+
+
+async def test_recreated_index_gets_no_change_of_its_predecessor():
+    async with opened(PowerLossDisk()) as queues:
+        queues.publish("queues/a", body=b"old")
+        queues.commit()
+        queues.indexes["queues/a"].erase()
+        queues.indexes["queues/a"] = queues.open("queues/a")
+        queues.publish("queues/a", body=b"new")
+        queues.commit()
+        disk = queues.storage.disk.after_power_loss()
+    async with opened(disk) as queues:
+        assert await queues.bodies("queues/a") == [b"new"]
+        assert not queues.indexes["queues/a"].report.damaged
+
+
+@pytest.mark.parametrize("trimmed", [False, True])
+async def test_index_that_closed_on_a_full_disk_loses_nothing(trimmed):
+    disk = PowerLossDisk()
+    async with opened(disk) as queues:
+        queues.publish("queues/a", body=b"kept")
+        queues.commit()
+        disk.limit = disk.used()
+        queues.indexes["queues/a"].close()
+        disk.limit = 1 << 40
+        if trimmed:
+            await queues.storage.trimmer.trim()
+            assert not disk.exists(log_name(1))
+        queues.indexes["queues/a"] = queues.open("queues/a")
+        assert await queues.bodies("queues/a") == [b"kept"]
+
+
+async def test_checkpoint_makes_the_logged_bodies_of_its_entries_durable():
+    async with opened(PowerLossDisk()) as queues:
+        queues.publish(*NAMES, body=b"shared")
+        queues.commit(sync=False)
+        queues.indexes["queues/a"].checkpoint(taken_only=True)
+        disk = queues.storage.disk.after_power_loss()
+    async with opened(disk) as queues:
+        assert await queues.bodies("queues/a") == [b"shared"]
+
+
+async def test_messages_that_are_acknowledged_soon_reach_neither_a_segment_nor_a_message_file():
+    async with opened(PowerLossDisk()) as queues:
+        for seq in range(20):
+            queues.publish(*NAMES)
+            queues.commit()
+            for name in NAMES:
+                queues.acknowledge(name, seq)
+        queues.commit()
+        await queues.storage.trimmer.trim()
+        assert queues.storage.persistent.stats.writes == 0
+        assert [index.stats.segment_writes for index in queues.indexes.values()] == [0, 0]
+        assert [file.size for file in queues.storage.wal.files] == [FILE_HEAD_SIZE]
