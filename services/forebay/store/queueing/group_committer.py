@@ -102,7 +102,7 @@ Batches = Sequence[tuple[CommitParticipant, Batch | None]]
 
 
 class Followers(Protocol):
-    """Replicas that must store a change before it is committed; see `mirroring.followers`."""
+    """Replicas that must store a change before it is committed; see `replication.primary.followers`."""
 
     def ship(self, puts: Sequence[Put]) -> None:
         """Send them the changes so far, with these bodies."""
@@ -110,6 +110,10 @@ class Followers(Protocol):
 
     async def commit(self) -> None:
         """Return when they have stored what was sent."""
+        ...
+
+    def leads(self, resume: Callable[[], None]) -> bool:
+        """Return whether this is certainly still their primary. If not, call `resume` once it is."""
         ...
 
 
@@ -220,7 +224,7 @@ class GroupCommitter:
         """Number of syncs since startup, except those of the log."""
         self.sync_seconds = 0.0
         """Total duration of those syncs."""
-        self._followers = followers
+        self.followers = followers
         self._dirty: dict[CommitParticipant, None] = {}
         self._written: dict[CommitParticipant, None] = {}
         """Participants that were written without a sync."""
@@ -316,8 +320,8 @@ class GroupCommitter:
         removals = await self._write_on_full_disk(ready, postponed, failed) if failed or postponed else []
         if trimming := self._trimmer.check():
             await asyncio.wait([trimming])
-        if self._followers:
-            await self._followers.commit()
+        if self.followers:
+            await self.followers.commit()
         for participant, batch in ready:
             if participant not in failed:
                 participant.settle(batch)
@@ -340,11 +344,11 @@ class GroupCommitter:
                 batches.append((participant, participant.take()))
                 self._dirty.pop(participant, None)
         puts = self._published.take() + self._letters.take() if self._has_contents else []
-        if self._followers:
+        if self.followers:
             # A queue that skips this commit has its messages shipped too, and they need their numbers.
             for participant in list(self._dirty):
                 participant.mark_sequences()
-            self._followers.ship(puts)
+            self.followers.ship(puts)
         return batches
 
     async def _log_contents(self, batches: Batches) -> None:

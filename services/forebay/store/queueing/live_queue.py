@@ -109,7 +109,9 @@ class LiveQueue:
         )
         self.dead_letters = DeadLetterPublisher(self.core, forward, self._guarded)
         self._limiter = LengthLimiter(self.core, self.dead_letters)
-        self.dispatcher = DeliveryDispatcher(self.core, self.dead_letters, self._limiter.trim, self._guarded)
+        self.dispatcher = DeliveryDispatcher(
+            self.core, self.dead_letters, self._limiter.trim, self._guarded, committer.followers
+        )
         self.claim = QueueClaim(self.core)
 
     async def recover(self) -> None:

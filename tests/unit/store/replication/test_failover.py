@@ -361,3 +361,27 @@ async def test_claim_changed_during_a_mirror_outage_survives_detachment_and_fail
 @scenario
 async def test_every_pod_accepts_ten_thousand_streams_and_a_mirror_fewer_than_the_primary(world):
     assert 10_000 < world.mirrors()[0].process.service.stream_limit() < world.primary.service.stream_limit()
+
+
+@pytest.mark.parametrize("replaced", [False, True])
+@scenario
+async def test_resumed_primary_delivers_only_once_it_knows_that_it_still_leads(world, replaced):
+    async def attach():
+        return RecordingConsumer(old.hub, "plain", credit=0)
+
+    assert await world.publish("plain")
+    old = world.primary
+    consumer = await world.on(old, attach())
+    paused = [old] if replaced else [old, *(node.process for node in world.mirrors())]
+    for process in paused:
+        process.paused = []
+    await asyncio.sleep(20)
+    consumer.session.allow(1)
+    consumer.poll()
+    assert not consumer.received
+    for process in paused:
+        world.loop.resume(process)
+        await asyncio.sleep(0.5 * (process is old))
+    await asyncio.sleep(3)
+    consumer.poll()
+    assert len(consumer.received) == (not replaced)

@@ -1,5 +1,6 @@
 """Dispatches a queue's messages to its consumers and applies their settlements."""
 
+import asyncio
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.consumers import Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
+from forebay.store.queueing.group_committer import Followers
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 
 log = structlog.stdlib.get_logger(__name__)
@@ -67,6 +69,7 @@ class DeliveryDispatcher:
     """The consumer side of one queue.
 
     `returned` is called after messages are requeued. `guarded` runs callbacks so that an error crashes only this queue.
+    With `followers`, nothing is delivered while another pod may have taken over, and have finished the messages.
     """
 
     def __init__(
@@ -75,7 +78,9 @@ class DeliveryDispatcher:
         dead_letters: DeadLetterPublisher,
         returned: Callable[[], None],
         guarded: Callable[[Callable[[], None]], None],
+        followers: Followers | None,
     ) -> None:
+        self._followers = followers
         self._core = core
         self._dead_letters = dead_letters
         self._resume = lambda: guarded(lambda: self.serve(has_turn=True))
@@ -128,6 +133,8 @@ class DeliveryDispatcher:
         """Dispatch ready messages to the waiting consumers. With `has_turn`, one batch does not wait for the budget."""
         core, consumers = self._core, self.consumers
         while len(core.backing) and (consumer := consumers.next()):
+            if self._followers and not self._followers.leads(self._resume):
+                break
             count = consumer.capacity
             if consumer.splits_bursts and not consumer.priority:
                 count = min(count, -(-len(core.backing) // consumers.able))
@@ -153,7 +160,10 @@ class DeliveryDispatcher:
         backing = self._core.backing
         self.holders[holder] = None
         while len(backing) and not (holder.batch or holder.left):
-            if not self._deliver(holder, 1):
+            leading = asyncio.Event()
+            if self._followers and not self._followers.leads(leading.set):
+                await leading.wait()
+            elif not self._deliver(holder, 1):
                 await backing.warm()
         self._core.wake()
 

@@ -91,14 +91,15 @@ class CatchUp:
                 level.unchecked = intersect(level.unchecked, self._held(*key))
 
     def begin(self, link: Link) -> None:
-        """Send what must precede the live changes: the list of queues, their marks, and the removals.
+        """Send what must precede the live changes: the removals, the list of queues, and their marks.
 
         It does not await, so it sees the queues at the instant from which the link gets their changes.
         """
         followers = self._followers
         if followers.restarts != self._restarts:
             raise LinkError("a queue was restarted while it was being compared with the mirror's copy")
-        setup = [changes.removed(uid) for uid in sorted(self._theirs.difference(followers.queues))]
+        removed = [changes.removed(uid) for uid in sorted(self._theirs.difference(followers.queues))]
+        setup: list[pb.QueueChange] = []
         removals: list[list[pb.QueueChange]] = []
         unsent = _unsent(followers.pending)
         for uid, indexes in followers.queues.items():
@@ -116,9 +117,12 @@ class CatchUp:
                     for chunk in chunks(subtract(level.held, keep), BATCH_MESSAGES * 8)
                 )
         repair = bool(removals) or any(self._missing.values())
-        followers.in_sync.send(link, Step(pb.FollowRequest(catalog=followers.catalog, repair=repair), changes=setup))
+        # What frees space comes first, because a full mirror cannot store the rest before that.
         for removal in removals:
-            followers.in_sync.send(link, Step(changes=removal))
+            followers.in_sync.send(link, Step(pb.FollowRequest(repair=True), changes=removed + removal))
+            removed = []
+        last = pb.FollowRequest(catalog=followers.catalog, repair=repair)
+        followers.in_sync.send(link, Step(last, changes=removed + setup))
 
     async def copy(self, link: Link) -> None:
         """Send the messages that the mirror lacks, and wait until it has stored them. Raises `LinkError`."""

@@ -1,6 +1,6 @@
 """Collects the primary's queue changes and replicates them to the mirrors with each group commit."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from forebay.msgstore import MessageStore, Put, QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
@@ -64,6 +64,10 @@ class Followers:
         """Return when every in-sync mirror has stored what was sent."""
         self._writing, self.local_write = (), None
         await self.in_sync.commit()
+
+    def leads(self, resume: Callable[[], None]) -> bool:
+        """See `InSyncSet.leads`."""
+        return self.in_sync.leads(resume)
 
     async def replicate_catalog(self, content: bytes) -> None:
         """Send the catalog, and return when every in-sync mirror has stored it."""

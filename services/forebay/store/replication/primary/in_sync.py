@@ -11,6 +11,7 @@ Two invariants make a failover safe without relying on clocks:
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
+from math import inf
 
 import structlog
 
@@ -64,6 +65,11 @@ class InSyncSet:
         self._unverified_until = 0
         """After the Lease was lost: the checkpoint that proves that no member follows a newer primary."""
         self._valid_until = clock.monotonic() + lease.seconds * LEASE_SAFE_FRACTION
+        self._vouched_until = -inf
+        """No member stands for election before this time, because all have answered a heartbeat."""
+        self._heartbeat: tuple[int, float] | None = None
+        """The step and the time of the oldest heartbeat that is not answered yet."""
+        self._waiting_to_lead: dict[Callable[[], None], None] = {}
         self._handed_over = self._closed = False
         self._changed = asyncio.Event()
         self._lease_due = asyncio.Event()
@@ -97,6 +103,23 @@ class InSyncSet:
     def can_commit(self) -> bool:
         """Whether mirrors or a valid Lease vouch for this primary."""
         return bool(self._awaited) or self._clock.monotonic() < self._valid_until
+
+    def leads(self, resume: Callable[[], None] | None = None) -> bool:
+        """Return whether no successor can have been elected yet. If not, call `resume` once that is certain again."""
+        if not self._handed_over and self._clock.monotonic() < max(self._valid_until, self._vouched_until):
+            return True
+        if resume:
+            self._waiting_to_lead[resume] = None
+        return False
+
+    def _update_lead(self) -> None:
+        if self._heartbeat and self._awaited and self._is_acknowledged(self._heartbeat[0]):
+            self._vouched_until = self._heartbeat[1] + self._lease.seconds * LEASE_SAFE_FRACTION
+            self._heartbeat = None
+        if self._waiting_to_lead and self.leads():
+            for resume in self._waiting_to_lead:
+                asyncio.get_running_loop().call_soon(resume)
+            self._waiting_to_lead.clear()
 
     # Steps
     def send(self, link: Link, step: Step) -> None:
@@ -158,6 +181,7 @@ class InSyncSet:
                 self._lease_due.set()
             self._stable, self._floor = step, Position(self.term.epoch, step)
             self._listed = tuple(self._checkpoint.checkpoint.members)
+        self._update_lead()
         self.on_copies(self.copies)
         self._changed.set()
         self._changed = asyncio.Event()
@@ -203,6 +227,7 @@ class InSyncSet:
                 self._send_checkpoint()
             else:
                 self._send(self.links.values(), Step())
+            self._heartbeat = self._heartbeat or (self._step, self._clock.monotonic())
 
     async def _save_checkpoints(self) -> None:
         while True:
