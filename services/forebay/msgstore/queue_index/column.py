@@ -90,8 +90,9 @@ class Column(Generic[V]):
 
     def clear(self, seqs: range) -> int:
         """Set the values of a range to 0, and return their sum."""
-        self.unpack()
-        values, _, start, stop = self.locate(seqs)
+        base, values = self.unpack()
+        start = max(seqs.start - base, 0)
+        stop = max(seqs.stop - base, 0)
         found = values[start:stop]
         values[start:stop] = self._zero * len(found)
         return sum(found)

@@ -500,11 +500,17 @@ class SegmentTable:
             segment = self._segments[number] = Segment(number, self.totals)
         return segment
 
-    def known(self, seqs: range) -> Iterator[tuple[Segment, range]]:
-        """Yield each existing segment that overlaps a range, with the overlap."""
-        for part in split_by_segment(seqs):
-            if segment := self._segments.get(segment_number(part.start)):
-                yield segment, part
+    def known(self, seqs: range) -> list[tuple[Segment, range]]:
+        """Return each existing segment that overlaps a range, with the overlap."""
+        found = []
+        start = seqs.start
+        while start < seqs.stop:
+            number = start // ENTRIES
+            stop = min(seqs.stop, (number + 1) * ENTRIES)
+            if segment := self._segments.get(number):
+                found.append((segment, range(start, stop)))
+            start = stop
+        return found
 
     # Changes
     def publish(self, journaled: JournaledBatch) -> None:

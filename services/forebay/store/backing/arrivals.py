@@ -1,7 +1,7 @@
 """A batch of newly published messages in columnar form."""
 
 from array import array
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from itertools import groupby
 from typing import overload
 
@@ -75,26 +75,33 @@ class Arrivals(Sequence[Arrival]):
             bool(self.persistent if isinstance(self.persistent, bool) else self.persistent[index]),
         )
 
-    def runs(self, first: int) -> Iterator[Run]:
-        """Yield runs numbered from `first`, split wherever persistence changes."""
+    def runs(self, first: int) -> list[Run]:
+        """Return runs numbered from `first`, split wherever persistence changes."""
+        whole = Run(first, self.ids, self.sizes, self.contents, expiries=self.expiries, stored=self.stored)
         if isinstance(self.persistent, bool):
-            yield self._run(first, 0, len(self), persistent=self.persistent)
-            return
+            whole.persistent = whole.filed = self.persistent
+            return [whole]
+        runs = []
         start = 0
         for persistent, group in groupby(self.persistent):
-            stop = start + sum(1 for _ in group)
-            yield self._run(first + start, start, stop, persistent=bool(persistent))
+            stop = start + len(list(group))
+            run = whole.part(start, stop)
+            run.persistent = run.filed = bool(persistent)
+            runs.append(run)
             start = stop
+        return runs
 
-    def _run(self, first: int, start: int, stop: int, *, persistent: bool) -> Run:
-        part = slice(start, stop)
-        return Run(
-            first,
-            self.ids[part],
-            self.sizes[part],
-            self.contents[part],
-            expiries=self.expiries[part] if self.expiries else None,
-            stored=self.stored[part] if self.stored else None,
-            persistent=persistent,
-            filed=persistent,
+    def select(self, positions: Sequence[int]) -> "Arrivals":
+        """Return the messages at these ascending positions."""
+        if len(positions) == len(self.ids):
+            return self
+        persistent = self.persistent
+        return Arrivals(
+            [*map(self.contents.__getitem__, positions)],
+            [*map(self.ids.__getitem__, positions)],
+            array("I", map(self.sizes.__getitem__, positions)),
+            stored=self.stored and bytes(map(self.stored.__getitem__, positions)),
+            expiries=self.expiries and array("Q", map(self.expiries.__getitem__, positions)),
+            priorities=self.priorities and [*map(self.priorities.__getitem__, positions)],
+            persistent=persistent if isinstance(persistent, bool) else bytes(map(persistent.__getitem__, positions)),
         )

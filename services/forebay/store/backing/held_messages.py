@@ -41,29 +41,27 @@ class HeldMessages:
     def find(self, span: Span) -> list[Run]:
         """Return the messages of a span, in order. Raises `UnknownSpanError` if any is not held."""
         start, stop = self._bounds(span)
-        last = span.first + span.count
-        return [
-            run.part(max(0, span.first - run.first), min(len(run), last - run.first)) for run in self._runs[start:stop]
-        ]
+        end = span.first + span.count
+        return [run.part(max(0, span.first - run.first), end - run.first) for run in self._runs[start:stop]]
 
     def take(self, span: Span) -> list[Run]:
         """Remove and return the messages of a span. Raises like `find`."""
         start, stop = self._bounds(span)
-        last = span.first + span.count
-        taken: list[Run] = []
-        remaining: list[Run] = []
-        for run in self._runs[start:stop]:
+        taken = self._runs[start:stop]
+        last = taken[-1]
+        if (inside := span.first + span.count - last.first) < len(last.ids):
+            stop -= 1
+            self._runs[stop] = last.part(inside, len(last.ids))
+            self._firsts[stop] += inside
+            taken[-1] = last.part(0, inside)
+        del self._runs[start:stop], self._firsts[start:stop]
+        first = taken[0]
+        if before := span.first - first.first:
+            self._runs.insert(start, first.part(0, before))
+            self._firsts.insert(start, first.first)
+            taken[0] = first.part(before, len(first.ids))
+        for run in taken:
             self._count(run, -1)
-            before, end = span.first - run.first, last - run.first
-            if before > 0:
-                remaining.append(run.part(0, before))
-            taken.append(run.part(max(0, before), min(len(run), end)))
-            if end < len(run):
-                remaining.append(run.part(end, len(run)))
-        self._runs[start:stop] = remaining
-        self._firsts[start:stop] = [run.first for run in remaining]
-        for run in remaining:
-            self._count(run, 1)
         return taken
 
     def overlapping(self, seqs: range) -> Iterator[range]:
@@ -106,8 +104,12 @@ class HeldMessages:
         stop = span.first + span.count
         start = at = bisect_right(self._firsts, span.first) - 1
         seq = span.first
-        while 0 <= at < len(self._runs) and self._runs[at].first <= seq <= self._runs[at].last:
-            seq = self._runs[at].last + 1
+        while 0 <= at < len(self._runs):
+            run = self._runs[at]
+            end = run.first + len(run.ids)
+            if not run.first <= seq < end:
+                break
+            seq = end
             at += 1
             if seq >= stop:
                 return start, at

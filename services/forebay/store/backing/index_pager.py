@@ -1,7 +1,7 @@
 """Writes paged-out messages and delivery counts to the queue index."""
 
 from array import array
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import groupby
 
 from forebay.msgstore import EntryBatch, QueueIndex
@@ -46,11 +46,10 @@ class IndexPager:
 
 def run_to_batch(run: Run) -> EntryBatch:
     """Convert a run to index entries."""
-    bodies: list[bytes | None] | None = None
-    if run.contents is not None:
-        bodies = [*run.contents]
-        if run.stored:
-            bodies = [None if stored else body for stored, body in zip(run.stored, bodies, strict=True)]
+    bodies: Sequence[bytes | None] | None = run.contents
+    if bodies and run.stored:
+        pairs = zip(run.stored, bodies, strict=True)
+        bodies = [None if stored else body for stored, body in pairs] if 0 in run.stored else None
     return EntryBatch(run.first, run.ids, run.sizes, run.expiries, bodies, run.persistent)
 
 
@@ -59,7 +58,7 @@ def count_delivery(index: QueueIndex, run: Run) -> None:
     if not run.filed:
         return
     if run.deliveries is None:
-        index.deliver(run.seqs, 1)
+        index.deliver(range(run.first, run.first + len(run.ids)), 1)
     else:
         record_deliveries(index, run.first, (times + 1 for times in run.deliveries))
 

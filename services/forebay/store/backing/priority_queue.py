@@ -1,12 +1,14 @@
 """A priority queue built from one backing queue per priority level."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from itertools import groupby
+from itertools import groupby, repeat
 from math import inf
+from operator import attrgetter, methodcaller
 from typing import TypeVar
 
 from forebay.msgstore.queue_index.shared_marks import common_marks
+from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.positions import Level, get_levels
 from forebay.store.backing.protocol import (
     BackingQueue,
@@ -17,7 +19,7 @@ from forebay.store.backing.protocol import (
     get_damage,
     set_deliveries,
 )
-from forebay.store.backing.run import Arrival, Run, Span, total
+from forebay.store.backing.run import Arrival, Run, Span, make_span, total
 
 T = TypeVar("T")
 
@@ -50,17 +52,22 @@ class PriorityQueue:
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
         """See `BackingQueue`."""
-        by_level: dict[int, list[Arrival]] = {}
-        for arrival in arrivals:
-            by_level.setdefault(min(arrival.priority, self._top), []).append(arrival)
+        if not arrivals:
+            return []
+        columns = Arrivals.of(arrivals)
+        levels = [*map(min, columns.priorities or bytes(len(columns.ids)), repeat(self._top))]
+        by_level: dict[int, list[int]] = {}
+        for position, level in enumerate(levels):
+            by_level.setdefault(level, []).append(position)
         numbers: dict[int, int] = {}
-        for level, group in by_level.items():
-            (span,) = self._use(level).publish(group)
+        for level, positions in by_level.items():
+            (span,) = self._use(level).publish(columns.select(positions))
             numbers[level] = span.first
         spans: list[Span] = []
-        for level, same in groupby(min(arrival.priority, self._top) for arrival in arrivals):
-            spans.append(Span(level, numbers[level], sum(1 for _ in same)))
-            numbers[level] += spans[-1].count
+        for level, same in groupby(levels):
+            count = len([*same])
+            spans.append(make_span((level, numbers[level], count)))
+            numbers[level] += count
         return spans
 
     def take(self) -> Batch | None:
@@ -71,11 +78,7 @@ class PriorityQueue:
             return None
         self._taken = [self._levels[level] for level in batches]
         taken, arrivals, releases = zip(*batches.values(), strict=True)
-        return Batch(
-            tuple(level for (level,) in taken),
-            tuple(level for (level,) in arrivals),
-            tuple(level for (level,) in releases),
-        )
+        return Batch(sum(taken, ()), sum(arrivals, ()), sum(releases, ()))
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
         """See `BackingQueue`."""
@@ -133,7 +136,8 @@ class PriorityQueue:
 
     def ack(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
-        self.held(spans)
+        if len(spans) > 1:
+            self.held(spans)
         for queue, part in self._by_level(spans):
             queue.ack(part)
 
@@ -188,7 +192,7 @@ class PriorityQueue:
 
     def next_expiry(self) -> int:
         """See `BackingQueue`."""
-        return min(filter(None, (queue.next_expiry() for queue in self._in_use.values())), default=0)
+        return min(filter(None, map(methodcaller("next_expiry"), self._in_use.values())), default=0)
 
     async def contents_of(self, runs: Sequence[Run]) -> list[Run]:
         """See `BackingQueue`."""
@@ -241,22 +245,22 @@ class PriorityQueue:
     @property
     def octets(self) -> int:
         """See `BackingQueue`."""
-        return self._sum(lambda queue: queue.octets)
+        return sum(map(attrgetter("octets"), self._in_use.values()))
 
     @property
     def unacked(self) -> int:
         """See `BackingQueue`."""
-        return self._sum(lambda queue: queue.unacked)
+        return sum(map(attrgetter("unacked"), self._in_use.values()))
 
     @property
     def unacked_octets(self) -> int:
         """See `BackingQueue`."""
-        return self._sum(lambda queue: queue.unacked_octets)
+        return sum(map(attrgetter("unacked_octets"), self._in_use.values()))
 
     @property
     def ram_octets(self) -> int:
         """See `BackingQueue`."""
-        return self._sum(lambda queue: queue.ram_octets)
+        return sum(map(attrgetter("ram_octets"), self._in_use.values()))
 
     def insides(self) -> list[LevelStats]:
         """See `BackingQueue`."""
@@ -289,7 +293,7 @@ class PriorityQueue:
     @property
     def checkpoint_due(self) -> bool:
         """See `BackingQueue`."""
-        return any(queue.checkpoint_due for queue in self._in_use.values())
+        return any(map(attrgetter("checkpoint_due"), self._in_use.values()))
 
     def checkpoint(self) -> None:
         """See `BackingQueue`."""
@@ -342,14 +346,11 @@ class PriorityQueue:
 
     def _highest(self) -> BackingQueue | None:
         """Return the highest level that has ready messages."""
-        return next((queue for _, queue in self._highest_first() if len(queue)), None)
+        return next(filter(len, reversed(self._in_use.values())), None)
 
     def _by_level(self, spans: Sequence[Span]) -> Iterator[tuple[BackingQueue, list[Span]]]:
-        for level, group in groupby(spans, key=lambda span: span.level):
-            yield self._use(level), [_without_level(span) for span in group]
-
-    def _sum(self, value: Callable[[BackingQueue], int]) -> int:
-        return sum(map(value, self._in_use.values()))
+        for level, group in groupby(spans, key=attrgetter("level")):
+            yield self._use(level), [*map(_without_level, group)]
 
 
 def _is_busy(queue: BackingQueue) -> bool:
@@ -364,4 +365,4 @@ def _parts(batch: Batch) -> Iterator[Batch]:
 
 
 def _without_level(span: Span) -> Span:
-    return Span(0, span.first, span.count)
+    return make_span((0, span.first, span.count))

@@ -269,11 +269,6 @@ class ExpiryScanner:
         self._pager = pager
         self._reader = reader
 
-    def next_time(self) -> int:
-        """Return a lower bound on the next expiry, in Unix milliseconds; 0 for never."""
-        times = (self._stages.soonest, self._pager.soonest if self._stages.delta.count else 0)
-        return min(filter(None, times), default=0)
-
     def take(self, now_ms: int) -> list[Run]:
         """Remove and return the expired messages whose metadata is in memory."""
         stages = self._stages

@@ -1,6 +1,7 @@
 """A run: a batch of messages with consecutive sequence numbers, stored as columns."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from itertools import compress
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -21,6 +22,10 @@ class Span(NamedTuple):
     first: int
     """Sequence number of the first message, within its level."""
     count: int  # type: ignore[assignment]  # shadows tuple.count, which is not needed
+
+
+make_span: Callable[[tuple[int, int, int]], Span] = partial(tuple.__new__, Span)
+"""Equivalent to `Span._make` but twice as fast."""
 
 
 class Arrival(NamedTuple):
@@ -126,25 +131,27 @@ class Run:
     @property
     def span(self) -> Span:
         """The span that identifies these messages."""
-        return Span(self.level, self.first, len(self.ids))
+        return make_span((self.level, self.first, len(self.ids)))
 
     def part(self, start: int, stop: int) -> "Run":
         """Return the slice `start:stop`, or this run itself if the slice covers it."""
         if start <= 0 and stop >= len(self.ids):
             return self
-        return Run(
-            self.first + start,
-            self.ids[start:stop],
-            self.sizes[start:stop],
-            self.contents[start:stop] if self.contents is not None else None,
-            expiries=self.expiries[start:stop] if self.expiries else None,
-            deliveries=self.deliveries[start:stop] if self.deliveries else None,
-            stored=self.stored[start:stop] if self.stored else None,
-            persistent=self.persistent,
-            filed=self.filed,
-            counted=self.counted,
-            level=self.level,
-        )
+        run = object.__new__(Run)  # The constructor's keywords would double the time.
+        run.first = self.first + start
+        run.ids = self.ids[start:stop]
+        run.sizes = self.sizes[start:stop]
+        run.size_bytes = sum(run.sizes)
+        run.contents = self.contents and self.contents[start:stop]
+        run.expiries = self.expiries[start:stop] if self.expiries else None
+        run.soonest = min(filter(None, run.expiries), default=0) if run.expiries else 0
+        run.deliveries = self.deliveries[start:stop] if self.deliveries else None
+        run.stored = self.stored[start:stop] if self.stored else None
+        run.persistent = self.persistent
+        run.filed = self.filed
+        run.counted = self.counted
+        run.level = self.level
+        return run
 
     def split(self, count: int) -> tuple["Run", "Run"]:
         """Split after the first `count` messages. Both parts must be non-empty."""
@@ -186,15 +193,19 @@ class Run:
         level: int,
     ) -> "Run":
         run = object.__new__(Run)
-        run.first, run.ids, run.sizes, run.expiries = self.first, self.ids, self.sizes, self.expiries
-        run.stored, run.persistent, run.size_bytes, run.soonest = (
-            self.stored,
-            self.persistent,
-            self.size_bytes,
-            self.soonest,
-        )
-        run.contents, run.deliveries = contents, deliveries
-        run.filed, run.counted, run.level = filed, counted, level
+        run.first = self.first
+        run.ids = self.ids
+        run.sizes = self.sizes
+        run.size_bytes = self.size_bytes
+        run.expiries = self.expiries
+        run.soonest = self.soonest
+        run.stored = self.stored
+        run.persistent = self.persistent
+        run.contents = contents
+        run.deliveries = deliveries
+        run.filed = filed
+        run.counted = counted
+        run.level = level
         return run
 
 
@@ -206,18 +217,18 @@ def joined(runs: Sequence[Run]) -> list[Run]:
     count = 0
     for run in runs:
         last = groups[-1][-1] if groups else None
-        count += len(run)
-        if last and _can_join(last, run) and count <= MAX_JOINED_MESSAGES:
+        count += len(run.ids)
+        if last is not None and _can_join(last, run) and count <= MAX_JOINED_MESSAGES:
             groups[-1].append(run)
         else:
             groups.append([run])
-            count = len(run)
+            count = len(run.ids)
     return [_join(group) if len(group) > 1 else group[0] for group in groups]
 
 
 def _can_join(before: Run, run: Run) -> bool:
     return (
-        run.first == before.last + 1
+        run.first == before.first + len(before.ids)
         and (run.persistent, run.filed, run.level) == (before.persistent, before.filed, before.level)
         and (run.expiries is None) == (before.expiries is None)
         and (run.stored is None) == (before.stored is None)
@@ -256,7 +267,7 @@ def spans_of(runs: Iterable[Run]) -> list[Span]:
     for run in runs:
         last = spans[-1] if spans else None
         if last and last.level == run.level and last.first + last.count == run.first:
-            spans[-1] = last._replace(count=last.count + len(run))
+            spans[-1] = make_span((last.level, last.first, last.count + len(run.ids)))
         else:
             spans.append(run.span)
     return spans

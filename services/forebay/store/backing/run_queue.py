@@ -6,6 +6,9 @@ from collections.abc import Iterator
 
 from forebay.store.backing.run import Run
 
+PIECE_MESSAGES = 32
+"""Taking from a run copies the rest of it, so a long run is first divided into pieces if only a few are taken."""
+
 
 class RunQueue:
     """Ascending, disjoint runs, with their total message count and size."""
@@ -78,17 +81,26 @@ class RunQueue:
     def take(self, count: int, max_bytes: int) -> list[Run]:
         """Remove and return messages from the head within the limits. The first may exceed `max_bytes`."""
         taken: list[Run] = []
-        while self._runs and count > 0:
-            run = self.pop_first()
-            part = count_fitting(run, count, max_bytes) or (0 if taken else 1)
-            if part < len(run):
-                if part:
-                    taken.append(run.part(0, part))
-                self.prepend(run.part(part, len(run)))
-                return taken
+        runs = self._runs
+        while runs and count > 0:
+            run = runs[0]
+            length = len(run.ids)
+            if length <= count and run.size_bytes <= max_bytes:
+                runs.popleft()
+                count -= length
+            elif fitting := count_fitting(run, count, max_bytes) or (0 if taken else 1):
+                runs.popleft()
+                piece = PIECE_MESSAGES if 2 * count <= PIECE_MESSAGES and not taken else length
+                for start in reversed(range(fitting, length, piece)):
+                    runs.appendleft(run.part(start, start + piece))
+                run = run.part(0, fitting)
+                count = 0
+            else:
+                break
             taken.append(run)
-            count -= part
             max_bytes -= run.size_bytes
+            self.count -= len(run.ids)
+            self.size_bytes -= run.size_bytes
         return taken
 
     def take_last(self, count: int) -> Run:
@@ -146,7 +158,7 @@ class RunQueue:
 def count_fitting(run: Run, count: int, max_bytes: int) -> int:
     """Return how many leading messages of a run fit within the limits."""
     if run.size_bytes <= max_bytes:
-        return min(len(run), count)
+        return min(len(run.ids), count)
     found = 0
     for size in run.sizes[:count]:
         max_bytes -= size

@@ -110,7 +110,8 @@ class QueueStages:
 
     def append(self, run: Run) -> None:
         """Append newly published messages, which are in memory."""
-        self.track_expiry(run)
+        if run.soonest:
+            self.track_expiry(run)
         (self.q1 if self.q3.count else self.q4).append(run)
 
     def place(self, run: Run) -> None:

@@ -17,9 +17,9 @@ from forebay.store.backing.paging import PagingPolicy
 from forebay.store.backing.positions import Level, merged
 from forebay.store.backing.protocol import Batch, Bodies, Browsed, LevelStats, QueueDamage
 from forebay.store.backing.queue_reader import LOAD_MESSAGES, ExpiryScanner, QueueReader, split_by_size
-from forebay.store.backing.queue_writer import QueueWriter, UncommittedChanges
+from forebay.store.backing.queue_writer import QueueWriter
 from forebay.store.backing.rates import QueueRates
-from forebay.store.backing.run import Arrival, Run, Span, joined, total
+from forebay.store.backing.run import Arrival, Run, Span, total
 from forebay.store.backing.stages import QueueStages
 from forebay.store.errors import BrokenQueueError
 
@@ -53,14 +53,13 @@ class VariableQueue:
         self._rates = QueueRates(clock)
         self._pager = IndexPager(index)
         self._pending = HeldMessages()
-        self._uncommitted = UncommittedChanges()
         self._stages = QueueStages(self._pager)
         self._paging = PagingPolicy(self._stages, self._pending, self._rates, self._pager)
         self._loader = MessageLoader(index, bodies, transient)
         self._reader = QueueReader(
             index, self._stages, self._pending, self._rates, self._pager, self._loader, self._drop_unreadable
         )
-        self._writer = QueueWriter(index, self._uncommitted, self._rates)
+        self._writer = QueueWriter(index, self._stages, self._rates)
         self._expiry = ExpiryScanner(self._stages, self._pager, self._reader)
         self.lost = 0
         """Number of messages found damaged since the queue was opened."""
@@ -105,13 +104,9 @@ class VariableQueue:
 
     def settle(self, batch: Batch) -> int:
         """See `BackingQueue`."""
-        arrived = self._uncommitted.take_arrivals(batch.arrivals[0])
-        for run in joined(arrived):
-            self._stages.append(run)
-        for store, ids in self._uncommitted.take_releases(batch.releases[0]):
-            store.remove(ids)
+        ready = self._writer.settle(batch)
         self._after_operation()
-        return total(arrived)
+        return ready
 
     @property
     def unsynced(self) -> bool:
@@ -125,18 +120,18 @@ class VariableQueue:
     # Delivery
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
         """See `BackingQueue`."""
-        runs = [run.held(counted=counted) for run in self._stages.q4.take(count, octets)]
-        if counted:
-            for run in runs:
-                count_delivery(self._index, run)
-        return self._hold(runs)
+        return self._hold(self._stages.q4.take(count, octets), counted=counted)
 
-    def _hold(self, runs: list[Run]) -> list[Run]:
-        for run in runs:
+    def _hold(self, ready: list[Run], *, counted: bool = False) -> list[Run]:
+        runs = []
+        for each in ready:
+            run = each.held(counted=counted)
+            if counted:
+                count_delivery(self._index, run)
             self._pending.add(run)
-        count = total(runs)
-        self._rates.left += count
-        self._rates.fetched += count
+            self._rates.left += len(run.ids)
+            self._rates.fetched += len(run.ids)
+            runs.append(run)
         self._stages.move_up()
         self._after_operation()
         return runs
@@ -149,8 +144,12 @@ class VariableQueue:
     @property
     def cooling(self) -> bool:
         """See `BackingQueue`."""
-        q3, q4, load_bytes = self._stages.q3, self._stages.q4, self._reader.load_bytes
-        if not q3.count or q4.count >= READ_AHEAD_THRESHOLD or q4.size_bytes >= load_bytes // 4:
+        q3 = self._stages.q3
+        if not q3.count:
+            return False
+        q4 = self._stages.q4
+        load_bytes = self._reader.load_bytes
+        if q4.count >= READ_AHEAD_THRESHOLD or q4.size_bytes >= load_bytes // 4:
             return False
         # A larger message is loaded only when it is at the head.
         return not q4.count or next(iter(q3)).sizes[0] <= load_bytes
@@ -168,12 +167,16 @@ class VariableQueue:
 
     def _remove(self, runs: list[Run]) -> None:
         """Acknowledge consecutive messages in the index and schedule the release of their contents."""
-        if any(run.filed for run in runs):
-            self._index.acknowledge(range(runs[0].first, runs[-1].last + 1))
-        self._rates.acknowledged += total(runs)
+        count = 0
+        filed = False
         for run in runs:
-            if ids := run.released():
-                self._uncommitted.release(self._bodies if run.persistent else self._transient, ids)
+            count += len(run.ids)
+            filed |= run.filed
+            if run.stored and (ids := run.released()):
+                self._writer.releases.append((self._bodies if run.persistent else self._transient, ids))
+        if filed:
+            self._index.acknowledge(range(runs[0].first, runs[0].first + count))
+        self._rates.acknowledged += count
 
     def requeue(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
@@ -201,9 +204,9 @@ class VariableQueue:
         return [run for span in spans for run in self._pending.find(span)]
 
     def _take_held(self, spans: Sequence[Span]) -> Iterator[list[Run]]:
-        for span in spans:
+        for span in spans[1:]:  # An unknown one must change nothing.
             self._pending.find(span)
-        return (self._pending.take(span) for span in spans)
+        return map(self._pending.take, spans)
 
     # Overflow, expiry and purge
     def drop(self, count: int) -> list[Run]:
@@ -217,7 +220,7 @@ class VariableQueue:
             dropped += runs
             count -= total(runs)
             stages.move_up()
-        return self._hold([run.held(counted=False) for run in dropped])
+        return self._hold(dropped)
 
     async def warm_victims(self) -> None:
         """See `BackingQueue`."""
@@ -227,19 +230,21 @@ class VariableQueue:
     def expire(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
         expired = self._expiry.take(now_ms)
-        return self._hold([run.held(counted=False) for run in expired]) if expired else []
+        return self._hold(expired) if expired else []
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
         runs = await self._expiry.take_deep(now_ms)
-        self._hold([run.held(counted=False) for run in runs])
+        self._hold(runs)
         if 0 < self._stages.soonest <= now_ms:
             await self._reader.refill()
         return runs + self.expire(now_ms)
 
     def next_expiry(self) -> int:
         """See `BackingQueue`."""
-        return self._expiry.next_time()
+        in_memory = self._stages.soonest
+        on_disk = self._pager.soonest if self._stages.delta.count else 0
+        return min(in_memory, on_disk) if in_memory and on_disk else in_memory or on_disk
 
     async def purge(self) -> int:
         """See `BackingQueue`."""
@@ -284,7 +289,7 @@ class VariableQueue:
 
     def occupied(self, within: range) -> list[range]:
         """See `Level`."""
-        stages, arriving = self._stages, self._uncommitted.arrivals
+        stages, arriving = self._stages, self._writer.arrivals
         end = arriving[0].first if arriving else self.next_seq
         if (head := stages.head) and end - head.first == len(stages) and not self._pending.count:
             return [range(head.first, end)]
@@ -320,7 +325,8 @@ class VariableQueue:
         self._writer.next_seq = max(self._writer.next_seq, seq)
 
     def __len__(self) -> int:
-        return len(self._stages)
+        stages = self._stages
+        return stages.q1.count + stages.q2.count + stages.delta.count + stages.q3.count + stages.q4.count
 
     @property
     def octets(self) -> int:
@@ -340,7 +346,7 @@ class VariableQueue:
     @property
     def ram_octets(self) -> int:
         """See `BackingQueue`."""
-        size = self._stages.ram_bytes + self._pending.ram_bytes + self._uncommitted.size_bytes
+        size = self._stages.ram_bytes + self._pending.ram_bytes + self._writer.size_bytes
         return max(size, self._index.unsaved_bytes)
 
     def insides(self) -> list[LevelStats]:
@@ -371,7 +377,7 @@ class VariableQueue:
     @property
     def checkpoint_due(self) -> bool:
         """See `BackingQueue`."""
-        under_pressure = self._paging.under_pressure and self._index.unsaved_bytes >= MAX_UNSAVED_BYTES_WHILE_PAGING
+        under_pressure = self._index.unsaved_bytes >= MAX_UNSAVED_BYTES_WHILE_PAGING and self._paging.under_pressure
         return under_pressure or self._shrinking or self._index.checkpoint_due
 
     def checkpoint(self) -> None:
@@ -427,7 +433,8 @@ class VariableQueue:
         _check_invariants(self._stages, self._pending, self._reader)
 
     def _after_operation(self) -> None:
-        self._paging.reduce()
+        if self._rates.target != inf:
+            self._paging.reduce()
         if self._checked:
             self.check()
 

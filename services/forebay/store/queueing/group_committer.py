@@ -33,8 +33,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 1.0
 """Interval between retries while the disk is full."""
-LAZY_COMMIT_SECONDS = 0.003
-"""Maximum delay of a change that is not urgent, so that it can share a commit."""
+LAZY_COMMIT_SECONDS = 0.01
+"""Maximum delay of a change that nobody waits for, so that it can share a commit."""
+SETTLEMENT_SECONDS = 0.003
+"""The same for a settlement that is reported to its consumer."""
 WRITERS = 4
 """Number of threads for checkpoints, and for the writes of queues that are not logged."""
 
@@ -229,7 +231,14 @@ class GroupCommitter:
         self._written: dict[CommitParticipant, None] = {}
         """Participants that were written without a sync."""
         self._checkpoints: dict[CommitParticipant, asyncio.Task[None]] = {}
-        self._work = asyncio.Event()
+        self._loop = asyncio.get_running_loop()
+        self._requested = False
+        self._idle: asyncio.Future[None] = self._loop.create_future()
+        """What `run` waits for while no commit is requested."""
+        self._lazy_delay = inf
+        """The shortest delay that was asked for since the last commit began."""
+        self._lazy_deadline = inf
+        self._timer_deadline = inf
         self._lazy_timer: asyncio.TimerHandle | None = None
         self._waiting: list[asyncio.Future[None]] = []
         self._writer: Committer[Callable[[], None]] = Committer("store-commit", _run_all, limit=1)
@@ -239,25 +248,48 @@ class GroupCommitter:
     def add(self, participant: CommitParticipant) -> None:
         """Include a changed queue in the next commit, and start that commit."""
         self._dirty[participant] = None
-        self._work.set()
+        if not self._requested:
+            self._request()
 
-    def add_lazy(self, participant: CommitParticipant) -> None:
-        """Include a changed queue in a commit that starts within `LAZY_COMMIT_SECONDS`."""
+    def _request(self) -> None:
+        self._requested = True
+        if not self._idle.done():
+            self._idle.set_result(None)
+
+    def add_lazy(self, participant: CommitParticipant, seconds: float = LAZY_COMMIT_SECONDS) -> None:
+        """Include a changed queue in a commit that starts within some time."""
         self._dirty[participant] = None
-        if self._lazy_timer is None:
-            self._lazy_timer = asyncio.get_running_loop().call_later(LAZY_COMMIT_SECONDS, self._work.set)
+        if seconds < self._lazy_delay:
+            self._lazy_delay = seconds
+            self._lazy_deadline = min(self._lazy_deadline, self._loop.time() + seconds)
+            if self._lazy_deadline < self._timer_deadline:
+                self._set_timer()
+
+    def _set_timer(self) -> None:
+        """Set the timer. Commits leave it running, because replacing it costs more than a needless call."""
+        if self._lazy_timer:
+            self._lazy_timer.cancel()
+        self._timer_deadline = self._lazy_deadline
+        if self._lazy_deadline < inf:
+            self._lazy_timer = self._loop.call_at(self._lazy_deadline, self._on_timer)
+
+    def _on_timer(self) -> None:
+        if self._lazy_deadline <= self._timer_deadline:
+            self._lazy_deadline = inf
+            self._request()
+        self._set_timer()
 
     def put(self, puts: Sequence[Put], *, persistent: bool, letters: bool = False) -> None:
         """Add contents to write in the next commit, before the indexes that refer to them."""
         (self._letters if letters else self._published).new[0 if persistent else 1].extend(puts)
         self._has_contents = True
-        self._work.set()
+        self._request()
 
     async def barrier(self) -> None:
         """Wait until all earlier changes are committed, except those that a full disk postpones."""
-        future = asyncio.get_running_loop().create_future()
+        future = self._loop.create_future()
         self._waiting.append(future)
-        self._work.set()
+        self._request()
         await future
 
     def leave(self, participant: CommitParticipant) -> None:
@@ -277,8 +309,11 @@ class GroupCommitter:
         Raises `StoreFailedError` if the disk fails, because its contents are then unknown.
         """
         while True:
-            await self._work.wait()
-            self._work.clear()
+            if not self._requested:
+                self._idle = self._loop.create_future()
+                await self._idle
+            self._requested = False
+            self._lazy_delay = self._lazy_deadline = inf
             await self._commit()
 
     async def run_syncs(self) -> None:
@@ -304,9 +339,6 @@ class GroupCommitter:
 
     # One commit
     async def _commit(self) -> None:
-        if self._lazy_timer:
-            self._lazy_timer.cancel()
-            self._lazy_timer = None
         may_store = self._retry_due or not (self._has_contents and self._published.waiting)
         waiting, self._waiting = self._waiting, []
         batches = self._take()
@@ -441,8 +473,9 @@ class GroupCommitter:
 
     async def _retry_later(self) -> None:
         await self._clock.sleep(RETRY_SECONDS)
-        self._retry, self._retry_due = None, True
-        self._work.set()
+        self._retry = None
+        self._retry_due = True
+        self._request()
 
     async def _write(
         self, batches: Batches, mode: type[JournalPosition] = JournalPosition
@@ -468,9 +501,8 @@ class GroupCommitter:
         sync = self.policy.mode == "always"
         self.writes += len(batches)
         written: list[_WriteResult] = []
-        loop = asyncio.get_running_loop()
         parts = [batches[start::WRITERS] for start in range(min(WRITERS, len(batches)))]
-        for write in [loop.run_in_executor(self._pool, _write_part, part, sync, written) for part in parts]:
+        for write in [self._loop.run_in_executor(self._pool, _write_part, part, sync, written) for part in parts]:
             await write
         if sync:
             self._count_syncs(len(written), sum(each.seconds for each in written))
@@ -505,7 +537,7 @@ class GroupCommitter:
 
     async def _checkpoint(self, participant: CommitParticipant) -> None:
         try:
-            await asyncio.get_running_loop().run_in_executor(self._pool, participant.checkpoint)
+            await self._loop.run_in_executor(self._pool, participant.checkpoint)
         except DiskFullError as error:
             # The queue's commits go on meanwhile, because its acknowledgements make the checkpoint smaller.
             log.warning("not enough disk space for a checkpoint; retrying", problem=str(error))
@@ -521,13 +553,12 @@ class GroupCommitter:
     async def _sync_all(self) -> None:
         participants = [participant for participant in self._written if participant.unsynced]
         self._written.clear()
-        loop = asyncio.get_running_loop()
         if self._wal.unsynced:
-            await loop.run_in_executor(None, self._wal.sync)
+            await self._loop.run_in_executor(None, self._wal.sync)
         for participant in participants:
             started = perf_counter()
             try:
-                await loop.run_in_executor(self._pool, participant.sync)
+                await self._loop.run_in_executor(self._pool, participant.sync)
             except DiskFullError:
                 self._written[participant] = None
             self._count_syncs(1, perf_counter() - started)

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence, Set
+from functools import partial
 from math import inf
 from typing import NamedTuple
 
@@ -101,8 +102,8 @@ class LiveQueue:
             backing,
             counters,
             clock,
-            on_change=lambda: committer.add(self),
-            on_lazy_change=lambda: committer.add_lazy(self),
+            on_change=partial(committer.add, self),
+            on_lazy_change=partial(committer.add_lazy, self),
             on_wake=self._wakeup.set,
             deliveries=memory.deliveries,
             on_growth=self._grew,
@@ -238,21 +239,20 @@ class LiveQueue:
     # Group commit
     def take(self) -> Batch | None:
         """See `CommitParticipant`."""
-        batch: Batch | None = None
-
-        def work() -> None:
-            nonlocal batch
-            core = self.core
+        if self._failure or self._ended:
+            return None
+        core = self.core
+        self._committing += core.take_waiters()
+        self._taken = (core.uncommitted, core.uncommitted_bytes)
+        self.has_letters |= self._letters_arrived
+        self.has_publishes |= self._publishes_arrived
+        self._letters_arrived = self._publishes_arrived = False
+        try:
             self._mark_sequences()
-            self._committing += core.take_waiters()
-            self._taken = (core.uncommitted, core.uncommitted_bytes)
-            self.has_letters |= self._letters_arrived
-            self.has_publishes |= self._publishes_arrived
-            self._letters_arrived = self._publishes_arrived = False
-            batch = core.backing.take()
-
-        self._guarded(work)
-        return batch
+            return core.backing.take()
+        except Exception as error:  # noqa: BLE001 - only this queue crashes
+            self.crash(error)
+            return None
 
     def mark_sequences(self) -> None:
         """See `CommitParticipant`."""
@@ -268,7 +268,7 @@ class LiveQueue:
 
     def settle(self, batch: Batch | None) -> None:
         """See `CommitParticipant`."""
-        self._guarded(lambda: self._settle(batch))
+        self._guarded(partial(self._settle, batch))
 
     def _settle(self, batch: Batch | None) -> None:
         core = self.core

@@ -6,7 +6,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run, Span, total
-from forebay.store.queueing.group_committer import CommitWaiter
+from forebay.store.queueing.group_committer import SETTLEMENT_SECONDS, CommitWaiter
 from forebay.store.queueing.limits import QueueDepth
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
@@ -33,7 +33,7 @@ class QueueCore:
         clock: Clock,
         *,
         on_change: Callable[[], None],
-        on_lazy_change: Callable[[], None],
+        on_lazy_change: Callable[..., None],
         on_wake: Callable[[], None],
         deliveries: TransferBudget,
         on_growth: Callable[[int], None],
@@ -84,11 +84,13 @@ class QueueCore:
     def wait_lazily(self, waiter: CommitWaiter) -> None:
         """Like `wait`, but allow the commit to be delayed briefly."""
         self.waiting_lazily.append(waiter)
-        self.request_lazy_commit()
+        self.request_lazy_commit(SETTLEMENT_SECONDS)
 
     def take_waiters(self) -> list[CommitWaiter]:
         """Remove and return all waiters, the urgent ones first."""
-        waiters, self.waiting, self.waiting_lazily = self.waiting + self.waiting_lazily, [], []
+        waiters = self.waiting + self.waiting_lazily
+        self.waiting.clear()
+        self.waiting_lazily.clear()
         return waiters
 
     def ack(self, spans: Sequence[Span]) -> None:
