@@ -9,6 +9,7 @@ from grpc.aio import insecure_channel
 
 from forebay.msgstore import reserve
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.peers.process import run
@@ -94,3 +95,16 @@ async def test_a_full_mirror_frees_its_space_and_catches_up(pods):
     await pods.primary.kill()
     async with insecure_channel((await pods.wait_for_failover(old)).address) as channel:
         assert await take(channel, "small", 200) == missed
+
+
+@pytest.mark.parametrize("pods", ["memory"], indirect=True)
+async def test_a_mirror_that_its_backlog_has_filled_rejoins_after_a_purge(pods):
+    [mirror] = pods.mirrors()
+    await run("mount", "-o", "remount,size=16m", mirror.data)
+    async with insecure_channel(pods.primary.address) as channel:
+        for _ in range(16):
+            await publish(channel, "large", [bytes(3000)] * 500)
+        await eventually(lambda: len(pods.members) == 1)
+        await StoreServiceStub(channel).Purge(pb.PurgeRequest(queue="large"))
+    await pods.wait_in_sync()
+    assert len(pods.members) == 2

@@ -268,4 +268,5 @@ async def test_a_mirror_bounds_the_index_entries_in_its_memory_across_queues(wor
     await asyncio.sleep(1)
     pod = world.mirrors()[0].process.pod
     unsaved = sum(index.unsaved_bytes for levels in pod.volume.replica.queues.values() for index in levels)
-    assert 0 < unsaved <= pod.volume.replica.storage.indexes.memory_budget < 12 * 2 * 2000
+    assert pod.volume.replica.messages == 12 * 2
+    assert unsaved <= pod.volume.replica.storage.indexes.memory_budget < 12 * 2 * 2000
