@@ -10,6 +10,7 @@ from pathlib import Path
 import structlog
 from google.protobuf.message import DecodeError
 
+from forebay.api.queue_settings import IMMUTABLE
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore import MessageStoreError
 from forebay.msgstore.queue_index.records import EMBED_BELOW
@@ -55,9 +56,6 @@ PROCESS_SECONDS, PUBLISHING_SECONDS = 0.1, 0.025
 PRELOAD_MESSAGES = 32_768
 """Messages that all queues together load while they open, if there is enough memory."""
 MIN_PRELOAD = 4
-
-IMMUTABLE = {"durable": "spec.durable", "max_priority": "spec.maxPriority", "implementation": "spec.implementation"}
-"""Immutable `QueueSpec` attributes, with their field paths in the resource."""
 
 
 class QueueHub:
@@ -492,10 +490,10 @@ def _statuses(processes: Iterable[QueueProcess]) -> list[pb.QueueStatus]:
 
 
 def _change(process: QueueProcess, queue: QueueSpec) -> dict[str, FieldViolation]:
-    for name, field in IMMUTABLE.items():
-        if getattr(queue, name) != getattr(process.spec, name):
+    for setting in IMMUTABLE:
+        if getattr(queue, setting.attribute) != getattr(process.spec, setting.attribute):
             problem = "cannot be changed: create a new StoreQueue, and delete this one when it is empty"
-            return {queue.uid: FieldViolation(field, problem)}
+            return {queue.uid: FieldViolation(f"spec.{setting.field}", problem)}
     if queue != process.spec:
         process.change(queue)
     return {}
