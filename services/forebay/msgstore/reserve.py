@@ -104,7 +104,7 @@ class Reserve:
         """Bytes that are set aside now."""
         self.target = self.size
         self.volume_bytes = 0
-        """The size of the volume at the last `adjust`; 0 if it is unknown."""
+        """The size of the volume when it was last measured; 0 if it is unknown."""
         self.in_use = False
         """Space has been released and not regained. New data must not take it."""
 
@@ -112,6 +112,13 @@ class Reserve:
     def in_directory(cls, directory: Path) -> "Reserve":
         """Return the reserve of a data directory, as an earlier process has left it."""
         return cls(BallastFile(directory))
+
+    def resume(self) -> None:
+        """Keep new data from the last free space, which an earlier process may have released."""
+        if self._ballast and self.size:
+            with self._lock, suppress(OSError):
+                self.volume_bytes, free = self._ballast.volume()
+                self.in_use |= free <= MARGIN_BYTES
 
     def adjust(self, data_bytes: int) -> None:
         """Size the reserve for this much data, as far as there is space. Little data needs little to be drained."""

@@ -170,6 +170,7 @@ class Storage:
         wal = await in_thread(lambda: WriteAheadLog(disk, persistent.deferred, spare))
         logged = LoggedIndexes(disk, wal, persistent, usage, spare)
         preloaded: dict[str, QueueIndex] = {**await in_thread(logged.recover)}
+        await in_thread(spare.resume)
 
         def open_index(_: Disk, directory: str) -> QueueIndex:
             return preloaded.pop(directory) if directory in preloaded else logged.open(directory)
@@ -278,6 +279,7 @@ class Storage:
             await self.trimmer.stop()
             await in_thread(self._close_preloaded)
             await self.trimmer.close()
+            await in_thread(self.reserve.restore)
         finally:
             await asyncio.gather(in_thread(self.persistent.close), in_thread(self.transient.close))
 
