@@ -2,7 +2,7 @@
 
 Each job is a module in `forebay_spark.jobs` that is listed in `JOBS`. The module's docstring is the job's help text,
 `arguments(parser)` adds its options, and `run(options, spark)` runs it. An optional `check(options)` refuses
-mistakes before Spark is started.
+mistakes before Spark is started, and an optional `needs_spark(options)` can do without it.
 """
 
 import argparse
@@ -32,6 +32,8 @@ INTERRUPTED = 130
 """Exit status: interrupted with Ctrl-C."""
 JOBS = {
     "archive": "archive",
+    "preview": "preview",
+    "backfill": "backfill",
     "convert-archive": "convert_archive",
     "replay": "replay",
     "compact-spill": "compact_spill",
@@ -47,7 +49,7 @@ class Job(Protocol):
     def arguments(self, parser: argparse.ArgumentParser) -> None:
         """Add the job's options to the parser."""
 
-    def run(self, options: argparse.Namespace, spark: "SparkSession") -> JobResult:
+    def run(self, options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
         """Run the job. Raises `ForebayError` or `OSError`."""
 
 
@@ -101,6 +103,8 @@ def run(options: argparse.Namespace) -> JobResult:
     began, job = time.monotonic(), load_job(options.job)
     if check := getattr(job, "check", None):
         check(options)
+    if hasattr(job, "needs_spark") and not job.needs_spark(options):
+        return job.run(options, None)
     s3 = any(isinstance(value, Location) and value.bucket for value in vars(options).values())
     with spark_session(options.job, options.cores, master=options.master, conf=dict(options.conf), s3=s3) as spark:
         started = time.monotonic()

@@ -5,7 +5,7 @@ The operator validates a schema with this module too, so it needs neither Spark 
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NoReturn
 
 MESSAGE_COLUMNS = (
@@ -25,12 +25,22 @@ MESSAGE_COLUMNS = (
 MAX_SCHEMA_LENGTH = 16_384
 MAX_DEPTH = 8
 MAX_PRECISION = 38
+MAX_PATH_STEPS = 16
+EPOCH_UNITS = {"DAYS": 86_400 * 10**9, "SECONDS": 10**9, "MILLISECONDS": 10**6, "MICROSECONDS": 1000, "NANOSECONDS": 1}
+"""The units of a numeric time, in nanoseconds."""
+HIGH_MISFIT_PERCENT = 10
+MIN_ROWS_FOR_PERCENT = 20
+TIME_TYPES = ("TIMESTAMP", "DATE")
+
+JsonPath = tuple[str | int, ...]
+"""Field names and array indexes. The empty path is the whole value."""
 
 _SIMPLE_TYPES = ("BOOLEAN", "TINYINT", "SMALLINT", "INT", "BIGINT", "FLOAT", "DOUBLE", "STRING", "DATE", "TIMESTAMP")
 _SYNONYMS = {"INTEGER": "INT", "LONG": "BIGINT", "NUMERIC": "DECIMAL", "TEXT": "STRING", "VARCHAR": "STRING"}
-_TYPES = f"{', '.join(_SIMPLE_TYPES)}, DECIMAL(12,2), ARRAY<TYPE> or STRUCT<name: TYPE, ...>"
+_TYPES = f"{', '.join(_SIMPLE_TYPES)}, DECIMAL(12,2), ARRAY<TYPE>, MAP<STRING, TYPE> or STRUCT<name: TYPE, ...>"
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _TOKEN = re.compile(r"`[^`\x00-\x1f\ud800-\udfff]+`|\w+|\S")
+_SQL_TOKEN = re.compile(r"""[rR]'[^']*'|[rR]"[^"]*"|'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|`[^`]*`|--|/\*|\w+|\S""")
 
 
 @dataclass(frozen=True)
@@ -42,13 +52,23 @@ class ColumnType:
     precision: int = 0
     scale: int = 0
     members: tuple["Column", ...] = ()
-    """The fields of a `STRUCT`, or the one element of an `ARRAY`."""
+    """The fields of a `STRUCT`, or the one element of an `ARRAY` or a `MAP`."""
+    epoch_unit: str = ""
+
+    @classmethod
+    def collection(cls, name: str, element: "ColumnType") -> "ColumnType":
+        """Return an `ARRAY` or a `MAP`."""
+        return cls(name, members=(Column("element", element),))
 
     def __str__(self) -> str:
         if self.name == "ARRAY":
             return f"ARRAY<{self.members[0].type}>"
+        if self.name == "MAP":
+            return f"MAP<STRING, {self.members[0].type}>"
         if self.name == "STRUCT":
-            return f"STRUCT<{', '.join(f'{member.name}: {member.type}' for member in self.members)}>"
+            return f"STRUCT<{', '.join(str(member).replace(' ', ': ', 1) for member in self.members)}>"
+        if self.epoch_unit:
+            return f"{self.name} EPOCH {self.epoch_unit}"
         return f"DECIMAL({self.precision},{self.scale})" if self.name == "DECIMAL" else self.name
 
 
@@ -58,26 +78,57 @@ class Column:
 
     name: str
     type: ColumnType
-    field: str
-    """The JSON field that it is read from: its name, unless the definition has `FROM`."""
+    path: JsonPath = ()
+    """The JSON value that it is read from: the field with its name, unless the definition has `FROM`."""
+    expression: str = ""
+    """The Spark SQL of a computed column, which has no path."""
+    hidden: bool = False
+    """Whether it is only an input of computed columns, and is not stored."""
+
+    @property
+    def field(self) -> str:
+        """The path as `FROM` takes it."""
+        steps = (f"[{step}]" if isinstance(step, int) else f".{_quote(step)}" for step in self.path)
+        return f"${''.join(steps)}".removeprefix("$.")
 
     def __str__(self) -> str:
-        return f"{self.name} {self.type}" + ("" if self.field == self.name else f" FROM `{self.field}`")
+        if self.expression:
+            return f"{self.name} {self.type} AS {self.expression}"
+        source = "" if self.path == (self.name,) else f" FROM {self.field}"
+        return f"{self.name} {self.type}{source}{' HIDDEN' if self.hidden else ''}"
 
 
-def parse_schema(text: str) -> tuple[Column, ...]:
-    """Parse `NAME TYPE [FROM FIELD], ...`. Raises `ValueError`, with a remedy in its message."""
-    if len(text) > MAX_SCHEMA_LENGTH:
-        raise ValueError(f"the schema has {len(text)} characters; use at most {MAX_SCHEMA_LENGTH}")
-    parser = _Parser(text)
+def _quote(field: str) -> str:
+    return field if _NAME.fullmatch(field) else f"`{field}`"
+
+
+def column_name(field: str) -> str:
+    """Return a name for a JSON field that every reader of a table accepts, such as `PM2_5` for `PM2.5`."""
+    name = re.sub(r"[^A-Za-z0-9_]", "_", field)
+    return name if _NAME.fullmatch(name) else f"_{name}"
+
+
+def names_in(expression: str) -> set[str]:
+    """Return the words of a SQL expression that can refer to a column, in lower case."""
+    return {token.strip('`"').lower() for token in _SQL_TOKEN.findall(expression)}
+
+
+def parse_schema(text: str, *, max_length: int = MAX_SCHEMA_LENGTH) -> tuple[Column, ...]:
+    """Parse `NAME TYPE [FROM PATH] [HIDDEN]` and `NAME TYPE AS SQL`. Raises `ValueError`, with a remedy."""
+    if len(text) > max_length:
+        raise ValueError(f"the schema has {len(text)} characters; use at most {max_length}")
+    parser = _Parser(text.removeprefix("\ufeff"))
     columns = parser.columns(depth=0)
     parser.expect("", "a comma or the end; every column is nullable and has no other attributes")
     for column in columns:
         if column.name.lower() in MESSAGE_COLUMNS:
             raise ValueError(
                 f"every table already has a column {column.name.lower()}; "
-                f"choose another name, e.g. json_{column.name} {column.type} FROM {column.field}"
+                f"choose another name, e.g. {replace(column, name=f'json_{column.name}')}"
             )
+    used = {name for column in columns for name in names_in(column.expression)}
+    if unused := [column.name for column in columns if column.hidden and column.name.lower() not in used]:
+        raise ValueError(f"no computed column uses the hidden column {unused[0]}; remove it, or remove HIDDEN")
     return columns
 
 
@@ -88,28 +139,32 @@ def format_schema(columns: Sequence[Column]) -> str:
 
 def check_event_time(columns: Sequence[Column], name: str) -> None:
     """Raise `ValueError`, with a remedy in its message, unless a table can be partitioned by the named column."""
-    usable = [column.name for column in columns if column.type.name in ("TIMESTAMP", "DATE")]
+    usable = [column.name for column in columns if column.type.name in TIME_TYPES and not column.hidden]
     if name not in usable:
         remedy = f"use {' or '.join(usable)}" if usable else "add one to the schema"
         raise ValueError(f"{name!r} is not a TIMESTAMP or DATE column of the schema; {remedy}")
 
 
+def misfit_percent(rows: int, misfits: float) -> int | None:
+    """Return the share of rows that do not fit a schema, or None if the rows are too few to tell."""
+    return round(100 * misfits / rows) if rows >= MIN_ROWS_FOR_PERCENT else None
+
+
 class _Parser:
     def __init__(self, text: str) -> None:
-        self._tokens: list[str] = ["", *reversed(_TOKEN.findall(text))]
+        self._text = text
         self._previous = ""
+        self._seek(0)
 
     def columns(self, depth: int) -> tuple[Column, ...]:
         columns = [self._column(depth)]
         while self._accept(","):
             columns.append(self._column(depth))
-        names, fields = set[str](), set[str]()
+        names = set[str]()
         for column in columns:
-            if column.name.lower() in names or column.field in fields:
-                repeated = column.field if column.field in fields else column.name
-                raise ValueError(f"{repeated!r} occurs twice; use each JSON field and each name once, in any case")
+            if column.name.lower() in names:
+                raise ValueError(f"{column.name!r} occurs twice; use each name once, in any case")
             names.add(column.name.lower())
-            fields.add(column.field)
         return tuple(columns)
 
     def expect(self, token: str, description: str = "") -> None:
@@ -117,23 +172,64 @@ class _Parser:
             self._fail(description or repr(token))
 
     def _column(self, depth: int) -> Column:
-        if not _NAME.fullmatch(name := self._tokens[-1].strip("`")):
-            self._fail("a name of letters, digits and underscores, as in: order_id BIGINT FROM `order-id`")
-        self._take()
+        field = self._field("a name, in backquotes if it has special characters")
+        name = column_name(field)
         self._accept(":")
-        kind, field = self._type(depth), name
-        if depth == 0 and self._accept("FROM"):
-            if not re.fullmatch(r"`.+`|\w+", self._tokens[-1]):
-                self._fail("the name of a JSON field, in backquotes if it has special characters")
-            field = self._take().strip("`")
-        return Column(name, kind, field)
+        kind = self._type(depth)
+        if depth == 0 and self._accept("AS"):
+            if re.search(r"(TIMESTAMP|DATE) EPOCH | FROM ", str(kind)):
+                raise ValueError(f"{name} is computed, so EPOCH and FROM do not apply; convert it in the expression")
+            return Column(name, kind, expression=self._expression(name))
+        path = self._path() if self._accept("FROM") else (field,)
+        return Column(name, kind, path, hidden=depth == 0 and self._accept("HIDDEN"))
+
+    def _field(self, expected: str = "the name of a JSON field, in backquotes if it has special characters") -> str:
+        if not re.fullmatch(r"`.+`|\w+", self._next):
+            self._fail(expected)
+        return self._take().strip("`")
+
+    def _path(self) -> JsonPath:
+        steps: list[str | int] = [] if self._accept("$") or self._next == "[" else [self._field()]
+        while len(steps) <= MAX_PATH_STEPS:
+            if self._accept("."):
+                if self._next.isdecimal():
+                    self._fail("a name that has a dot in backquotes, as in `PM2.5`, or an index as in items[0]")
+                steps.append(self._field())
+            elif self._accept("["):
+                steps.append(self._number("position", 0, 999_999))
+                self.expect("]")
+            else:
+                return tuple(steps)
+        raise ValueError(f"a path is too long; use at most {MAX_PATH_STEPS} steps")
+
+    def _expression(self, name: str) -> str:
+        """Take the text up to the next comma outside brackets and quotes. Only Spark can check the rest."""
+        start = end = self._start
+        depth = 0
+        for token in _SQL_TOKEN.finditer(self._text, start):
+            if token[0] in ("--", "/*", ";", "'", '"', "`"):
+                raise ValueError(f"the expression of {name} has a stray {token[0]}; close quotes, and omit comments")
+            depth += (token[0] in "([") - (token[0] in ")]")
+            if depth < 0 or (depth == 0 and token[0] == ","):
+                break
+            end = token.end()
+        if depth:
+            raise ValueError(f"the expression of {name} has unbalanced brackets; close each one")
+        if start == end:
+            self._fail("a Spark SQL expression")
+        self._seek(end)
+        return self._text[start:end]
 
     def _type(self, depth: int) -> ColumnType:
-        name = self._tokens[-1].upper()
+        name = self._next.upper()
         name = _SYNONYMS.get(name, name)
-        if name not in (*_SIMPLE_TYPES, "DECIMAL", "ARRAY", "STRUCT"):
-            self._fail(f"a type: {_TYPES}")
+        if name not in (*_SIMPLE_TYPES, "DECIMAL", "ARRAY", "MAP", "STRUCT"):
+            self._fail("a name with special characters in backquotes" if name in (".", "-") else f"a type: {_TYPES}")
         self._take()
+        if name in TIME_TYPES and self._accept("EPOCH"):
+            if self._next.upper() not in EPOCH_UNITS:
+                self._fail(f"a unit: {', '.join(EPOCH_UNITS)}")
+            return ColumnType(name, epoch_unit=self._take().upper())
         if name in _SIMPLE_TYPES:
             return ColumnType(name)
         if name == "DECIMAL":
@@ -142,28 +238,43 @@ class _Parser:
             scale = self._number("scale", 0, precision) if self._accept(",") else 0
             self.expect(")")
             return ColumnType(name, precision, scale)
-        if depth == MAX_DEPTH:
+        return self._nested_type(name, depth + 1)
+
+    def _nested_type(self, name: str, depth: int) -> ColumnType:
+        if depth > MAX_DEPTH:
             raise ValueError(f"the types are nested too deeply; use at most {MAX_DEPTH} levels")
         self.expect("<")
-        members = self.columns(depth + 1) if name == "STRUCT" else (Column("element", self._type(depth + 1), ""),)
+        if name == "MAP":
+            self.expect("STRING", "STRING, the type of every key in JSON")
+            self.expect(",")
+        if name == "STRUCT":
+            kind = ColumnType(name, members=self.columns(depth))
+        else:
+            kind = ColumnType.collection(name, self._type(depth))
         self.expect(">")
-        return ColumnType(name, members=members)
+        return kind
 
     def _number(self, meaning: str, minimum: int, maximum: int) -> int:
-        if not (re.fullmatch(r"[0-9]{1,2}", self._tokens[-1]) and minimum <= int(self._tokens[-1]) <= maximum):
+        if not (re.fullmatch(r"[0-9]{1,6}", self._next) and minimum <= int(self._next) <= maximum):
             self._fail(f"a {meaning} from {minimum} to {maximum}")
         return int(self._take())
 
     def _accept(self, token: str) -> bool:
-        if found := self._tokens[-1].upper() == token:
+        if found := self._next.upper() == token:
             self._take()
         return found
 
     def _take(self) -> str:
-        self._previous = self._tokens.pop()
+        self._previous = self._next
+        self._seek(self._start + len(self._next))
         return self._previous
 
+    def _seek(self, offset: int) -> None:
+        found = _TOKEN.search(self._text, offset)
+        self._next: str = found[0] if found else ""
+        self._start: int = found.start() if found else len(self._text)
+
     def _fail(self, expected: str) -> NoReturn:
-        found = repr(self._tokens[-1][:60]) if self._tokens[-1] else "nothing"
+        found = repr(self._next[:60]) if self._next else "nothing"
         place = f"after {self._previous[:60]!r}" if self._previous else "at the start"
         raise ValueError(f"found {found} {place}; write {expected}")

@@ -4,22 +4,28 @@ A batch is written, verified, and committed together with its positions. Only th
 a crash, the removal of the last committed batch is repeated, and whatever follows it is written again.
 """
 
+import logging
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
+from forebay.api.table_schema import HIGH_MISFIT_PERCENT
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import ForebayError, ServiceError
-from forebay_spark.archive.destination import Archive, Count, Destination, Ledger
+from forebay_spark.archive.destination import Archive, Count, Destination, Ledger, RulesChangedError
 from forebay_spark.archive.files import DataFile, verify_files
+from forebay_spark.archive.misfits import MisfitShare
+from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.tasks import WriteTask, Written
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.cursor import QueueCursor, ends_of
 from forebay_spark.connector.partitions import plan_partitions
 from forebay_spark.connector.ranges import QueueRanges
+
+log = logging.getLogger(__name__)
 
 TASKS_PER_BATCH = 4
 """Minimum number of tasks for a full batch."""
@@ -53,7 +59,10 @@ class QueueArchiver:
         self._count = count
         self._resources = ExitStack()
         self._session: _Session | None = None
+        self._rejected = QueueLayout(run.destination.root, source.queue).rejected
+        self._has_rejected = False
         self.source = source
+        self.misfits = MisfitShare()
         self.lag: int | None = None
         self.last_commit: datetime | None = None
 
@@ -109,7 +118,11 @@ class QueueArchiver:
             results, files = self._write_files(session, batch)
             figures = sum((result.figures for result in results), Counter[str]())
             missing = cursor.count_missing(previous, batch, positions, figures["rows"])
-            self._commit(session.ledger, batch, files, max((result.largest_body for result in results), default=0))
+            try:
+                self._commit(session.ledger, batch, files, max((each.largest_body for each in results), default=0))
+            except RulesChangedError:
+                continue
+            self._note_misfits(figures)
             figures.update(batches=int(not batch.is_empty), filesWritten=len(files))
             self._count({**figures, "messagesLost": missing.lost, "messagesExpired": missing.expired})
 
@@ -118,12 +131,14 @@ class QueueArchiver:
             return [], []
         run, target = self._run, session.ledger.target()
         rows_per_task = -(-run.max_rows // max(run.cores, TASKS_PER_BATCH))
-        shared = run.fail_on_loss, run.archive.rows, target, run.destination.file_bytes
+        rules = session.ledger.rules()
+        shared = run.fail_on_loss, rules, target, run.destination.file_bytes, self._rejected
         partitions = plan_partitions({self.source.queue: batch}, rows_per_task)
         try:
-            results = run.destination.run_tasks(
-                [WriteTask(self.source, batch.incarnation, partition, *shared) for partition in partitions]
+            results = run.destination.run_rows(
+                rules, [WriteTask(self.source, batch.incarnation, partition, *shared) for partition in partitions]
             )
+            verify_files(target.files, [file for result in results for file in result.rejected])
             return results, verify_files(target.files, [file for result in results for file in result.files])
         except (ForebayError, OSError):
             with suppress(OSError):
@@ -144,6 +159,15 @@ class QueueArchiver:
         )
         ledger.commit(progress, files)
         self.last_commit = progress.committed_at
+
+    def _note_misfits(self, figures: Counter[str]) -> None:
+        before = self.misfits.percent or 0
+        self.misfits.add(figures["rows"], figures["bodyErrors"])
+        if before < HIGH_MISFIT_PERCENT <= (percent := self.misfits.percent or 0):
+            log.warning("%s: %d%% of the latest rows do not fit the schema: see body_error", self.source, percent)
+        if figures["rowsRejected"] and not self._has_rejected:
+            self._has_rejected = True
+            log.warning("%s: rows that violate the table's constraints are kept in %s", self.source, self._rejected)
 
     def _observe(self, positions: pb.GetPositionsResponse) -> None:
         self.lag = sum(level.count for level in positions.levels)

@@ -3,6 +3,7 @@
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Callable
 from datetime import timedelta
+from zoneinfo import ZoneInfo
 
 from forebay.api.quantities import format_duration
 from forebay.api.table_schema import Column, parse_schema
@@ -19,6 +20,30 @@ def add_store_arguments(parser: ArgumentParser) -> None:
         metavar="DIRECTORY",
         help="directory with tls.crt, tls.key and ca.crt, on the driver and on every executor",
     )
+
+
+def add_schema_arguments(parser: ArgumentParser) -> None:
+    """Add `--schema` and `--source-time-zone`."""
+    parser.add_argument(
+        "--schema",
+        type=table_columns,
+        metavar="COLUMNS",
+        help='JSON fields and computed columns, e.g. "watts INT FROM energy.power, kw DOUBLE AS watts / 1000"',
+    )
+    parser.add_argument(
+        "--source-time-zone",
+        type=time_zone,
+        metavar="ZONE",
+        help="zone of the times in bodies that have no offset (default: the table's, or else UTC)",
+    )
+
+
+def time_zone(text: str) -> str:
+    """Check the name of a time zone. Raises `ArgumentTypeError`."""
+    try:
+        return ZoneInfo(text.strip()).key
+    except (KeyError, ValueError, OSError):
+        raise ArgumentTypeError(f"unknown time zone {text!r}: use an IANA name, e.g. Europe/Berlin") from None
 
 
 def row_count(text: str) -> int:

@@ -1,8 +1,9 @@
 """The columns of an archive, as Arrow types."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column, ColumnType
 from forebay_spark.connector.pages import ARROW_PROPERTIES
@@ -37,6 +38,12 @@ TABLE_SCHEMA = pa.schema(
 )
 """The columns of every Delta table, which its typed columns follow. Converted files lack the last three."""
 
+_PLAIN_LAYOUTS = {
+    pa.large_string(): pa.string(),
+    pa.string_view(): pa.string(),
+    pa.large_binary(): pa.binary(),
+    pa.binary_view(): pa.binary(),
+}
 _SIMPLE_TYPES = {
     "BOOLEAN": pa.bool_(),
     "TINYINT": pa.int8(),
@@ -51,21 +58,23 @@ _SIMPLE_TYPES = {
 }
 
 
-def arrow_type(kind: ColumnType, *, times_as_text: bool = False) -> pa.DataType:
-    """Return the Arrow type of a SQL type, optionally with strings in place of dates and timestamps."""
-    members = [(member.name, arrow_type(member.type, times_as_text=times_as_text)) for member in kind.members]
+def arrow_type(kind: ColumnType) -> pa.DataType:
+    """Return the Arrow type of a SQL type."""
+    members = [(member.name, arrow_type(member.type)) for member in kind.members]
+    if kind.name == "MAP":
+        return pa.map_(pa.string(), members[0][1])
     if kind.name == "ARRAY":
         return pa.list_(pa.field(*members[0]))
     if kind.name == "STRUCT":
         return pa.struct(members)
     if kind.name == "DECIMAL":
         return pa.decimal128(kind.precision, kind.scale)
-    return pa.string() if times_as_text and kind.name in ("DATE", "TIMESTAMP") else _SIMPLE_TYPES[kind.name]
+    return _SIMPLE_TYPES[kind.name]
 
 
 def typed_schema(columns: Sequence[Column]) -> pa.Schema:
-    """Return the schema of typed columns."""
-    return pa.schema([(column.name, arrow_type(column.type)) for column in columns])
+    """Return the schema of the typed columns that are stored."""
+    return pa.schema([(column.name, arrow_type(column.type)) for column in columns if not column.hidden])
 
 
 def full_schema(columns: Sequence[Column], *, properties: bool = False) -> pa.Schema:
@@ -80,7 +89,7 @@ def properties_column(schema: pa.Schema) -> str:
     The type identifies the column, since no typed column has binary fields. A typed column keeps its name.
     """
     for field in schema:
-        if field.type == ARROW_PROPERTIES:
+        if field.name.rstrip("_") == PROPERTIES and holds(field.type, ARROW_PROPERTIES):
             return str(field.name)
     name, taken = PROPERTIES, {name.lower() for name in schema.names}
     while name in taken:
@@ -93,8 +102,58 @@ def file_schema(table_schema: pa.Schema) -> pa.Schema:
     return pa.schema([field for field in table_schema if field.name not in PARTITION_COLUMNS])
 
 
-def conform(rows: pa.RecordBatch, schema: pa.Schema) -> pa.Table:
-    """Return the rows of a file in a schema, with nulls in the columns that were added after it was written."""
-    stored = set(rows.schema.names)
-    arrays = [rows[field.name] if field.name in stored else pa.nulls(len(rows), field.type) for field in schema]
-    return pa.Table.from_arrays(arrays, schema=schema)
+def nullable(kind: pa.DataType) -> pa.DataType:
+    """Return a type without the NOT NULL attributes and comments of its fields."""
+    if pa.types.is_struct(kind):
+        return pa.struct([(field.name, nullable(field.type)) for field in kind])
+    if pa.types.is_map(kind):
+        return pa.map_(kind.key_type, nullable(kind.item_type))
+    return pa.list_(pa.field("element", nullable(kind.value_type))) if pa.types.is_list(kind) else kind
+
+
+def holds(stored: pa.DataType, wanted: pa.DataType) -> bool:
+    """Return whether a stored type is the wanted one, apart from added struct fields and the layout in memory."""
+    if pa.types.is_struct(stored) and pa.types.is_struct(wanted):
+        members = {field.name: field.type for field in stored}
+        return all(field.name in members and holds(members[field.name], field.type) for field in wanted)
+    if pa.types.is_map(stored) and pa.types.is_map(wanted):
+        return holds(stored.key_type, wanted.key_type) and holds(stored.item_type, wanted.item_type)
+    if pa.types.is_list(stored) and pa.types.is_list(wanted):
+        return holds(stored.value_type, wanted.value_type)
+    return bool(_PLAIN_LAYOUTS.get(stored, stored) == wanted)
+
+
+def conform(rows: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
+    """Return rows in a schema, whichever engine wrote them, with nulls in the columns that were added later."""
+    arrays = _conform_fields(dict(zip(rows.schema.names, rows.columns, strict=True)), schema, len(rows))
+    return pa.RecordBatch.from_arrays(arrays, schema=schema)
+
+
+def _conform_fields(arrays: Mapping[str, pa.Array], fields: Iterable[pa.Field], count: int) -> list[pa.Array]:
+    stored = {name.lower(): values for name, values in arrays.items()}
+    return [
+        conform_array(stored[field.name.lower()], field.type)
+        if field.name.lower() in stored
+        else pa.nulls(count, field.type)
+        for field in fields
+    ]
+
+
+def conform_array(values: pa.Array, kind: pa.DataType) -> pa.Array:
+    """Convert values as `conform` does."""
+    if values.type != kind and pa.types.is_struct(kind):
+        members = dict(zip(values.type.names, values.flatten(), strict=True))
+        arrays = _conform_fields(members, kind, len(values))
+        return pa.StructArray.from_arrays(arrays, fields=list(kind), mask=values.is_null())
+    return values if values.type == kind else pc.cast(values, kind)
+
+
+def with_columns(rows: pa.RecordBatch, columns: Mapping[str, pa.Array]) -> pa.RecordBatch:
+    """Replace or append columns."""
+    return pa.record_batch({**dict(zip(rows.schema.names, rows.columns, strict=True)), **columns})
+
+
+def utc_dates(times: pa.Array) -> pa.Array:
+    """Return the dates of timestamps or dates."""
+    # Without its zone, the conversion needs no time zone database.
+    return (times.cast(pa.timestamp("us")) if times.type == TIMESTAMP else times).cast(pa.date32())

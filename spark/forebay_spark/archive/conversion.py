@@ -6,21 +6,20 @@ from dataclasses import replace
 
 from deltalake.transaction import AddAction
 
+from forebay_spark.archive.columns import TABLE_SCHEMA
 from forebay_spark.archive.delta_actions import add_action
 from forebay_spark.archive.delta_archive import check_table_location, has_commits
 from forebay_spark.archive.delta_log import DeltaLog, create_table
 from forebay_spark.archive.delta_records import write_record
 from forebay_spark.archive.delta_settings import TableOptions, apply_options
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.files import read_footer
+from forebay_spark.archive.files import FOOTER_READERS, read_footer
 from forebay_spark.archive.parquet_archive import ParquetLedger, date_of
 from forebay_spark.archive.parts import Part, find_parts
 from forebay_spark.archive.progress import WORK, ArchiveError, QueueLayout, parquet_queues
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import table_files
 from forebay_spark.errors import BusyError, OptionError
-
-FOOTER_READERS = 8
 
 
 def convert_archive(destination: Destination) -> dict[str, int]:
@@ -71,7 +70,7 @@ def _add_actions(destination: Destination, queue: str, parts: list[Part]) -> lis
 
     def describe(part: Part) -> tuple[AddAction, bool]:
         file = read_footer(files, file_system, part.location, date_of(part))
-        return add_action(destination.root, queue, file), file.has_properties
+        return add_action(destination.root, queue, file, TABLE_SCHEMA), file.has_properties
 
     with ThreadPoolExecutor(FOOTER_READERS) as pool:
         return list(pool.map(describe, parts))

@@ -4,6 +4,8 @@ import re
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
 
 from deltalake import DeltaTable, Transaction
 
@@ -13,21 +15,19 @@ from forebay_spark.archive.delta_actions import add_action
 from forebay_spark.archive.delta_log import Change, DeltaLog, create_table
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.delta_records import Record, read_record, record_number, write_record
-from forebay_spark.archive.delta_settings import TableOptions, add_properties_column, apply_options
-from forebay_spark.archive.destination import Count, Destination
+from forebay_spark.archive.delta_settings import TableOptions, add_properties_column, apply_options, current_rules
+from forebay_spark.archive.destination import Count, Destination, RulesChangedError
 from forebay_spark.archive.files import DataFile, Target
 from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout, parquet_queues
+from forebay_spark.archive.rows import TableRows
 from forebay_spark.archive.sources import Source
-from forebay_spark.archive.table import LOG, is_table, retention
-from forebay_spark.archive.tasks import TableRows
+from forebay_spark.archive.table import LOG, is_table, retention, table_schema
 from forebay_spark.errors import BusyError, OptionError
 from forebay_spark.storage import delta_location
 
 
 class DeltaArchive:
     """A Delta table. The constructor creates it if necessary, and applies the options."""
-
-    rows: TableRows | None
 
     def __init__(self, destination: Destination, options: TableOptions, sources: Collection[Source]) -> None:
         self._destination = destination
@@ -37,24 +37,28 @@ class DeltaArchive:
             # In this order, because the table's directories appear as soon as another run has created it.
             if parquet_queues(storage, root) and not has_commits(destination):
                 raise OptionError(f"{root} is a Parquet archive: run convert-archive first, or use another location")
-            columns = options.rows(None).columns
+            rules = options.rows(None)
+            destination.check_rules(rules)
             check_table_location(destination)
-            create_table(destination, [], [], columns)
+            create_table(destination, [], [], rules.columns)
         self._log = DeltaLog(destination)
-        self.rows = self._log.update(lambda table: apply_options(table, options))
-        self._properties_column = self.rows.properties_column
+        with self._log.latest() as table:
+            rules = options.rows(table)
+        destination.check_rules(rules)
+        self._log.update(lambda latest: apply_options(latest, options))
+        self._rules_of = partial(current_rules, options=options, started_with=rules.columns)
         self._maintenance = Maintenance(destination, self._log, {source.queue for source in sources})
 
     @contextmanager
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator["DeltaLedger"]:
         """Load a source's progress. No lock is needed, because a stale run cannot commit."""
         others = {each.store for each in self._sources if each.queue == source.queue}
-        ledger = DeltaLedger(self._destination, self._log, source, self._properties_column)
+        ledger = DeltaLedger(self._destination, self._log, source, self._rules_of)
         ledger.load(lambda store, progress: store not in others and _describes(progress, positions))
         yield ledger
 
     def maintain(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Merge small files, and vacuum."""
+        """Complete the statistics, merge small files, and vacuum."""
         self._maintenance.run(count, stopping)
 
 
@@ -62,9 +66,12 @@ class DeltaLedger:
     """The commits of one source."""
 
     progress: Progress
+    _rules: TableRows
 
-    def __init__(self, destination: Destination, log: DeltaLog, source: Source, properties_column: str) -> None:
-        self._properties_column = properties_column
+    def __init__(
+        self, destination: Destination, log: DeltaLog, source: Source, rules_of: Callable[[DeltaTable], TableRows]
+    ) -> None:
+        self._rules_of = rules_of
         self._destination = destination
         self._log = log
         self._source = source
@@ -86,10 +93,16 @@ class DeltaLedger:
 
         self._log.commit(prepare)
 
+    def rules(self) -> TableRows:
+        """Return the rules of the latest version."""
+        with self._log.latest() as table:
+            self._rules = self._rules_of(table)
+        return self._rules
+
     def target(self) -> Target:
         """Return the queue's directory. Files there do not count until they are committed."""
         self._writing_since = time.time()
-        return Target(self._destination.arrow_files(), self._layout.data, by_date=True)
+        return self._destination.table_target(self._source.queue)
 
     def check_current(self) -> None:
         """Compare the progress with that of the latest version."""
@@ -98,7 +111,7 @@ class DeltaLedger:
 
     def commit(self, progress: Progress, files: Sequence[DataFile] = ()) -> None:
         """Commit the files and a new record as one version."""
-        store, actions = self._source.store, [add_action(self._layout.root, self._source.queue, file) for file in files]
+        store = self._source.store
 
         def prepare(table: DeltaTable) -> Change | None:
             number, record = self._read(table)
@@ -111,10 +124,14 @@ class DeltaLedger:
                     f"a batch took longer than half the table's retention, {format_duration(limit)}: "
                     "lower --max-rows-per-batch, or raise --retention"
                 )
+            if files and replace(self._rules_of(table), schema=self._rules.schema) != self._rules:
+                raise RulesChangedError
+            schema = table_schema(table)
+            actions = [add_action(self._layout.root, self._source.queue, file, schema) for file in files]
             return Change(actions, [self._write(number, {**record, store: progress})])
 
         if any(file.has_properties for file in files):
-            self._log.update(lambda table: add_properties_column(table, self._properties_column))
+            self._log.update(lambda table: add_properties_column(table, self._rules.properties_column))
         self._log.commit(prepare)
         self.progress = progress
 

@@ -14,8 +14,10 @@ from deltalake.transaction import AddAction, RemoveAction, create_table_with_add
 
 from forebay.api.table_schema import Column
 from forebay_spark.archive.columns import PARTITION_COLUMNS, full_schema
+from forebay_spark.archive.delta_protocol import check_writable
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import sync
+from forebay_spark.archive.statistics import STATISTICS_PROPERTY, bounded_columns
 from forebay_spark.archive.table import LOG, check_table, delta_errors, open_table
 from forebay_spark.errors import BusyError
 from forebay_spark.storage import delta_location
@@ -45,13 +47,15 @@ def create_table(
 ) -> bool:
     """Commit the first version of a table, and return False if it has one already. Raises `StorageError`."""
     uri, options = delta_location(destination.root, destination.spark)
+    schema = full_schema(columns, properties=properties)
     with delta_errors(f"create the table {destination.root}"):
         try:
             create_table_with_add_actions(
                 uri,
-                Schema.from_arrow(full_schema(columns, properties=properties)),
+                Schema.from_arrow(schema),
                 files,
                 partition_by=list(PARTITION_COLUMNS),
+                configuration={STATISTICS_PROPERTY: ",".join(bounded_columns(schema).names)},
                 storage_options=options,
                 # A retry would replace the table that another run has created meanwhile.
                 commit_properties=CommitProperties(max_commit_retries=0, app_transactions=transactions),
@@ -85,6 +89,7 @@ class DeltaLog:
             else:
                 table.update_incremental()
                 check_table(table, root)
+            check_writable(table, root)
             self._sync(table.version())
             yield table
             self._table = table

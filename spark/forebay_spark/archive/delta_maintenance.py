@@ -3,22 +3,23 @@
 import math
 import time
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import timedelta
 
+import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay.runtime import ForebayError
 from forebay_spark.archive.columns import LEVEL_BITS, file_schema
-from forebay_spark.archive.delta_actions import add_action, remove_action
 from forebay_spark.archive.delta_log import Change, DeltaLog
 from forebay_spark.archive.delta_records import record_number
+from forebay_spark.archive.delta_repair import repair_statistics
+from forebay_spark.archive.delta_rewrites import Replacement, Rewrite, in_waves
 from forebay_spark.archive.destination import Count, Destination
-from forebay_spark.archive.files import Target
+from forebay_spark.archive.files import verify_files
 from forebay_spark.archive.parts import find_parts, small_neighbors
 from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, QueueLayout, read_progress
 from forebay_spark.archive.table import (
-    MIN_RETENTION,
     TableFile,
     delta_errors,
     open_table,
@@ -26,7 +27,7 @@ from forebay_spark.archive.table import (
     table_files,
     table_schema,
 )
-from forebay_spark.archive.tasks import MergeTask, SparkStoppedError
+from forebay_spark.archive.tasks import MergeTask
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import FileInfo
 
@@ -38,11 +39,12 @@ def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[
     """Yield groups of small files that follow one another in one priority level of one source and date."""
     series: dict[object, dict[tuple[int, Location], TableFile]] = defaultdict(dict)
     for file in files:
-        if not (file.store and file.positions):  # converted, or rewritten by another program: its order is unknown
+        if not file.is_replaceable or file.rows == 0:
             continue
-        if (level := file.positions[0] >> LEVEL_BITS) == file.positions[-1] >> LEVEL_BITS:
-            key = file.queue, file.date, file.store, file.incarnation, level
-            series[key][file.positions.start, file.location] = file
+        positions = file.positions or range(1)
+        # Files that were converted or rewritten can mix sources and levels, and form series of their own.
+        levels = positions[0] >> LEVEL_BITS, positions[-1] >> LEVEL_BITS
+        series[file.queue, file.date, file.store, file.incarnation, levels][positions.start, file.location] = file
     for by_position in series.values():
         for group in small_neighbors([by_position[key] for key in sorted(by_position)], target_bytes):
             # A replaced file stays for the retention, so a file is rewritten only once that doubles its size.
@@ -68,41 +70,44 @@ class Maintenance:
         self._next_vacuum = -math.inf
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Merge, and vacuum if that is due. If a merge fails, the rest is done before its error is raised."""
+        """Repair, merge, and vacuum if that is due. After a failure, the rest is done before its error is raised."""
+        failures: list[Exception] = []
+        try:
+            repair_statistics(self._destination, self._log, stopping)
+        except (ForebayError, OSError) as error:
+            failures.append(error)
         with self._log.latest() as table:
             files = [file for file in table_files(table, self._root) if file.queue in self._queues]
             schema = file_schema(table_schema(table))
-        failure = None
-        for group in plan_merges(files, self._destination.file_bytes):
-            if stopping():
-                return
-            target = Target(self._destination.arrow_files(), QueueLayout(self._root, group[0].queue).data, by_date=True)
-            try:
-                if self._merge(group, MergeTask([file.location for file in group], schema, group[0].date, target)):
-                    count({"filesCompacted": len(group)})
-            except SparkStoppedError:
-                raise
-            except (ForebayError, OSError) as error:
-                failure = error
+
+        def merge(wave: Sequence[list[TableFile]]) -> None:
+            if not stopping():
+                count({"filesCompacted": self._merge(wave, schema)})
+
+        # One task for each core, so that the batches of the queues wait for one merge at most.
+        groups = list(plan_merges(files, self._destination.file_bytes))
+        failures += (error for _, error in in_waves(groups, self._destination.cores, merge))
         if time.monotonic() >= self._next_vacuum and not stopping():
             self._vacuum(count, stopping)
             self._next_vacuum = time.monotonic() + VACUUM_SECONDS
-        if failure:
-            raise failure
+        if failures:
+            raise failures[0]
 
-    def _merge(self, group: list[TableFile], task: MergeTask) -> bool:
-        """Replace the files, unless another writer has removed one of them meanwhile."""
-        began, replaced = time.time(), False
-        added = add_action(self._root, group[0].queue, self._destination.merge(task), data_change=False)
-
-        def prepare(table: DeltaTable) -> Change | None:
-            nonlocal replaced
-            in_time = time.time() - began < MIN_RETENTION.total_seconds() / 2
-            replaced = in_time and self._live_files(table) >= set(task.inputs)
-            return Change([added, *(remove_action(self._root, file) for file in group)]) if replaced else None
-
-        self._log.commit(prepare)
-        return replaced
+    def _merge(self, groups: Sequence[list[TableFile]], schema: pa.Schema) -> int:
+        """Merge each group in a task of its own, and return the number of files that were replaced."""
+        destination = self._destination
+        replacement = Replacement(self._root, data_change=False)
+        tasks = [
+            MergeTask(
+                [file.location for file in group], schema, group[0].date, destination.table_target(group[0].queue)
+            )
+            for group in groups
+        ]
+        written = destination.run_tasks(tasks)
+        merged = verify_files(destination.arrow_files(), written)
+        replacement.rewrites = [Rewrite(group, [file]) for group, file in zip(groups, merged, strict=True)]
+        self._log.commit(replacement.prepare)
+        return sum(len(rewrite.old) for rewrite in replacement.rewrites)
 
     def _vacuum(self, count: Count, stopping: Callable[[], bool]) -> None:
         table = open_table(self._root, self._destination.spark)  # listing takes long, and must not delay commits

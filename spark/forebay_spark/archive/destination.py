@@ -2,22 +2,30 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay_spark.archive.expressions import EvaluatorCache
 from forebay_spark.archive.files import DataFile, Target, verify_files
-from forebay_spark.archive.progress import Progress
+from forebay_spark.archive.progress import Progress, QueueLayout
+from forebay_spark.archive.rows import TableRows
 from forebay_spark.archive.sources import Source
-from forebay_spark.archive.tasks import MergeTask, TableRows, TaskRunner, run_here
+from forebay_spark.archive.tasks import MergeTask, RowTask, SparkRunner, TaskRunner, run_here
+from forebay_spark.errors import JobError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import ArrowFiles, Storage, arrow_files
+from forebay_spark.storage import ArrowFiles, Storage, arrow_files, open_storage
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
+T = TypeVar("T")
 Count = Callable[[Mapping[str, int]], None]
 """Adds to the job's totals."""
+
+
+class RulesChangedError(JobError):
+    """A table's constraints or column definitions changed while a batch was written, so it must be written again."""
 
 
 @dataclass(frozen=True)
@@ -33,6 +41,30 @@ class Destination:
     """The session whose settings for S3 apply."""
     driver_files: ArrowFiles | None = None
     """Replaces Arrow's own client. Tasks must then run on the driver."""
+    evaluators: EvaluatorCache = field(default_factory=EvaluatorCache)
+
+    @classmethod
+    def open(cls, root: Location, spark: "SparkSession | None") -> Self:
+        """Access a location. Without a session, tasks run in this process. Raises as `open_storage` does."""
+        return cls(root, open_storage(spark, root), SparkRunner(spark) if spark else run_here, spark=spark)
+
+    @property
+    def cores(self) -> int:
+        """The number of tasks that can run at once."""
+        return self.spark.sparkContext.defaultParallelism if self.spark else 1
+
+    def check_rules(self, rules: TableRows) -> None:
+        """Raise `OptionError` unless Spark can evaluate the expressions and constraints."""
+        if rules.needs_sql:
+            self.evaluators.get(self.spark, rules)
+
+    def run_rows(self, rules: TableRows | None, tasks: Sequence[RowTask[T]]) -> list[T]:
+        """Run tasks, as a DataFrame if the rules have SQL."""
+        return self.evaluators.get(self.spark, rules)(tasks) if rules and rules.needs_sql else self.run_tasks(tasks)
+
+    def table_target(self, queue: str) -> Target:
+        """Return a queue's directory in a table. Files there do not count until they are committed."""
+        return Target(self.arrow_files(), QueueLayout(self.root, queue).data, by_date=True)
 
     def arrow_files(self) -> ArrowFiles:
         """Return the file system for tasks, with current credentials."""
@@ -52,6 +84,9 @@ class Ledger(Protocol):
     def progress(self) -> Progress:
         """What was last loaded or committed."""
 
+    def rules(self) -> TableRows | None:
+        """Return how messages become the rows of the next commit; None in the format `parquet`."""
+
     def target(self) -> Target:
         """Return where to write the files of the next commit."""
 
@@ -67,9 +102,6 @@ class Ledger(Protocol):
 
 class Archive(Protocol):
     """An archive in either format. Its methods raise `ForebayError` and `OSError`, and may be called by any thread."""
-
-    rows: TableRows | None
-    """How messages become the rows of a table; None in the format `parquet`."""
 
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> AbstractContextManager[Ledger]:
         """Load the progress of a source, or record a new one."""

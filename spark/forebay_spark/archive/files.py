@@ -3,7 +3,8 @@
 import os
 import re
 from collections import defaultdict
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Any, NamedTuple, Self
 from uuid import uuid4
 
 import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
 from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError
@@ -22,6 +24,8 @@ from forebay_spark.storage import ArrowFiles
 ROW_GROUP_BYTES = 32 << 20
 """Uncompressed rows that a task buffers, for all dates together."""
 MAX_OPEN_FILES = 16
+MAX_BATCH_ROWS = 8192
+FOOTER_READERS = 8
 UNIQUE_NAME = re.compile(r"part-[0-9a-f]{32}\.parquet")
 """Matches the names that tasks give their files."""
 _HEADER_COLUMNS = ("headers.key_value.key", "headers.key_value.value")
@@ -89,6 +93,16 @@ class FileWriter:
         if self._buffered_bytes >= ROW_GROUP_BYTES:
             self._flush()
 
+    def write_by_date(self, rows: pa.RecordBatch, dates: pa.Array) -> None:
+        """Append each row to the file of its date. Raises `OSError`."""
+        counts = sorted((entry["values"], entry["counts"]) for entry in pc.value_counts(dates).to_pylist())
+        if len(counts) > 1:
+            rows = rows.take(pc.sort_indices(dates))  # the sort is stable
+        start = 0
+        for day, count in counts:
+            self.write(day, pa.Table.from_batches([rows.slice(start, count)]))
+            start += count
+
     def close_files(self) -> None:
         """Complete the current files. Later rows go to new ones, and may have other columns. Raises `OSError`."""
         self._flush()
@@ -122,7 +136,11 @@ class _OpenFile:
         self._stream = file_system.open_output_stream(files.path(self.location))
         # A dictionary of bodies or positions costs time, and is then abandoned for its size.
         dictionary = [name for name in schema.names if name not in ("body", "position")] + list(_HEADER_COLUMNS)
-        self._writer = pq.ParquetWriter(self._stream, schema, use_dictionary=dictionary, store_schema=False)
+        # The bounds of floats omit NaN, and some readers skip rows by them nevertheless.
+        bounded = [field.name for field in schema if not pa.types.is_floating(field.type)]
+        self._writer = pq.ParquetWriter(
+            self._stream, schema, use_dictionary=dictionary, write_statistics=bounded, store_schema=False
+        )
 
     def write(self, rows: pa.Table) -> int:
         self._writer.write_table(rows)
@@ -153,6 +171,36 @@ def sync(*paths: Path) -> None:
             os.fsync(descriptor)
         finally:
             os.close(descriptor)
+
+
+@contextmanager
+def open_parquet(files: ArrowFiles, file_system: Any, location: Location) -> Iterator[pq.ParquetFile]:
+    """Open a file that any engine may have written. Raises `OSError` or `ArchiveError`."""
+    try:
+        with file_system.open_input_file(files.path(location)) as stream:
+            # In nanoseconds, Spark's timestamps would overflow outside the years 1677 to 2262.
+            yield pq.ParquetFile(stream, coerce_int96_timestamp_unit="us")
+    except pa.ArrowException as error:
+        raise ArchiveError(f"cannot read {location} ({error}): if it is damaged, restore it from a backup") from None
+
+
+def read_batches(file: pq.ParquetFile, columns: Sequence[str] | None = None) -> Iterator[pa.RecordBatch]:
+    """Yield the rows of a file in batches of a bounded size."""
+    for group in range(file.num_row_groups):
+        size = file.metadata.row_group(group)
+        count = min(ROW_GROUP_BYTES * size.num_rows // (size.total_byte_size + 1) + 1, MAX_BATCH_ROWS)
+        yield from file.iter_batches(count, [group], columns, use_threads=False)
+
+
+def has_all_bodies(files: ArrowFiles, file_system: Any, location: Location) -> bool:
+    """Return whether a file's footer proves that no body is null. Raises as `open_parquet` does."""
+    with open_parquet(files, file_system, location) as file:
+        groups = map(file.metadata.row_group, range(file.num_row_groups))
+        chunks = (group.column(index) for group in groups for index in range(group.num_columns))
+        counts = [
+            chunk.statistics and chunk.statistics.null_count for chunk in chunks if chunk.path_in_schema == "body"
+        ]
+    return set(counts) == {0}
 
 
 def read_footer(files: ArrowFiles, file_system: Any, location: Location, day: date) -> DataFile:

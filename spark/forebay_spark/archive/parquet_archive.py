@@ -26,14 +26,12 @@ from forebay_spark.archive.progress import (
 )
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.table import LOG, is_table
-from forebay_spark.archive.tasks import MergeTask, TableRows
+from forebay_spark.archive.tasks import MergeTask
 from forebay_spark.storage import ConflictError
 
 
 class ParquetArchive:
     """Date-partitioned Parquet files, with a progress record for each queue."""
-
-    rows: TableRows | None = None
 
     def __init__(self, destination: Destination, *, fenced: bool) -> None:
         """`fenced` is false for a server without conditional writes, where only the lock excludes other runs."""
@@ -96,6 +94,9 @@ class ParquetLedger:
             self._delete_leftovers(found)
         for file in staged:
             storage.delete(file.location)
+
+    def rules(self) -> None:
+        """Return None: the files have no typed columns."""
 
     def target(self) -> Target:
         """Return the staging directory."""

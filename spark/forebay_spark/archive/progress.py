@@ -59,6 +59,11 @@ class QueueLayout:
         """Directory of the records that a Delta table's commits refer to."""
         return self.work / "positions"
 
+    @property
+    def rejected(self) -> Location:
+        """Directory of the rows that a Delta table's constraints do not admit."""
+        return self.work / "rejected"
+
 
 class Move(NamedTuple):
     """A file that is to be put into place."""

@@ -1,6 +1,7 @@
 """Reads an archive in either format, with each message once even while it is being written or after a crash."""
 
 import json
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from typing import NamedTuple
@@ -10,6 +11,7 @@ from pyspark.sql import functions as sql
 from pyspark.sql.types import DateType, StructField, StructType
 
 from forebay_spark.archive.columns import TABLE_SCHEMA, properties_column
+from forebay_spark.archive.delta_protocol import quoted
 from forebay_spark.archive.parts import Part, current_parts, find_parts
 from forebay_spark.archive.progress import (
     DATE_PREFIX,
@@ -70,6 +72,8 @@ class ArchiveFile(NamedTuple):
     """Contains the times of all its rows."""
     lacks_bodies: bool = False
     """Whether some rows may have no body."""
+    day: date | None = None
+    """The partition according to a table's log. Another engine need not name its directories after it."""
 
 
 class Selection(NamedTuple):
@@ -90,8 +94,21 @@ class Selection(NamedTuple):
         schema = StructType([*self.schema])
         if include_properties:
             schema.add(self.properties_column, PROPERTIES_TYPE)
-        reader = spark.read.schema(schema).option("basePath", self.root.uri)
-        rows = reader.parquet(*(file.location.pattern for file in self.files)).select(*schema.fieldNames())
+        usual = []
+        others = defaultdict(list)
+        for file in self.files:
+            if (
+                not file.day
+                or file.location.parent == QueueLayout(self.root, file.queue).data / f"{DATE_PREFIX}{file.day}"
+            ):
+                usual.append(file.location.pattern)
+            else:
+                others[file.queue, file.day].append(file.location.pattern)
+        rows = spark.read.schema(schema).option("basePath", self.root.uri).parquet(*usual)
+        for (queue, day), paths in others.items():
+            partition = {"queue": sql.lit(queue or None), "date": sql.lit(None if day == date.min else day)}
+            rows = rows.unionByName(spark.read.schema(schema).parquet(*paths).withColumns(partition))
+        rows = rows.select(*map(quoted, schema.fieldNames()))
         if self.times.start > -_UNBOUNDED:
             rows = rows.where(sql.col("timestamp") >= sql.timestamp_micros(sql.lit(self.times.start)))
         if self.times.end < _UNBOUNDED:
@@ -142,7 +159,7 @@ def select_files(spark: SparkSession | None, root: Location, queues: Collection[
         return _select_from_table(spark, storage, root, queues, times)
     if not (archived := parquet_queues(storage, root)):
         raise OptionError(f"{root} is not an archive: specify the directory that contains {WORK} and queue=NAME")
-    _check_queues(root, queues, archived)
+    check_queues(root, queues, archived)
     files, largest_body = [], 0
     for queue in sorted(set(queues) or archived):
         layout = QueueLayout(root, queue)
@@ -162,14 +179,14 @@ def _select_from_table(
 
     table = open_table(root, spark)
     listed, by_receipt = table_files(table, root), not event_time(table)
-    _check_queues(root, queues, {*storage.directories(root / WORK), *(file.queue for file in listed)})
+    check_queues(root, queues, {*storage.directories(root / WORK), *(file.queue for file in listed)})
     properties = properties_column(table_schema(table))
     fields = StructType.fromJson(json.loads(table.schema().to_json()))
     schema = StructType([field for field in fields if field.name != properties])
-    # Only a table with typed columns drops bodies. Other writers' files do not say how many.
-    if_unknown = len(schema) > len(TABLE_SCHEMA)
+    # Only a table with typed columns drops bodies.
+    is_typed = len(schema) > len(TABLE_SCHEMA)
     files = [
-        ArchiveFile(file.location, file.queue, extent, if_unknown if file.null_bodies is None else file.null_bodies > 0)
+        ArchiveFile(file.location, file.queue, extent, is_typed, file.date)
         for file in listed
         if (not queues or file.queue in queues) and (extent := _times_of_file(file, by_receipt)).overlaps(times)
     ]
@@ -178,7 +195,8 @@ def _select_from_table(
     )
 
 
-def _check_queues(root: Location, queues: Collection[str], archived: Collection[str]) -> None:
+def check_queues(root: Location, queues: Collection[str], archived: Collection[str]) -> None:
+    """Raise `OptionError` unless all the queues are among those of an archive."""
     if unknown := sorted(set(queues).difference(archived)):
         raise OptionError(f"{root} has no queue {unknown[0]}: use one of {', '.join(sorted(archived))}")
 
@@ -211,7 +229,7 @@ def _times_of_directory(name: str) -> TimeRange:
 def _times_of_file(file: TableFile, by_receipt: bool) -> TimeRange:
     if file.times:  # Delta's statistics are truncated to milliseconds
         return TimeRange(microseconds(file.times[0]), microseconds(file.times[1]) + _MILLISECOND)
-    return TimeRange.of_day(file.date) if by_receipt else TimeRange()
+    return TimeRange.of_day(file.date) if by_receipt and file.is_replaceable else TimeRange()
 
 
 def _limit_read_batches(spark: SparkSession, largest_body: int) -> None:

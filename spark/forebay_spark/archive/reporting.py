@@ -78,6 +78,7 @@ def to_progress(status: ArchiveStatus) -> ArchiveProgress:
             queue=queue.queue,
             lag=queue.lag,
             last_commit=f"{queue.last_commit.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}" if queue.last_commit else None,
+            misfit_percent=queue.misfit_percent or None,
             error=queue.error[:MAX_ARCHIVE_ERROR] or None,
         )
         for queue in status.queues

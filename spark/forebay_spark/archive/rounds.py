@@ -166,7 +166,9 @@ class Rounds:
 
     def _status(self) -> ArchiveStatus:
         queues = tuple(
-            QueueStatus(each.source.store, each.source.queue, each.lag, each.last_commit, worker.error)
+            QueueStatus(
+                each.source.store, each.source.queue, each.lag, each.last_commit, worker.error, each.misfits.percent
+            )
             for each, worker in zip(self._archivers, self._workers, strict=True)
         )
         with self._lock:

@@ -15,6 +15,7 @@ COUNTER_NAMES = (
     "messagesLost",
     "messagesExpired",
     "bodyErrors",
+    "rowsRejected",
 )
 """The names of the totals. `bodyErrors` counts the bodies that do not fit the schema."""
 
@@ -31,6 +32,8 @@ class QueueStatus:
     """When rows were last committed, also by an earlier run. It does not advance while the queue is empty."""
     error: str = ""
     """Why the latest attempt failed; empty if it succeeded."""
+    misfit_percent: int | None = None
+    """The share of the latest rows that do not fit the schema; None while they are too few."""
 
 
 @dataclass(frozen=True)

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import unquote
 
 import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
 
-from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA
-from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA, nullable
+from forebay_spark.archive.delta_protocol import check_readable
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage, delta_location
@@ -26,6 +27,11 @@ RETENTION_PROPERTY = "delta.deletedFileRetentionDuration"
 DEFAULT_RETENTION = timedelta(days=7)
 MIN_RETENTION = timedelta(hours=1)
 MAX_ERROR_LENGTH = 500
+_DESCRIBED = ("position", "timestamp", "store", "incarnation")
+_REPLACEABLE_PATH = re.compile(
+    r"\w([\w=./-]|%2[05])*|queue=[^/]+/date=[\d-]+/part-([0-9a-f]{32}|[\dto-]+)\.parquet", re.ASCII
+)
+"""Matches the paths that deltalake encodes as their writer did. An action must name a file exactly as the log does."""
 
 
 class TableFile(NamedTuple):
@@ -42,7 +48,10 @@ class TableFile(NamedTuple):
     positions: range | None
     times: tuple[datetime, datetime] | None
     """The first and last time of receipt."""
-    null_bodies: int | None = None
+    lacks_bounds: bool = False
+    """Whether a column that should have bounds has none."""
+    is_replaceable: bool = True
+    """False for the rare files of other engines with a null partition or an unusual path, which are only read."""
 
 
 def is_table(storage: Storage, root: Location) -> bool:
@@ -66,11 +75,7 @@ def check_table(table: "DeltaTable", root: Location) -> None:
     names = {field.name for field in table.schema().fields}
     if tuple(table.metadata().partition_columns) != PARTITION_COLUMNS or not names >= set(TABLE_SCHEMA.names):
         raise OptionError(f"the Delta table {root} is not an archive: specify another location")
-    if (version := table.protocol().min_reader_version) > 1:
-        raise ArchiveError(
-            f"the table {root} was upgraded to reader version {version}, e.g. for deletion vectors or column mapping: "
-            "drop those features, or archive to another location"
-        )
+    check_readable(table, root)
 
 
 @contextmanager
@@ -92,7 +97,7 @@ def delta_errors(action: str) -> Iterator[None]:
 
 def table_schema(table: "DeltaTable") -> pa.Schema:
     """Return all columns, including the partition columns."""
-    return pa.schema(table.schema().to_arrow())
+    return pa.schema([(field.name, nullable(field.type)) for field in pa.schema(table.schema().to_arrow())])
 
 
 def event_time(table: "DeltaTable") -> str:
@@ -112,9 +117,14 @@ def table_files(table: "DeltaTable", root: Location) -> list[TableFile]:
     """Return the files of the loaded version."""
     with delta_errors(f"read the table {root}"):
         actions = pa.table(table.get_add_actions(flatten=True))
-    typed = set(table_schema(table).names) - set(TABLE_SCHEMA.names)
-    wanted = [name for name in actions.column_names if [*name.split("."), ""][1] not in typed]
-    batches = actions.select(wanted).to_batches(1024)
+    lacks_bounds = pa.repeat(False, len(actions))
+    for name in actions.column_names:
+        kind, _, column = name.partition(".")
+        if kind in ("min", "max") and f"null_count.{column}" in actions.column_names:
+            has_values = pc.not_equal(actions[f"null_count.{column}"], actions["num_records"]).fill_null(True)
+            lacks_bounds = pc.or_(lacks_bounds, pc.and_(has_values, actions[name].is_null()))
+    wanted = [name for name in actions.column_names if name.partition(".")[2] in ("", *PARTITION_COLUMNS, *_DESCRIBED)]
+    batches = actions.select(wanted).append_column("lacks_bounds", lacks_bounds).to_batches(1024)
     return [_describe(action, root) for batch in batches for action in batch.to_pylist()]
 
 
@@ -128,15 +138,18 @@ def _describe(action: dict[str, Any], root: Location) -> TableFile:
         return found[0] if found and found[0] == found[1] and not action.get(f"null_count.{column}") else None
 
     positions = bounds("position")
+    path = unquote(action["path"])
+    has_partition = action["partition.queue"] and action["partition.date"]
     return TableFile(
-        root / unquote(action["path"]),
+        Location.parse(path) if re.match(r"\w+:/", path) else root / path,
         action["size_bytes"],
         action["num_records"],
-        action["partition.queue"],
-        action["partition.date"],
+        action["partition.queue"] or "",
+        action["partition.date"] or date.min,
         only_value("store"),
         only_value("incarnation"),
         None if positions is None else range(positions[0], positions[1] + 1),
         bounds("timestamp"),
-        action.get("null_count.body"),
+        action["lacks_bounds"],
+        bool(has_partition and _REPLACEABLE_PATH.fullmatch(action["path"])),
     )

@@ -1,25 +1,25 @@
-"""The tasks that write an archive's files. Spark only schedules them, so rows never enter the JVM."""
+"""The tasks that write an archive's files. Their rows enter the JVM only if the table has SQL to evaluate."""
 
 import operator
+from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import date
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
 
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 from py4j.protocol import Py4JError  # type: ignore[import-untyped]
 
-from forebay.api.table_schema import Column
-from forebay_spark.archive.bodies import parse_bodies, utc_dates
-from forebay_spark.archive.columns import LEVEL_BITS, PARQUET_FILE_SCHEMA, conform
-from forebay_spark.archive.files import ROW_GROUP_BYTES, FileWriter, Target, WrittenFile
+from forebay_spark.archive.columns import LEVEL_BITS, PARQUET_FILE_SCHEMA, conform, file_schema, utc_dates, with_columns
+from forebay_spark.archive.files import FileWriter, Target, WrittenFile, open_parquet, read_batches
 from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.rows import REJECTED, TableRows
 from forebay_spark.archive.sources import Source
-from forebay_spark.connector.pages import ARROW_PROPERTIES, with_properties
+from forebay_spark.connector.pages import ARROW_PROPERTIES
 from forebay_spark.connector.partitions import RangePartition, read_partition
 from forebay_spark.connector.schema import PROPERTIES
 from forebay_spark.errors import JobError, SparkFailedError
@@ -30,8 +30,6 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 T = TypeVar("T")
-
-MERGE_BATCH_ROWS = 8192
 
 
 class SparkStoppedError(JobError):
@@ -58,11 +56,17 @@ class SparkRunner:
 
     def __call__(self, tasks: Sequence[Callable[[], T]]) -> list[T]:
         """Run the tasks as one Spark job. Raises `SparkFailedError` or `SparkStoppedError`."""
-        context = self.spark.sparkContext
-        try:
-            return context.parallelize(tasks, len(tasks)).map(operator.call).collect()
-        except SPARK_FAILURES as error:
-            raise (SparkStoppedError if has_stopped(self.spark) else SparkFailedError)(root_cause(error)) from error
+        with task_errors(self.spark):
+            return self.spark.sparkContext.parallelize(tasks, len(tasks)).map(operator.call).collect()
+
+
+@contextmanager
+def task_errors(spark: "SparkSession") -> Iterator[None]:
+    """Convert the failure of a Spark job to `SparkFailedError` or `SparkStoppedError`."""
+    try:
+        yield
+    except SPARK_FAILURES as error:
+        raise (SparkStoppedError if has_stopped(spark) else SparkFailedError)(root_cause(error)) from error
 
 
 def has_stopped(spark: "SparkSession") -> bool:
@@ -73,32 +77,20 @@ def has_stopped(spark: "SparkSession") -> bool:
         return True
 
 
-@dataclass(frozen=True)
-class TableRows:
-    """How messages become the rows of a Delta table."""
+class RowTask(ABC, Generic[T]):
+    """A task in two halves, between which Spark SQL can change the rows."""
 
-    columns: tuple[Column, ...] = ()
-    event_time: str = ""
-    """The column whose date partitions the table. The time of receipt stands in where it is null."""
-    drop_bodies: bool = False
-    properties_column: str = PROPERTIES
+    @abstractmethod
+    def read(self) -> Iterator[pa.RecordBatch]:
+        """Yield the rows."""
 
-    def extend(self, messages: pa.Table, store: str, incarnation: str) -> pa.Table:
-        """Append the columns that a table has in addition to those of a message."""
-        count = len(messages)
-        rows = messages.append_column("store", pa.repeat(store, count))
-        rows = rows.append_column("incarnation", pa.repeat(incarnation, count))
-        if not self.columns:
-            return rows.append_column("body_error", pa.nulls(count, pa.string()))
-        bodies = messages["body"].combine_chunks()
-        typed, errors = parse_bodies(bodies, self.columns)
-        rows = rows.append_column("body_error", errors)
-        for field, values in zip(typed.schema, typed.columns, strict=True):
-            rows = rows.append_column(field, values)
-        if self.drop_bodies:
-            kept = pc.if_else(errors.is_valid(), bodies, None)
-            rows = rows.set_column(rows.schema.get_field_index("body"), "body", kept)
-        return rows
+    @abstractmethod
+    def write(self, batches: Iterable[pa.RecordBatch]) -> T:
+        """Store the rows, and return the task's result."""
+
+    def __call__(self) -> T:
+        """Run both halves."""
+        return self.write(self.read())
 
 
 class Written(NamedTuple):
@@ -107,10 +99,11 @@ class Written(NamedTuple):
     files: list[WrittenFile]
     figures: Counter[str]
     largest_body: int
+    rejected: list[WrittenFile]
 
 
 @dataclass(frozen=True)
-class WriteTask:
+class WriteTask(RowTask[Written]):
     """Copies a range of a queue to new files."""
 
     source: Source
@@ -120,43 +113,57 @@ class WriteTask:
     rows: TableRows | None
     target: Target
     file_bytes: int
+    rejected: Location
+    """The directory for the rows that the table does not admit."""
 
-    def __call__(self) -> Written:
-        """Run the task. Raises `ServiceError`, `DataLossError` or `OSError`."""
+    def read(self) -> Iterator[pa.RecordBatch]:
+        """Yield the messages with their typed fields. Raises `ServiceError` or `DataLossError`."""
+        for page in read_partition(self.source.endpoint, self.partition, fail_on_loss=self.fail_on_loss):
+            yield from message_rows(page, self.rows, self.source.store, self.incarnation)
+
+    def write(self, batches: Iterable[pa.RecordBatch]) -> Written:
+        """Write the files. Raises `OSError`."""
         figures: Counter[str] = Counter()
-        largest, has_properties = 0, False
-        with FileWriter(self.target, self.file_bytes) as writer:
-            for page in read_partition(self.source.endpoint, self.partition, fail_on_loss=self.fail_on_loss):
-                rows = pa.Table.from_batches([page]).select(PARQUET_FILE_SCHEMA.names)
+        largest = 0
+        properties = self.rows.properties_column if self.rows else PROPERTIES
+        columns = file_schema(self.rows.schema) if self.rows else PARQUET_FILE_SCHEMA
+        schema = pa.schema([field for field in columns if field.name != properties])
+        complete = schema.append(pa.field(properties, ARROW_PROPERTIES))
+        aside = Target(self.target.files, self.rejected, by_date=False)
+        with FileWriter(self.target, self.file_bytes) as writer, FileWriter(aside) as rejected:
+            for rows in batches:
                 sizes = pc.binary_length(rows["body"])
                 figures.update(rows=len(rows), bytes=pc.sum(sizes).as_py())
                 largest = max(largest, pc.max(sizes).as_py())
-                dates = utc_dates(rows["timestamp"])
                 if self.rows:
-                    rows = self.rows.extend(rows, self.source.store, self.incarnation)
                     figures.update(bodyErrors=len(rows) - rows["body_error"].null_count)
-                    if self.rows.event_time:
-                        dates = pc.coalesce(utc_dates(rows[self.rows.event_time]), dates)
-                if not has_properties and PROPERTIES in page.schema.names:
-                    has_properties = True
+                if REJECTED in rows.schema.names and rows[REJECTED].true_count:
+                    figures.update(rowsRejected=rows[REJECTED].true_count)
+                    rejected.write(date.min, pa.table(conform(rows.filter(rows[REJECTED]), complete)))
+                    rows = rows.filter(pc.invert(rows[REJECTED]))
+                if self.rows and self.rows.drop_bodies:
+                    rows = with_columns(rows, {"body": pc.if_else(rows["body_error"].is_valid(), rows["body"], None)})
+                if (
+                    schema is not complete
+                    and properties in rows.schema.names
+                    and rows[properties].null_count < len(rows)
+                ):
+                    schema = complete
                     writer.close_files()
-                if has_properties:
-                    name = self.rows.properties_column if self.rows else PROPERTIES
-                    rows = rows.append_column(name, with_properties(page)[PROPERTIES])
-                for day, part in _split_by_date(rows, dates):
-                    writer.write(day, part)
-        return Written(writer.written, figures, largest)
+                writer.write_by_date(conform(rows, schema), rows["date"])
+        return Written(writer.written, figures, largest, rejected.written)
 
 
-def _split_by_date(rows: pa.Table, dates: pa.ChunkedArray) -> Iterator[tuple[date, pa.Table]]:
-    """Yield the rows of each date, in their order."""
-    counts = sorted((entry["values"], entry["counts"]) for entry in pc.value_counts(dates).to_pylist())
-    if len(counts) > 1:
-        rows = rows.take(pc.sort_indices(dates))  # the sort is stable
-    start = 0
-    for day, count in counts:
-        yield day, rows.slice(start, count)
-        start += count
+def message_rows(
+    page: pa.RecordBatch, rules: TableRows | None, store: str, incarnation: str
+) -> Iterable[pa.RecordBatch]:
+    """Add the date to a page of messages, and for a table also their source and their typed fields."""
+    page = page.append_column("date", utc_dates(page["timestamp"]))
+    if rules is None:
+        return [page]
+    page = page.rename_columns([rules.properties_column if name == PROPERTIES else name for name in page.schema.names])
+    source = {"store": pa.repeat(store, len(page)), "incarnation": pa.repeat(incarnation, len(page))}
+    return rules.parse(with_columns(page, source))
 
 
 @dataclass(frozen=True)
@@ -178,7 +185,7 @@ class MergeTask:
             while levels:
                 level = min(levels)
                 for location in levels.pop(level):
-                    with self._opened(file_system, location) as file:
+                    with open_parquet(self.target.files, file_system, location) as file:
                         expected += 0 if level else file.metadata.num_rows
                         for other in self._copy_level(file, level, writer, schema):
                             levels.setdefault(other, []).append(location)
@@ -186,18 +193,10 @@ class MergeTask:
             raise ArchiveError(f"merging {self.inputs[0]} and its neighbors did not give their {expected} rows")
         return writer.written[0]
 
-    @contextmanager
-    def _opened(self, file_system: Any, location: Location) -> Iterator[pq.ParquetFile]:
-        try:
-            with file_system.open_input_file(self.target.files.path(location)) as stream:
-                yield pq.ParquetFile(stream)
-        except pa.ArrowException as error:
-            raise ArchiveError(f"cannot read {location} ({error}): restore it from a backup") from None
-
     def _output_schema(self, file_system: Any) -> pa.Schema:
         """Add the message properties if an input has them. A table's schema already says so."""
         for location in self.inputs if self.schema == PARQUET_FILE_SCHEMA else ():
-            with self._opened(file_system, location) as file:
+            with open_parquet(self.target.files, file_system, location) as file:
                 if PROPERTIES in file.schema_arrow.names:
                     return self.schema.append(pa.field(PROPERTIES, ARROW_PROPERTIES))
         return self.schema
@@ -205,13 +204,11 @@ class MergeTask:
     def _copy_level(self, file: pq.ParquetFile, level: int, writer: FileWriter, schema: pa.Schema) -> set[int]:
         """Copy the rows of one level. In the first pass, return the file's other levels."""
         found = set()
-        for group in range(file.num_row_groups):
-            size = file.metadata.row_group(group)
-            count = min(ROW_GROUP_BYTES * size.num_rows // (size.total_byte_size + 1) + 1, MERGE_BATCH_ROWS)
-            for batch in file.iter_batches(count, [group], use_threads=False):
-                rows, levels = conform(batch, schema), pc.shift_right(batch["position"], LEVEL_BITS)
-                present = set(pc.unique(levels).to_pylist())
-                if level in present:
-                    writer.write(self.date, rows if len(present) == 1 else rows.filter(pc.equal(levels, level)))
-                found |= present
+        for batch in read_batches(file):
+            rows = pa.table(conform(batch, schema))
+            levels = pc.shift_right(rows["position"].fill_null(0), LEVEL_BITS)  # the owner may have inserted rows
+            present = set(pc.unique(levels).to_pylist())
+            if level in present:
+                writer.write(self.date, rows if len(present) == 1 else rows.filter(pc.equal(levels, level)))
+            found |= present
         return set() if level else found - {0}

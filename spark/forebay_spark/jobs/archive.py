@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from forebay.api.table_schema import check_event_time
 from forebay_spark.archive.archiver import ArchiveRun
-from forebay_spark.archive.arguments import duration_between, row_count, table_columns
+from forebay_spark.archive.arguments import add_schema_arguments, duration_between, row_count
 from forebay_spark.archive.destination import Archive, Destination
 from forebay_spark.archive.parquet_archive import ParquetArchive
 from forebay_spark.archive.reporting import add_status_argument, status_reporter
@@ -26,12 +26,12 @@ from forebay_spark.archive.sources import Source, resolve_sources
 from forebay_spark.archive.status import StatusCallback
 from forebay_spark.archive.storage_files import StorageFiles
 from forebay_spark.archive.table import MIN_RETENTION, is_table
-from forebay_spark.archive.tasks import SparkRunner, run_here
+from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
-from forebay_spark.storage import UnfencedError, open_storage
+from forebay_spark.storage import UnfencedError
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -62,8 +62,15 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
     add("--output", type=types.location, required=True, metavar="URI", help="the archive")
     add("--format", choices=("parquet", "delta"), help="default: that of the existing archive, or else parquet")
-    add("--schema", type=table_columns, metavar="COLUMNS", help='fields of JSON bodies, e.g. "id BIGINT, at TIMESTAMP"')
+    add_schema_arguments(parser)
     add("--event-time", metavar="COLUMN", help="partition by the date of this column instead of the date of receipt")
+    for option, side, default in (("--max-event-age", "before", "365d"), ("--max-event-lead", "after", "1d")):
+        add(
+            option,
+            type=duration_between(timedelta(days=1), timedelta(days=36500)),
+            metavar="DURATION",
+            help=f"partition by receipt if the event is longer {side} it (default: the table's, or else {default})",
+        )
     add("--drop-bodies", action="store_true", help="keep only the bodies that do not fit the schema")
     add(
         "--interval",
@@ -111,9 +118,7 @@ def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
     """Archive the queues. Without a session, the tasks run in this process."""
     stop = threading.Event()
     with status_reporter(options.status) as report, _stop_on_sigterm(stop) if options.interval else nullcontext():
-        destination = Destination(options.output, open_storage(spark, options.output), run_here, options.file_size)
-        if spark:
-            destination = replace(destination, run_tasks=SparkRunner(spark), spark=spark)
+        destination = replace(Destination.open(options.output, spark), file_bytes=options.file_size)
         return archive(options, destination, report, stop)
 
 
@@ -133,9 +138,8 @@ def archive(
             for source in sources:
                 connection.positions(source.queue)
     destination, opened = _open_archive(options, destination, sources)
-    cores = destination.spark.sparkContext.defaultParallelism if destination.spark else 1
     shared = ArchiveRun(
-        destination, opened, options.max_rows_per_batch, not options.allow_data_loss, cores, several_stores
+        destination, opened, options.max_rows_per_batch, not options.allow_data_loss, destination.cores, several_stores
     )
     status = Rounds(shared, sources, report, stop).run(interval)
     errors = [*zip(sources, (queue.error for queue in status.queues), strict=True), ("maintenance", status.error)]
@@ -155,7 +159,15 @@ def _open_archive(
         from forebay_spark.archive.delta_settings import TableOptions
 
         storage.check_fencing(root)
-        table = TableOptions(options.schema or (), options.event_time or "", options.drop_bodies, options.retention)
+        table = TableOptions(
+            options.schema or (),
+            options.event_time or "",
+            options.drop_bodies,
+            options.retention,
+            options.source_time_zone or "",
+            options.max_event_age,
+            options.max_event_lead,
+        )
         return destination, DeltaArchive(destination, table, sources)
     _check_parquet_options(options, sources)
     fenced = True
@@ -177,6 +189,9 @@ def _check_parquet_options(options: argparse.Namespace, sources: Sequence[Source
         "--schema": options.schema,
         "--event-time": options.event_time is not None,
         "--drop-bodies": options.drop_bodies,
+        "--source-time-zone": options.source_time_zone,
+        "--max-event-age": options.max_event_age,
+        "--max-event-lead": options.max_event_lead,
         "--retention": options.retention,
         "a second --store": len({source.store for source in sources}) > 1,
     }

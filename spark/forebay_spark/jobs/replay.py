@@ -6,6 +6,7 @@ The messages of each queue are published in the order in which they were receive
 import argparse
 import math
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from functools import partial
 from uuid import uuid4
@@ -14,6 +15,7 @@ from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
 
 from forebay_spark.archive.arguments import add_store_arguments
+from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
 from forebay_spark.archive.reading import Selection, TimeRange, select_files
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.schema import PROPERTIES
@@ -95,12 +97,14 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
 
 def _direct_access(spark: SparkSession, selection: Selection) -> ArrowFiles | None:
     """Return the means to read the files with Arrow, or None if that takes Spark's own reader."""
-    if any(file.lacks_bodies for file in selection.files):  # a query must check the selected rows first
-        return None
     try:
-        return arrow_files(selection.root, spark, lasting=True)
+        files = arrow_files(selection.root, spark, lasting=True)
     except OptionError:  # only Hadoop can reach the files
         return None
+    doubtful = (file.location for file in selection.files if file.lacks_bodies)
+    with ThreadPoolExecutor(FOOTER_READERS) as pool:
+        # Otherwise a query must check the selected rows first.
+        return files if all(pool.map(partial(has_all_bodies, files, files.open()), doubtful)) else None
 
 
 def _publish_files(

@@ -22,6 +22,8 @@ class JobResult:
     """One message for each item that failed. Any entry makes the run exit with status 1."""
     failures_left: int = 0
     """Number of additional failures that are not listed."""
+    details: Mapping[str, object] = field(default_factory=dict)
+    """Further keys of the result line, for a job that only the command line runs."""
 
 
 def format_result(job: str, result: JobResult) -> str:
@@ -33,7 +35,7 @@ def format_result(job: str, result: JobResult) -> str:
 
 
 def _encode(job: str, result: JobResult, failures: Sequence[str]) -> str:
-    fields: dict[str, object] = {"job": job, "figures": result.values}
+    fields: dict[str, object] = {"job": job, "figures": result.values, **result.details}
     if result.failures:
         fields["failures"] = failures
     if omitted := result.failures_left + len(result.failures) - len(failures):

@@ -28,5 +28,5 @@ def root_cause(error: Exception) -> str:
     if found := _PYTHON_ERROR.findall(text):
         return str(found[-1])
     java, causes = _JAVA_ERROR.search(text), _JAVA_CAUSE.findall(text)
-    problem = java[1] if java else text.partition("\n")[0]
+    problem = java[1] if java else text.strip().partition("\n")[0]
     return f"{problem} (caused by {causes[-1]})" if causes and causes[-1] not in problem else problem

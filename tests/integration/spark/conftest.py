@@ -14,6 +14,7 @@ from support.peers import seaweedfs
 from support.peers.valkey import Valkey, run_valkey
 from support.spark.jobs import QUICK_START
 from support.spark.queues import BlockingStore, blocking_store
+from support.spark.tables import QueueTable
 from support.store.server import StoreServer
 
 CORES = 2
@@ -37,6 +38,12 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingStore]:
     """A Store for the tests of a file, each of which creates its own queues."""
     with blocking_store(StoreServer(tmp_path_factory.mktemp("store"))) as running:
         yield running
+
+
+@pytest.fixture
+def table(store: BlockingStore, tmp_path) -> QueueTable:
+    """A new queue, and the place for its Delta table."""
+    return QueueTable(store, tmp_path / "lake")
 
 
 @pytest.fixture(scope="package")

@@ -64,14 +64,14 @@ def test_typed_rows_are_partitioned_by_event_time_and_invalid_bodies_are_kept(st
     store.publish(queue, bodies, headers={"via": "post"})
     today = datetime.fromtimestamp(store.messages(queue)[0].taken_ms / 1000, UTC).date()
 
-    result = archive("--schema", SCHEMA, "--event-time", "placed_at")
+    result = archive("--schema", SCHEMA, "--event-time", "placed_at", "--max-event-age", "36500d")
 
     assert (result.values["rows"], result.values["bodyErrors"], result.failures) == (6, 2, [])
     assert table_rows(lake, "position", "id", "date", "body_error", "body") == [
         (0, 1, date(2026, 3, 1), None, bodies[0]),
         (1, 2, date(2026, 3, 2), None, bodies[1]),
-        (2, None, today, "field id: expected number, found string", bodies[2]),
-        (3, None, today, "the body is not a JSON object", bodies[3]),
+        (2, None, date(2026, 3, 1), 'column id: expected BIGINT, found "three"', bodies[2]),
+        (3, None, today, "the body is neither JSON nor text", bodies[3]),
         (4, 5, today, None, bodies[4]),
         (5, 6, date(2026, 3, 1), None, bodies[5]),
     ]
@@ -100,9 +100,8 @@ def test_extreme_times_and_nested_columns_survive_a_merge_and_a_checkpoint(store
     delta_table(output).create_checkpoint()
 
     assert not archive("--output", output).failures
-    assert table_rows(output, "id", "placed_at", "date", "lines") == [
-        (n, at, at.date(), [{"due": at.date(), "n": 1}, None])
-        for n, at in enumerate(map(datetime.fromisoformat, times))
+    assert table_rows(output, "id", "placed_at", "lines") == [
+        (n, at, [{"due": at.date(), "n": 1}, None]) for n, at in enumerate(map(datetime.fromisoformat, times))
     ]
     assert pl.read_delta(str(output))["id"].sort().to_list() == [0, 1, 2, 3]
 

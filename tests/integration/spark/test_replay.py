@@ -9,6 +9,7 @@ import pytest
 
 from forebay.client import Message
 from forebay_spark.archive import read_archive
+from forebay_spark.archive.files import has_all_bodies
 from forebay_spark.archive.reading import TimeRange, select_files
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.publishing import RateLimit
@@ -63,10 +64,13 @@ def test_a_typed_table_is_replayed_exactly_and_can_be_filtered_by_its_columns(sp
     store.call(lambda client: client.publish_message(Message(exchange="", address=source, amqp_properties=amqp)))
     published = contents(store, source)
     schema = "id BIGINT, at TIMESTAMP, message_id INT, message_properties STRING"
-    options = ["--format", "delta", "--schema", schema, "--event-time", "at"]
+    options = ["--format", "delta", "--schema", schema, "--event-time", "at", "--max-event-age", "36500d"]
     run_job(spark, "archive", "--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
 
-    assert not any(file.lacks_bodies for file in select_files(None, Location.of(tmp_path), (), TimeRange()).files)
+    assert all(
+        has_all_bodies(ArrowFiles(), ArrowFiles().open(), file.location)
+        for file in select_files(None, Location.of(tmp_path), (), TimeRange()).files
+    )
     for where in ([], ["--where", "true"]):  # Arrow's reader and Spark's give the same batches
         replay("--input", tmp_path, "--from", "2021-01-01", "--address", everything, "--run-id", "typed", *where)
     replay("--input", tmp_path, "--address", some, "--where", "id > 1 and date < '2021-01-01'")

@@ -15,9 +15,19 @@ def test_column_definitions_are_parsed_to_a_canonical_form():
         "lines array<struct<sku string, count: integer>>"
     )
     assert format_schema(columns) == (
-        "id BIGINT, total DECIMAL(12,2), sent TIMESTAMP FROM `timestamp`, no INT FROM `order-no`, "
+        "id BIGINT, total DECIMAL(12,2), sent TIMESTAMP FROM timestamp, no INT FROM `order-no`, "
         "lines ARRAY<STRUCT<sku: STRING, count: INT>>"
     )
+    assert parse_schema(format_schema(columns)) == columns
+
+
+def test_paths_units_and_expressions_round_trip():
+    columns = parse_schema(
+        "\ufeff`PM2.5` double,\r\n v double from $, n int from $[0].`a b`[2], email string hidden, "
+        "m map<string, struct<at timestamp epoch milliseconds from a.b>>, h string as concat(email, ',)\\''), z int"
+    )
+    assert [column.path for column in columns[:3]] == [("PM2.5",), (), (0, "a b", 2)]
+    assert (columns[0].name, columns[5].expression) == ("PM2_5", "concat(email, ',)\\'')")
     assert parse_schema(format_schema(columns)) == columns
 
 
@@ -30,7 +40,18 @@ def test_column_definitions_are_parsed_to_a_canonical_form():
         ("id INT,", "write a name"),
         ("id INT NOT NULL", "every column is nullable"),
         ("id INT, ID STRING", "'ID' occurs twice"),
-        ("id INT, text STRING FROM id", "'id' occurs twice"),
+        ("PM2.5 DOUBLE", "in backquotes"),
+        ("pm DOUBLE FROM PM2.5", "in backquotes"),
+        ("a INT FROM b[-1]", "a position from 0"),
+        ("a INT FROM " + "b." * 16 + "c", "at most 16 steps"),
+        ("a MAP<INT, INT>", "every key"),
+        ("a TIMESTAMP EPOCH WEEKS", "a unit: DAYS"),
+        ("a INT AS", "a Spark SQL expression"),
+        ("a INT AS 1), b INT AS (2", "unbalanced"),
+        ("a INT AS 1 -- one", "omit comments"),
+        ("a STRING AS 'open", "close quotes"),
+        ("a TIMESTAMP EPOCH DAYS AS 1", "is computed"),
+        ("a STRING HIDDEN", "no computed column uses"),
         ("Timestamp TIMESTAMP", "e.g. json_Timestamp TIMESTAMP FROM Timestamp"),
         ("total DECIMAL", "a precision and a scale"),
         ("total DECIMAL(39,2)", "a precision from 1 to 38"),

@@ -277,6 +277,8 @@ class ArchiveQueueProgress(Model):
     """Time at which rows were last committed. It does not advance while the queue is empty."""
     error: ArchiveError | None = None
     """Reason that the latest attempt failed."""
+    misfit_percent: Count | None = None
+    """Percentage of the latest rows, about a thousand, that do not fit the schema. Absent if it is 0."""
 
 
 class ArchiveProgress(Model):

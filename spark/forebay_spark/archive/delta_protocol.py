@@ -1,0 +1,79 @@
+"""What Delta's protocol demands of those who read and write a table: its features and its constraints."""
+
+import json
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.runtime.locations import Location
+
+if TYPE_CHECKING:
+    from deltalake import DeltaTable
+
+MAX_READER_VERSION = 3
+MAX_WRITER_VERSION = 7
+READER_FEATURES = {"columnMapping", "timestampNtz", "v2Checkpoint", "vacuumProtocolCheck", "variantType"}
+"""Column mapping may be available, but not in use."""
+_COLUMN_FEATURES = {"delta.generationExpression": "generatedColumns", "delta.identity.start": "identityColumns"}
+"""Likewise, by the key in a column's metadata that shows their use."""
+WRITER_FEATURES = {
+    *READER_FEATURES,
+    *_COLUMN_FEATURES.values(),
+    *("appendOnly", "changeDataFeed", "checkConstraints", "domainMetadata", "invariants"),
+}
+_CONSTRAINT_PREFIX = "delta.constraints."
+
+
+def check_readable(table: "DeltaTable", root: Location) -> None:
+    """Raise `ArchiveError` unless the table's files can be read as they are."""
+    protocol = table.protocol()
+    unknown = set(protocol.reader_features or ()) - READER_FEATURES
+    if table.metadata().configuration.get("delta.columnMapping.mode", "none").lower() != "none":
+        unknown.add("columnMapping")
+    if protocol.min_reader_version > MAX_READER_VERSION:
+        unknown.add(f"reader version {protocol.min_reader_version}")
+    _refuse(unknown, root)
+
+
+def check_writable(table: "DeltaTable", root: Location) -> None:
+    """Raise `ArchiveError` if the table requires something of its writers that the jobs do not do."""
+    protocol = table.protocol()
+    unknown = set(protocol.writer_features or ()) - WRITER_FEATURES
+    for field in table.schema().fields:
+        unknown.update(feature for key, feature in _COLUMN_FEATURES.items() if key in field.metadata)
+    if protocol.min_writer_version > MAX_WRITER_VERSION:
+        unknown.add(f"writer version {protocol.min_writer_version}")
+    _refuse(unknown, root)
+
+
+def _refuse(features: set[str], root: Location) -> None:
+    if features:
+        raise ArchiveError(
+            f"the table {root} requires {', '.join(sorted(features))}, which Forebay does not support: "
+            "use ALTER TABLE ... DROP FEATURE, or archive to another location"
+        )
+
+
+def constraints(table: "DeltaTable") -> dict[str, str]:
+    """Return the SQL conditions that must be true for every row, by name."""
+    checks = {
+        key[len(_CONSTRAINT_PREFIX) :]: condition
+        for key, condition in sorted(table.metadata().configuration.items())
+        if key.lower().startswith(_CONSTRAINT_PREFIX)
+    }
+    return checks | dict(_invariants(json.loads(table.schema().to_json()), ""))
+
+
+def _invariants(kind: Any, parent: str) -> Iterator[tuple[str, str]]:
+    for field in kind.get("fields", ()) if isinstance(kind, dict) else ():
+        path = parent + quoted(field["name"])
+        if not field["nullable"]:
+            yield f"{path} NOT NULL", f"{path} IS NOT NULL"
+        if invariant := field["metadata"].get("delta.invariants"):
+            yield f"on {path}", json.loads(invariant)["expression"]["expression"]
+        yield from _invariants(field["type"], f"{path}.")
+
+
+def quoted(name: str) -> str:
+    """Return a column's name as a SQL identifier."""
+    return f"`{name.replace('`', '``')}`"

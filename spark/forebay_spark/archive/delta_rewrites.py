@@ -1,0 +1,65 @@
+"""Replaces files of a table beside other writers, for merges and backfills."""
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from deltalake import DeltaTable
+
+from forebay.runtime import ForebayError
+from forebay_spark.archive.delta_actions import add_action, remove_action
+from forebay_spark.archive.delta_log import Change
+from forebay_spark.archive.files import DataFile
+from forebay_spark.archive.table import TableFile, retention, table_files, table_schema
+from forebay_spark.archive.tasks import SparkStoppedError
+from forebay_spark.runtime.locations import Location
+
+if TYPE_CHECKING:
+    from deltalake.transaction import AddAction, RemoveAction
+
+T = TypeVar("T")
+
+
+class Rewrite(NamedTuple):
+    """Files of one queue, and those that take their place."""
+
+    old: Sequence[TableFile]
+    new: Sequence[DataFile]
+
+
+class Replacement:
+    """One commit of rewrites. Create it before their files are written."""
+
+    def __init__(self, root: Location, *, data_change: bool) -> None:
+        self._root = root
+        self._data_change = data_change
+        self._began = time.time()
+        self.rewrites: list[Rewrite] = []
+
+    def prepare(self, table: DeltaTable) -> Change | None:
+        """Return the change, and drop those `rewrites` of which another writer has removed a file meanwhile."""
+        live = {file.location for file in table_files(table, self._root)}
+        if any(file.location in live for rewrite in self.rewrites for file in rewrite.new):  # its answer was lost
+            return None
+        in_time = time.time() - self._began < retention(table).total_seconds() / 2  # see `Maintenance`
+        self.rewrites = [each for each in self.rewrites if in_time and live >= {file.location for file in each.old}]
+        schema = table_schema(table)
+        actions: list[AddAction | RemoveAction] = []
+        for old, new in self.rewrites:
+            actions += (
+                add_action(self._root, old[0].queue, file, schema, data_change=self._data_change) for file in new
+            )
+            actions += (remove_action(self._root, file, data_change=self._data_change) for file in old)
+        return Change(actions) if actions else None
+
+
+def in_waves(items: Sequence[T], size: int, work: Callable[[Sequence[T]], None]) -> Iterator[tuple[T, Exception]]:
+    """Work on some items at a time, and yield those that fail. A wave that fails is halved, to complete the others."""
+    for start in range(0, len(items), size):
+        wave = items[start : start + size]
+        try:
+            work(wave)
+        except SparkStoppedError:
+            raise
+        except (ForebayError, OSError) as error:
+            yield from in_waves(wave, -(-len(wave) // 2), work) if len(wave) > 1 else [(wave[0], error)]

@@ -1,0 +1,22 @@
+"""Tracks the share of misfits among a queue's latest rows."""
+
+from forebay.api.table_schema import misfit_percent
+
+WINDOW_ROWS = 1000
+
+
+class MisfitShare:
+    """A moving average over about `WINDOW_ROWS` rows, or over the latest batch if that is larger."""
+
+    def __init__(self) -> None:
+        self._rows = 0
+        self._misfits = 0.0
+        self.percent: int | None = None
+
+    def add(self, rows: int, misfits: int) -> None:
+        """Count a committed batch."""
+        if rows:
+            kept = min(self._rows, max(WINDOW_ROWS - rows, 0))
+            self._misfits = self._misfits * kept / max(self._rows, 1) + misfits
+            self._rows = kept + rows
+            self.percent = misfit_percent(self._rows, self._misfits)

@@ -1,0 +1,89 @@
+"""How messages become the rows of a Delta table, apart from the steps that need Spark SQL."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, timedelta
+from zoneinfo import ZoneInfo
+
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
+
+from forebay.api.table_schema import Column
+from forebay_spark.archive.columns import arrow_type, conform_array, properties_column, utc_dates, with_columns
+from forebay_spark.bodies.parsing import parse_bodies
+
+DEFAULT_MAX_EVENT_AGE = timedelta(days=365)
+DEFAULT_MAX_EVENT_LEAD = timedelta(days=1)
+REJECTED = "#rejected"
+"""The temporary column that marks the rows which the table's constraints do not admit."""
+
+
+@dataclass(frozen=True)
+class TableRows:
+    """The rules for a table's rows."""
+
+    schema: pa.Schema
+    """All columns of the table, including those that its owner has added."""
+    columns: tuple[Column, ...] = ()
+    event_time: str = ""
+    """The column whose date partitions the table. The time of receipt stands in where it is null or out of range."""
+    drop_bodies: bool = False
+    time_zone: str = ""
+    """The zone of times without an offset. Empty for UTC."""
+    max_event_age: timedelta = DEFAULT_MAX_EVENT_AGE
+    max_event_lead: timedelta = DEFAULT_MAX_EVENT_LEAD
+    constraints: Mapping[str, str] = field(default_factory=dict)
+    preserved: frozenset[str] = frozenset()
+    """The columns whose stored values a backfill must not change."""
+
+    @property
+    def computed(self) -> list[Column]:
+        """The columns with an expression, in the order in which they are evaluated."""
+        return [column for column in self.columns if column.expression]
+
+    @property
+    def needs_sql(self) -> bool:
+        """Whether rows must pass through a DataFrame."""
+        return bool(self.computed or self.constraints)
+
+    @property
+    def properties_column(self) -> str:
+        """The name of the column of message properties, which the table may still lack."""
+        return properties_column(self.schema)
+
+    @property
+    def event_days(self) -> tuple[int, int]:
+        """The first and last date that an event may be partitioned by, in days after the date of its receipt."""
+        day = timedelta(days=1)
+        return -self.max_event_age // day, -(-self.max_event_lead // day)
+
+    @property
+    def hidden_fields(self) -> list[pa.Field]:
+        """The columns that exist only until the computed ones are evaluated."""
+        return [pa.field(column.name, arrow_type(column.type)) for column in self.columns if column.hidden]
+
+    def parse(self, rows: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
+        """Set the columns that are read from `body`, and `body_error` and `date`. A row without a body is unchanged."""
+        if not (fields := [column for column in self.columns if not column.expression]):
+            yield self._fill(rows, {"body_error": pa.nulls(len(rows), pa.string())})
+            return
+        zone = UTC if self.time_zone in ("", "UTC", "Etc/UTC") else ZoneInfo(self.time_zone)
+        start = 0
+        for columns, errors in parse_bodies(rows["body"], fields, zone):
+            part = self._fill(rows.slice(start, len(errors)), {"body_error": errors, **columns})
+            start += len(errors)
+            yield with_columns(part, {"date": self._dates(part)}) if self.event_time in columns else part
+
+    def _fill(self, rows: pa.RecordBatch, parsed: Mapping[str, pa.Array]) -> pa.RecordBatch:
+        columns = {name: values for name, values in parsed.items() if name not in self.preserved}
+        for name in columns.keys() & rows.schema.names if rows["body"].null_count else ():
+            stored = rows[name]
+            columns[name] = pc.if_else(rows["body"].is_valid(), conform_array(columns[name], stored.type), stored)
+        return with_columns(rows, columns)
+
+    def _dates(self, rows: pa.RecordBatch) -> pa.Array:
+        events = utc_dates(rows[self.event_time])
+        days = pc.days_between(utc_dates(rows["timestamp"]), events)
+        first, last = self.event_days
+        in_range = pc.and_(pc.greater_equal(days, first), pc.less_equal(days, last))
+        return pc.if_else(in_range.fill_null(False), events, rows["date"])

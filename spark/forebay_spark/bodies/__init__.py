@@ -1,0 +1,1 @@
+"""Converts JSON bodies to typed columns, and proposes a schema for them. Nothing here needs a JVM."""

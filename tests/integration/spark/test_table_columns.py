@@ -1,0 +1,157 @@
+"""Computed columns, event times, the preview and the backfill."""
+
+from datetime import UTC, date, datetime, timedelta
+from hashlib import sha256
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from forebay_spark.errors import OptionError
+from support.common.commands import run_command
+from support.spark.archives import Killed, committed_files
+from support.spark.jobs import run_job
+from support.spark.tables import before_first_commit
+
+pytestmark = pytest.mark.slow
+
+ANY_AGE = "--max-event-age", "36500d"
+
+
+def test_computed_columns_are_written_once_and_a_failure_affects_only_its_value(spark, table):
+    schema = """n INT, email STRING HIDDEN, site STRING AS concat(split_part(address, '-', 1), headers['site']),
+        hash STRING AS sha2(email, 256), share INT AS nullif(100 div n, 50) + 0 * (100 div n),
+        twice TINYINT AS share * 2, at TIMESTAMP AS timestamp_seconds(1772366400L * n),
+        kind STRING AS message_properties.content_type"""
+    options = "--schema", schema, "--drop-bodies", "--event-time", "at", *ANY_AGE, "--max-rows-per-batch", 12
+    table.archive(*options, spark=spark)
+    table.publish(
+        *({"n": n, "email": "a@example.org"} for n in (1, 0, 2, 4, 1000)), headers={"site": "7"}, content_type="a/b"
+    )
+    with patch("deltalake.DeltaTable.create_write_transaction", side_effect=Killed), pytest.raises(Killed):
+        table.archive(*options, spark=spark)
+
+    assert table.archive(*options, spark=spark)["bodyErrors"] == 3
+
+    assert table.rows("share", "twice", "body_error") == [
+        (100, None, "column twice: its expression failed"),
+        (None, None, "column share: its expression failed"),
+        (None, None, None),
+        (25, 50, None),
+        (0, 0, "column at: its expression failed"),
+    ]
+    assert set(table.rows("site", "hash", "kind")) == {("queue7", sha256(b"a@example.org").hexdigest(), "a/b")}
+    assert all(bool(body) == bool(error) for body, error in table.rows("body", "body_error"))
+    assert table.rows("date")[0] == (date(2026, 3, 1),)
+    assert "email" not in table.delta.to_pyarrow_dataset().schema.names
+    assert table.backfill(spark=spark).values["filesRewritten"] == 0
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "missing + 1",
+        "n +",
+        "later",
+        "sum(n)",
+        "explode(array(n))",
+        "lag(n) over (order by n)",
+        "rand()",
+        "(select 1)",
+        "headers",
+    ],
+)
+def test_an_invalid_expression_is_refused_before_the_queue_is_claimed(spark, table, expression):
+    with pytest.raises(OptionError, match=r"expression of column bad \(.{20}"):
+        table.archive("--schema", f"n INT, bad INT AS {expression}, later INT AS 1", spark=spark)
+    assert not table.store.status(table.queue).claimed_by
+    assert not (table.path / "_delta_log").exists()
+
+
+def test_events_from_wrong_clocks_are_partitioned_by_their_receipt(table):
+    times = [datetime.now(UTC) + timedelta(days) for days in (-3, -30, -20_000, 5)]
+    table.archive("--schema", "at TIMESTAMP FROM readings[0].time", "--event-time", "at", "--max-event-age", "7d")
+    table.publish(*({"Readings": [{"Time": each.isoformat()}]} for each in times))
+    table.archive()
+    recent, *others = table.rows("date", "timestamp")
+    assert recent[0] == times[0].date()
+    assert all(day == received.date() for day, received in others)
+    assert table.rows("at") == [(each,) for each in times]
+
+
+def test_drop_bodies_keeps_a_body_of_which_the_schema_reads_nothing(table):
+    table.publish({"Power": 1}, {"payload": {"power": 2}})
+    table.archive("--schema", "power INT", "--drop-bodies")
+    assert table.rows("power", "body") == [(1, None), (None, b'{"payload": {"power": 2}}')]
+
+
+def test_preview_proposes_a_schema_and_leaves_a_claimed_queue_unchanged(table):
+    table.archive()
+    table.publish(*({"Power": watts} for watts in (1, 2, 3, "off")))
+    output = table.store.run(run_command(["forebay", "spark", "preview", *table.source], {}, within=240)).out
+    assert "--schema 'power BIGINT FROM Power'" in output
+    assert 'column power: expected BIGINT, found "off"' in output
+    assert table.archive()["rows"] == 4
+
+
+def test_preview_shows_computed_columns(spark, table):
+    table.publish({"n": 4}, {"n": 0}, {"n": 1})
+    schema = "n INT, parts ARRAY<STRUCT<q: DOUBLE, s: STRING>> AS array(struct(1 / n, 'x'))"
+    result = run_job(spark, "preview", *table.source, "--schema", schema, "--sample", 2)
+    assert result.details["rows"] == [{"n": 4, "parts": [{"q": 0.25, "s": "x"}]}, {"n": 0, "parts": None}]
+    assert result.details["misfits"] == [{"error": "column parts: its expression failed", "body": '{"n": 0}'}]
+
+
+def test_backfill_adds_and_corrects_columns_and_keeps_rows_without_a_body(spark, table):
+    table.publish({"n": 1, "at": 1772366400, "site": "a"}, {"n": 2, "at": 1772366400000, "site": "b"})
+    table.archive("--schema", "n INT, at TIMESTAMP", "--event-time", "at", *ANY_AGE, "--drop-bodies")
+    schema = "n INT, at TIMESTAMP EPOCH MILLISECONDS, site STRING, twice INT AS n * 2"
+
+    result = run_job(spark, "backfill", "--output", table.path, "--schema", schema)
+
+    assert (result.failures, result.values["rows"], result.values["rowsWithoutBody"]) == ([], 2, 1)
+    noon = datetime(2026, 3, 1, 12, tzinfo=UTC)
+    assert table.rows("at", "date", "site", "twice", "body_error") == [
+        (noon, noon.date(), None, 2, None),
+        (noon, noon.date(), "b", 4, None),
+    ]
+
+
+def test_backfill_changes_only_the_selected_columns_and_dates(table):
+    table.publish({"n": 1, "email": "a@example.org"})
+    table.archive("--schema", "email STRING")
+    table.delta.update({"email": "'removed'"})
+    assert table.backfill("--schema", "email STRING, n INT", "--until", "2020-01-01").values["rows"] == 0
+    table.backfill("--column", "N")
+    assert table.rows("email", "n") == [("removed", 1)]
+    with pytest.raises(OptionError, match="use one of email, n"):
+        table.backfill("--column", "m")
+
+
+def test_backfill_follows_rows_that_are_merged_and_deleted_meanwhile(table):
+    def interfere():
+        table.publish({"n": 3})
+        table.archive()
+        table.delta.delete("position = 1")
+
+    table.publish({"n": 0}, {"n": 1}, {"n": 2})
+    table.archive()
+    assert not table.backfill("--schema", "n INT", run_tasks=before_first_commit(interfere)).failures
+    assert table.rows("n") == [(0,), (2,), (3,)]
+
+
+def test_a_running_archive_adopts_the_columns_that_a_backfill_adds(table):
+    table.publish({"n": 0, "m": 5}, {"n": 1, "m": 6})
+    extend = before_first_commit(lambda: table.backfill("--schema", "n INT, m INT"))
+    assert table.archive("--schema", "n INT", "--max-rows-per-batch", 1, run_tasks=extend)["rows"] == 2
+    assert table.rows("n", "m") == [(0, 5), (1, 6)]
+
+
+def test_an_unreadable_file_does_not_stop_the_backfill_of_the_others(table):
+    table.publish({"n": 0}, {"n": 1}, {"n": 2})
+    table.archive("--max-rows-per-batch", 1, "--file-size", "1KiB")
+    damaged = committed_files(table.path)[1]
+    Path(damaged.path).write_bytes(b"damaged")
+    result = table.backfill("--schema", "n INT")
+    [failure] = result.failures
+    assert (result.values["filesRewritten"], damaged.name in failure) == (2, True)

@@ -1,0 +1,75 @@
+"""Every reader of a table gives the same answer to a filtered query."""
+
+import random
+import tarfile
+
+import duckdb
+import polars as pl
+import pyarrow as pa
+import pyarrow.dataset as ds
+import pytest
+
+from forebay_spark.archive import read_archive
+from support.common.environment import CHECKOUT, SEED
+from support.spark.archives import committed_files, delta_table, run_archive
+from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows
+
+pytestmark = pytest.mark.slow
+
+
+def wrong_answers(lake, rows, filters):
+    dataset = delta_table(lake).to_pyarrow_dataset()
+    frame = pl.scan_delta(str(lake))
+    for each in filters:
+        literal = pa.array([each.value], dataset.schema.field(each.column).type)
+        arrow = each.expression(ds.field(each.column), literal[0])
+        polars = each.expression(pl.col(each.column), pl.lit(each.value, frame.collect_schema()[each.column]))
+        answers = {
+            "Arrow": dataset.to_table(["id"], filter=arrow)["id"].to_pylist(),
+            "DuckDB": [n for (n,) in duckdb.from_arrow(dataset).filter(each.sql).select("id").fetchall()],
+            "Polars": frame.filter(polars).select("id").collect()["id"],
+        }
+        for reader, ids in answers.items():
+            if sorted(ids) != each.select(rows, nan_is_largest=reader != "Arrow"):
+                yield f"{reader}: {each.sql[:100]}"
+
+
+def test_readers_agree_on_random_filters_before_and_after_a_merge(spark, store, tmp_path):
+    generator = random.Random(SEED)
+    queue = store.new_queue()
+    options = "--store", store.server.address, "--queue", queue, "--output", tmp_path, "--format", "delta"
+    rows = [{"id": 0}, *random_rows(generator, range(1, 25))]
+    store.publish(queue, encode(rows[:1]))
+    run_archive(*options, "--schema", "id INT")  # this file lacks the other columns
+    store.publish(queue, encode(rows[1:]))
+
+    for file_size, files in (("1KiB", 9), ("1MiB", 2)):
+        result = run_archive(*options, "--schema", SCHEMA, "--max-rows-per-batch", 12, "--file-size", file_size)
+        assert (result.failures, result.values["bodyErrors"]) == ([], 0)
+        assert abs(len(committed_files(tmp_path)) - files) <= 1  # midnight adds one
+        filters = random_filters(generator, 4)
+        assert list(wrong_answers(tmp_path, rows, filters)) == []
+        frame = read_archive(spark, str(tmp_path))
+        for each in generator.sample(filters, 12):
+            assert sorted(row.id for row in frame.where(each.sql).select("id").collect()) == each.select(rows), each
+        delta_table(tmp_path).create_checkpoint()
+
+
+def test_the_next_run_repairs_a_table_of_release_0_3(store, tmp_path):
+    def counts():
+        table = duckdb.from_arrow(delta_table(tmp_path).to_pyarrow_dataset())
+        conditions = "region = 'eu'", "total > 2", "celsius < 5", "paid", "address = 'orders'"
+        return [len(table.filter(condition).select("position").fetchall()) for condition in conditions]
+
+    with tarfile.open(CHECKOUT / "tests" / "data" / "table-0.3.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    files = set(committed_files(tmp_path))
+    options = "--store", store.server.address, "--queue", store.new_queue(), "--output", tmp_path
+
+    assert not run_archive(*options).failures
+
+    assert (counts(), set(committed_files(tmp_path))) == ([4, 5, 2, 3, 8], files)
+    assert len(delta_table(tmp_path).file_uris(file_pruning_predicate="region = 'us'")) == len(files) // 2
+    version = delta_table(tmp_path).version()
+    run_archive(*options)
+    assert delta_table(tmp_path).version() == version

@@ -1,0 +1,157 @@
+"""The archive beside a table's owner, who sets constraints and features, and rewrites and deletes rows."""
+
+import json
+import re
+from datetime import timedelta
+from unittest.mock import patch
+
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+from deltalake import DeltaTable, Field, write_deltalake
+
+from forebay.runtime import ForebayError
+from forebay_spark.archive import read_archive
+from support.common.environment import CHECKOUT
+from support.spark.archives import committed_files
+from support.spark.tables import before_first_commit
+
+pytestmark = pytest.mark.slow
+
+UNMERGED = "--max-rows-per-batch", 1, "--file-size", "1KiB"
+
+
+def commit(table, **action):
+    """Write an action for which deltalake has no call."""
+    (table.path / "_delta_log" / f"{table.delta.version() + 1:020}.json").write_text(json.dumps(action))
+
+
+def change_column(table, name, change):
+    lines = (line for file in sorted(table.path.glob("_delta_log/*.json")) for line in file.read_text().splitlines())
+    *_, metadata = filter(None, (json.loads(line).get("metaData") for line in lines))
+    schema = json.loads(metadata["schemaString"])
+    change(next(field for field in schema["fields"] if field["name"] == name))
+    commit(table, metaData=metadata | {"schemaString": json.dumps(schema)})
+
+
+def test_a_constraint_applies_to_the_batch_during_which_it_is_added(spark, table):
+    table.publish({"n": 1, "total": 5}, {"n": 2, "total": -5})
+    add = before_first_commit(lambda: table.delta.alter.add_constraint({"positive": '"Total" is null or "Total" > 0'}))
+    table.archive("--schema", "n INT, Total INT", "--drop-bodies", spark=spark, run_tasks=add)
+    assert table.rows("n", "Total", "body_error", "body") == [
+        (1, 5, None, None),
+        (2, None, "column Total: violates the constraint positive", b'{"n": 2, "total": -5}'),
+    ]
+
+
+def test_rows_that_no_null_can_make_valid_are_kept_beside_the_table(spark, table):
+    table.archive("--schema", "n INT, total INT")
+    table.delta.alter.add_constraint({"positive": "total > 0"})
+    change_column(table, "n", lambda field: field.update(nullable=False))
+    table.publish({"n": 1, "total": -5}, {"total": 5}, {"n": 3, "total": 5})
+
+    assert table.archive(spark=spark)["rowsRejected"] == 2
+
+    rejected = pq.read_table(table.path / "_forebay" / table.queue / "rejected")
+    assert rejected["body"].to_pylist() == [b'{"n": 1, "total": -5}', b'{"total": 5}']
+    [failure] = table.backfill("--schema", "n INT, total INT FROM other", spark=spark).failures
+    assert "violates the constraint positive" in failure
+    assert table.rows("n", "total") == [(3, 5)]
+
+
+@pytest.mark.parametrize("feature", ["rowTracking", "futureFeature"])
+def test_an_unknown_writer_feature_is_refused_by_name(table, feature):
+    table.archive()
+    commit(
+        table, protocol={"minReaderVersion": 1, "minWriterVersion": 7, "writerFeatures": [feature, "domainMetadata"]}
+    )
+    table.publish(1)
+    with pytest.raises(ForebayError, match=f"requires {feature},"):
+        table.archive()
+    assert table.store.bodies(table.queue) == [b"1"]
+
+
+def set_property(name, value):
+    return lambda table: table.delta.alter.set_table_properties({name: value})
+
+
+def with_feature(name, *, for_readers):
+    readers = {"minReaderVersion": 3, "readerFeatures": [name]} if for_readers else {"minReaderVersion": 1}
+    return lambda table: commit(table, protocol={**readers, "minWriterVersion": 7, "writerFeatures": [name]})
+
+
+def add_nested_field(table):
+    added = {"name": "note", "type": "string", "nullable": True, "metadata": {"comment": "added"}}
+    change_column(table, "lines", lambda field: field["type"]["elementType"]["fields"].insert(0, added))
+
+
+CHANGES = {
+    "optimize": lambda table: table.delta.optimize.z_order(["n"]),
+    "update": lambda table: table.delta.update({"address": "'other'"}),
+    "column": lambda table: table.delta.alter.add_columns(
+        [Field("local.time", "timestamp_ntz"), Field("note", "string")]
+    ),
+    "nested field": add_nested_field,
+    "append only": set_property("delta.appendOnly", "true"),
+    "change feed": set_property("delta.enableChangeDataFeed", "true"),
+    "other statistics": set_property("delta.dataSkippingStatsColumns", "n"),
+    "checkpoints": with_feature("v2Checkpoint", for_readers=True),
+    "domains": with_feature("domainMetadata", for_readers=False),
+}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_archiving_and_merging_continue_after_a_change_by_the_owner(table, change):
+    documents = [{"n": n, "lines": [{"sku": f"s{n}"}], "tags": {"a": "b"}} for n in range(3)]
+    table.publish(*documents[:2], headers={"a": "b"}, message_id="7")
+    table.archive("--schema", "n INT, lines ARRAY<STRUCT<sku: STRING>>, tags MAP<STRING, STRING>", *UNMERGED)
+    CHANGES[change](table)
+    table.publish(documents[2])
+
+    table.archive()
+
+    assert [(n, line["sku"]) for n, [line] in table.rows("n", "lines")] == [(0, "s0"), (1, "s1"), (2, "s2")]
+    assert len(committed_files(table.path)) == len(set(table.rows("date")))
+
+
+def test_rows_that_the_owner_inserts_are_kept(spark, table):
+    table.publish({"n": 0})
+    table.archive("--schema", "n INT")
+    [(day,)] = table.rows("date")
+    schema = table.delta.to_pyarrow_dataset().schema
+    for row in ({"n": 1, "queue": table.queue, "date": day}, {"n": 2, "queue": table.queue, "date": day}, {"n": 3}):
+        write_deltalake(table.delta, pa.Table.from_pylist([row], schema), mode="append")
+    assert table.archive()["filesCompacted"] == 2
+    found = read_archive(spark, str(table.path)).select("n", "date").collect()
+    assert sorted(map(tuple, found)) == [(0, day), (1, day), (2, day), (3, None)]
+
+
+def erase(table):
+    """Run the manual's recipe."""
+    page = (CHECKOUT / "docs" / "store" / "shared-tables.md").read_text()
+    recipe = re.search(r'```python title="erase.py"\n(.*?)```', page, re.DOTALL)[1]
+    exec(recipe.replace("lake/shop", str(table.path)), {})  # noqa: S102
+
+
+@pytest.mark.parametrize("first", ["delete", "merge"])
+def test_a_privacy_delete_beside_a_merge_leaves_no_copy(table, first):
+    def delete_after_merge(snapshot, *arguments, **options):
+        table.archive()
+        return delete(snapshot, *arguments, **options)
+
+    delete = DeltaTable.delete
+    table.publish(*({"customer_id": number} for number in (41, 42, 43, 44)))
+    table.archive("--schema", "customer_id INT", "--retention", "1h", "--max-rows-per-batch", 8, "--file-size", "1KiB")
+    if first == "delete":
+        table.archive(run_tasks=before_first_commit(lambda: erase(table)))
+    else:
+        with patch.object(DeltaTable, "delete", delete_after_merge):
+            erase(table)
+    assert table.rows("customer_id") == [(41,), (43,), (44,)]
+
+    with patch("forebay_spark.archive.delta_maintenance.retention", return_value=timedelta()):  # as if it had passed
+        table.archive()
+    bodies = [
+        body for file in table.path.glob("queue=*/*/*") for body in pq.ParquetFile(file).read()["body"].to_pylist()
+    ]
+    assert {json.loads(body)["customer_id"] for body in bodies} == {41, 43, 44}
