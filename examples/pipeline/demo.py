@@ -37,7 +37,11 @@ EXPRESS = 100  # orders over AMQP, and as many over MQTT
 CENTS = [100 + number % 900 for number in range(ORDERS)]
 REGIONS = ("eu", "us", "asia")
 TIMEOUT = 120
-SCHEMA = "order_id BIGINT, region STRING, total DECIMAL(12,2), placed_at TIMESTAMP"
+SCHEMA = """
+    order_id BIGINT, region STRING, total DECIMAL(12,2), placed_at TIMESTAMP,
+    shipping STRING AS split_part(address, '.', 2)
+"""
+EXPRESS_QUERY = "select count(*) as orders from orders where shipping = 'express'"
 MALFORMED = b'{"order_id": "not a number"}'
 QUERY = """
     select region, count(*) as orders, count(distinct order_id) as distinct_ids, sum(total) as revenue
@@ -53,7 +57,9 @@ def main() -> None:
         publish_orders()
         print("\n2. A worker handles the express orders, which a second queue has received too")
         asyncio.run(ship_orders())
-        print("\n3. Spark moves all orders to a Delta Lake table")
+        print(
+            "\n3. Spark moves all orders to a Delta Lake table, and computes the column shipping from their addresses"
+        )
         with stderr_only_on_failure(), spark_session("demo") as spark:
             spark.conf.set("spark.sql.shuffle.partitions", 2)
             archive_orders(spark, data / "lake")
@@ -172,6 +178,9 @@ def archive_orders(spark: SparkSession, lake: Path) -> None:
     reconcile("Cents", {"published": sum(CENTS), "in the table": int(regions["revenue"].sum() * 100)})
     reconcile("Malformed", {"published": 1, "kept with its error": len(errors), "counted": job["bodyErrors"]})
     reconcile("Messages", {"published": ORDERS + 1, "archived": job["rows"], "removed": job["messagesFreed"]})
+    express = pa.table(sql.execute(EXPRESS_QUERY).read_all())["orders"][0].as_py()
+    print(f"\n    {EXPRESS_QUERY}\n")
+    reconcile("Express orders", {"published": 2 * EXPRESS, "in the table": express})
 
 
 def feed_peers(data: Path) -> None:

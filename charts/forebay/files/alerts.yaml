@@ -559,6 +559,16 @@ groups:
           runbook: >-
             The rows are in the table with their raw bodies, and the column body_error has the reason. Correct the
             publisher, or add a column to spec.archive.bodySchema.
+      - alert: ForebayArchiveSchemaMismatch
+        expr: forebay_operator_archive_misfit_ratio >= 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the latest rows of {{ $labels.store }}/{{ $labels.queue }} do not fit the schema of Compaction {{ $labels.compaction }}."
+          runbook: >-
+            Queries miss these values, but the bodies are kept. The column body_error has the reasons. Correct
+            spec.archive.bodySchema, and then run a Compaction with the job backfill.
       - alert: ForebayOperatorBehind
         expr: max by (namespace, kind) (forebay_operator_queue_age_seconds) > 120
         for: 10m

@@ -23,9 +23,10 @@ _EPHEMERAL = (*(path for _, path in SCRATCH), "/dev/shm")  # noqa: S108 only com
 def min_overhead(spec: CompactionSpec) -> int | None:
     """Return the minimum bytes that a pod needs beside the Java heap, or None if Spark's default is enough.
 
-    A data source that calls a service runs in further Python processes, each of which loads Arrow and gRPC.
+    A data source that calls a service runs in further Python processes, each of which loads Arrow and gRPC. So does
+    a backfill.
     """
-    return GIBIBYTE if called_methods(spec) else None
+    return GIBIBYTE if called_methods(spec) or spec.job is Job.BACKFILL else None
 
 
 def uses_s3(spec: CompactionSpec) -> bool:
@@ -61,7 +62,8 @@ def location_problem(spec: CompactionSpec) -> str:
     mounts = [volume for volume in spec.volumes if path.is_relative_to(volume.path)]
     if not mounts:
         return f"{field} {uri} is not on a volume: specify an s3:// URI, or mount a claim there with spec.volumes"
-    if spec.job in (Job.ARCHIVE, Job.CONVERT_ARCHIVE) and max(mounts, key=lambda volume: len(volume.path)).read_only:
+    writes_archive = spec.job in (Job.ARCHIVE, Job.CONVERT_ARCHIVE, Job.BACKFILL)
+    if writes_archive and max(mounts, key=lambda volume: len(volume.path)).read_only:
         return f"{field} {uri} is on a read-only volume: remove readOnly from its entry in spec.volumes"
     return ""
 

@@ -1,9 +1,10 @@
 """The status of a Compaction."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
+from forebay.api.table_schema import HIGH_MISFIT_PERCENT, misfit_percent
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay.api.v1alpha1.status import ArchiveProgress
 from forebay_operator.body import Body
@@ -121,6 +122,11 @@ def compaction_degraded(
         return ConditionState(TRUE, problem.reason, problem.message)
     # Cancelled runs are ignored: they were deleted on purpose. But that is how a healthy continuous run ends.
     ended = next((run for run in runs if _has_result(run)), None)
+    if ended and ended.trigger is not Trigger.CONTINUOUS and not ended.state.is_failure:
+        counts = ArchiveProgress.of((), dict(ended.figures)).figures
+        percent = misfit_percent(counts.get("rows", 0), counts.get("bodyErrors", 0))
+        if misfits := _misfits({ended.name: percent}, counts):
+            return misfits
     if ended is None or not ended.state.is_failure:
         return ConditionState(FALSE, "AsExpected", "no run has failed since the last successful run")
     if ended.state is State.OVERDUE:
@@ -138,11 +144,26 @@ def _running_archive(report: DriverReport, now: datetime) -> dict[str, Condition
         return {}
     errors = [f"{each.store}/{each.queue}: {each.error}" for each in report.progress.queues if each.error]
     errors += filter(None, [report.progress.error])
-    degraded = ConditionState(FALSE, "AsExpected", "all queues are being archived")
+    shares = {f"{each.store}/{each.queue}": each.misfit_percent for each in report.progress.queues}
+    healthy = ConditionState(FALSE, "AsExpected", "all queues are being archived")
+    degraded = _misfits(shares, report.progress.figures) or healthy
     if errors:
         more = f"; and {len(errors) - 1} more in status.archive" if errors[1:] else ""
         degraded = ConditionState(TRUE, "ArchiveFailing", f"{errors[0]}{more}")
     return {"Progressing": ConditionState(TRUE, "Archiving", f"{report.run} is archiving"), "Degraded": degraded}
+
+
+def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> ConditionState | None:
+    """Return Degraded if many rows of a queue or run do not fit the schema, or if any are missing from the table."""
+    for subject, percent in percents.items():
+        if percent and percent >= HIGH_MISFIT_PERCENT:
+            remedy = "see the column body_error, correct the schema or the publisher, and run a backfill"
+            problem = f"{percent}% of the latest rows of {subject} do not fit the schema"
+            return ConditionState(TRUE, "SchemaMismatch", f"{problem}; {remedy}")
+    if rejected := figures.get("rowsRejected"):
+        problem = f"{rejected} rows violate the table's constraints, and are kept in its _forebay/QUEUE/rejected"
+        return ConditionState(TRUE, "RowsRejected", f"{problem}; let the constraints admit null")
+    return None
 
 
 def _executors_missing(run: Run, namespace: str) -> ConditionState:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-from forebay.api.archive_job import archive_arguments, store_arguments
+from forebay.api.archive_job import archive_arguments, one_line, store_arguments
 from forebay.api.quantities import format_duration, format_size
 from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill, Store
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
@@ -124,6 +124,17 @@ def _convert_arguments(run: SparkRun) -> Iterator[str]:
     yield from ("--output", run.compaction.spec.output)
 
 
+def _backfill_arguments(run: SparkRun) -> Iterator[str]:
+    yield from ("--output", run.compaction.spec.output)
+    if backfill := run.compaction.spec.backfill:
+        yield from _optional(
+            {"--schema": one_line(backfill.body_schema), "--source-time-zone": backfill.source_time_zone}
+        )
+        yield from (_escaped(f"--column={column}") for column in backfill.columns)
+        yield from (_escaped(f"--queue={queue}") for queue in backfill.queues)
+        yield from _optional({"--from": backfill.from_date, "--until": backfill.until_date})
+
+
 def _replay_arguments(run: SparkRun) -> Iterator[str]:
     replay = run.compaction.spec.replay
     assert replay is not None  # noqa: S101 guaranteed by validation
@@ -170,6 +181,7 @@ _ARGUMENTS = {
     Job.FEED_REPORT: _report_arguments,
     Job.VERIFY_MESSAGES: _verify_arguments,
     Job.ARCHIVE: _archive_arguments,
+    Job.BACKFILL: _backfill_arguments,
     Job.REPLAY: _replay_arguments,
     Job.CONVERT_ARCHIVE: _convert_arguments,
 }

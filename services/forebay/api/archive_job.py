@@ -43,7 +43,10 @@ def archive_arguments(spec: CompactionSpec) -> list[str]:
         "--max-rows-per-batch": archive.max_rows_per_batch,
         "--file-size": archive.file_size and format_size(archive.file_size),
         "--format": archive.table_format,
-        "--schema": archive.body_schema and " ".join(filter(None, map(str.strip, archive.body_schema.split("\n")))),
+        "--schema": one_line(archive.body_schema),
+        "--source-time-zone": archive.source_time_zone,
+        "--max-event-age": archive.max_event_age and format_duration(archive.max_event_age),
+        "--max-event-lead": archive.max_event_lead and format_duration(archive.max_event_lead),
         "--event-time": archive.event_time,
         "--retention": archive.retention and format_duration(archive.retention),
         "--interval": archive.interval and format_duration(archive.interval),
@@ -51,6 +54,11 @@ def archive_arguments(spec: CompactionSpec) -> list[str]:
     flags = {"--allow-data-loss": archive.allow_data_loss, "--drop-bodies": archive.drop_bodies}
     arguments += (f"{option}={value}" for option, value in options.items() if value is not None)
     return [*arguments, *(flag for flag, is_set in flags.items() if is_set)]
+
+
+def one_line(schema: str | None) -> str | None:
+    """Join the lines of a schema, for use as an argument."""
+    return schema and " ".join(filter(None, map(str.strip, schema.split("\n"))))
 
 
 def archive_metrics(
@@ -66,13 +74,21 @@ def archive_metrics(
     )
     rows = CounterMetricFamily(f"{prefix}_rows", "Rows archived since the job started.", labels=labels)
     errors = CounterMetricFamily(f"{prefix}_body_errors", "Rows whose body does not fit the schema.", labels=labels)
+    rejected = CounterMetricFamily(
+        f"{prefix}_rejected_rows", "Rows that a constraint keeps out of the table.", labels=labels
+    )
+    misfits = GaugeMetricFamily(
+        f"{prefix}_misfit_ratio", "Share of a queue's latest rows that do not fit the schema.", labels=by_queue
+    )
     for key, progress in archives.items():
         rows.add_metric(key, progress.figures.get("rows", 0))
         errors.add_metric(key, progress.figures.get("bodyErrors", 0))
+        rejected.add_metric(key, progress.figures.get("rowsRejected", 0))
         for queue in progress.queues:
             series = (*key, queue.store, queue.queue)
+            misfits.add_metric(series, (queue.misfit_percent or 0) / 100)
             if queue.lag is not None:
                 lag.add_metric(series, queue.lag)
             if queue.last_commit:
                 commit.add_metric(series, datetime.fromisoformat(queue.last_commit).timestamp())
-    yield from (lag, commit, rows, errors)
+    yield from (lag, commit, rows, errors, rejected, misfits)

@@ -90,6 +90,7 @@ STALLED = (
     "Compaction news/a commits nothing of plant/readings, where 5 messages wait.",
     (("compaction", "news/a"), ("store", "plant"), ("queue", "readings")),
 )
+MISFITS = 'forebay_operator_archive_misfit_ratio{compaction="news/a",store="plant",queue="readings"}'
 BODY_ERRORS = 'forebay_operator_archive_body_errors_total{compaction="news/a"}'
 
 READY = 'forebay_operator_resource_ready{kind="Store",resource="shop/main"}'
@@ -159,6 +160,14 @@ CASES = {
         "Compaction news/a archived bodies that do not fit its schema.",
         (("compaction", "news/a"),),
     ),
+    "many bodies do not fit the schema": Case(
+        "ForebayArchiveSchemaMismatch",
+        {MISFITS: "0.25x10"},
+        6,
+        "25% of the latest rows of plant/readings do not fit the schema of Compaction news/a.",
+        (("compaction", "news/a"), ("store", "plant"), ("queue", "readings")),
+    ),
+    "few bodies do not fit the schema": Case("ForebayArchiveSchemaMismatch", {MISFITS: "0.05x10"}, 6),
     "a shovel lags": Case(
         "ForebayShovelLags", {LAG: "600x10", MAX_LAG: "300x10"}, 6, "A message has waited 10m 0s for news/hub-0."
     ),

@@ -18,7 +18,7 @@ PAGES = sorted(
 RESULTS = {
     "getting-started": "one compass\n",
     "guides/devices": "cool down\n",
-    "guides/table": "eu 25.00 0\nus 42.00 0\nNone None 1\n",
+    "guides/table": "web 67.00\n",
     "store/migration": "received one boat hook\n",
 }
 """Output that shows that a guide has reached its goal."""

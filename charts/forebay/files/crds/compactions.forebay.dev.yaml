@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:2bfbbe8518e97723db2a46f1a0dd5df8d8b3a5524cfc1b8fcda22f9d28d7b395
+    forebay.dev/checksum: sha256:8bd7ffc2a43338f30de839b25f50448af367757562fb69b2508a6294e6476655
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -76,8 +76,8 @@ spec:
             properties:
               job:
                 description: 'Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`),
-                  `verify-messages`, `archive`, `replay` or `convert-archive` (converts the Parquet archive in `output` to
-                  Delta).'
+                  `verify-messages`, `archive`, `backfill`, `replay` or `convert-archive` (converts the Parquet archive in
+                  `output` to Delta).'
                 type: string
                 enum:
                 - compact-spill
@@ -87,6 +87,7 @@ spec:
                 - archive
                 - replay
                 - convert-archive
+                - backfill
               targetRef:
                 description: Spill, Outfeed or Store that the job operates on.
                 type: object
@@ -264,14 +265,48 @@ spec:
                     - parquet
                     - delta
                   bodySchema:
-                    description: Typed columns to read from JSON bodies, e.g. `order_id BIGINT, total DOUBLE, placed_at TIMESTAMP`.
-                      Columns can be added later. A body that does not fit is archived with its error.
+                    description: Columns to read from JSON bodies or to compute with Spark SQL, e.g. `watts INT FROM energy.power,
+                      kw DOUBLE AS watts / 1000`. Columns can be added later. A value that does not fit is null, and its row
+                      keeps the body and the error.
                     type: string
                     maxLength: 16384
+                  sourceTimeZone:
+                    description: Time zone of the times in bodies that have no offset. Defaults to that of the table, or to
+                      UTC.
+                    type: string
+                    maxLength: 64
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}$") && timestamp('2026-01-01T00:00:00Z').getHours(self)
+                        >= 0
+                      message: expected an IANA time zone, e.g. Europe/Berlin
                   eventTime:
                     description: '`TIMESTAMP` or `DATE` column of `bodySchema` to partition by. Defaults to the time of receipt.'
                     type: string
                     maxLength: 253
+                  maxEventAge:
+                    description: Age at receipt beyond which an event is partitioned by its receipt. Defaults to that of the
+                      table, or to 365d.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 86400000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 3153600000000
+                      message: expected 1d to 36500d, as a number with a unit, e.g. 500ms, 5m or 10d
+                  maxEventLead:
+                    description: Time after its receipt beyond which an event is partitioned by its receipt. Defaults to that
+                      of the table, or to 1d.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 86400000 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 3153600000000
+                      message: expected 1d to 36500d, as a number with a unit, e.g. 500ms, 5m or 10d
                   dropBodies:
                     description: Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed.
                     type: boolean
@@ -349,6 +384,57 @@ spec:
                     them
                   reason: FieldValueForbidden
                   fieldPath: .format
+              backfill:
+                description: The columns and rows to fill. Only for `backfill`. If omitted, all are filled by the table's
+                  schema.
+                type: object
+                properties:
+                  bodySchema:
+                    description: New schema of the table, as in `archive.bodySchema`. Defaults to the one that the table has.
+                    type: string
+                    maxLength: 16384
+                  sourceTimeZone:
+                    description: Time zone of the times in bodies that have no offset. Defaults to that of the table, or to
+                      UTC.
+                    type: string
+                    maxLength: 64
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}$") && timestamp('2026-01-01T00:00:00Z').getHours(self)
+                        >= 0
+                      message: expected an IANA time zone, e.g. Europe/Berlin
+                  columns:
+                    description: Columns to fill. All of the schema if omitted.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 253
+                    maxItems: 100
+                    x-kubernetes-list-type: atomic
+                  queues:
+                    description: Queues that the rows were archived from. All if omitted.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 253
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[^\\x00-\\x20\\x7f,/]+$")
+                        message: expected a queue name without spaces, ',' or '/', e.g. orders or billing::orders
+                    maxItems: 100
+                    x-kubernetes-list-type: set
+                  fromDate:
+                    description: First partition, inclusive.
+                    type: string
+                    maxLength: 10
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[0-9]{4}-[0-9]{2}-[0-9]{2}$")
+                      message: expected a date, e.g. 2026-11-28
+                  untilDate:
+                    description: Last partition, exclusive.
+                    type: string
+                    maxLength: 10
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[0-9]{4}-[0-9]{2}-[0-9]{2}$")
+                      message: expected a date, e.g. 2026-11-28
               replay:
                 description: The archive and the messages to publish from it. Required for `replay`.
                 type: object
@@ -1727,6 +1813,9 @@ spec:
             - rule: self.job != "convert-archive" || self.targetRef.kind == "Store"
               message: must be Store when job is convert-archive; change one of them
               fieldPath: .targetRef.kind
+            - rule: self.job != "backfill" || self.targetRef.kind == "Store"
+              message: must be Store when job is backfill; change one of them
+              fieldPath: .targetRef.kind
             - rule: '!(has(self.threshold)) || self.job in ["compact-spill", "archive"]'
               message: is only allowed when job is compact-spill or archive; remove it
               reason: FieldValueForbidden
@@ -1747,6 +1836,10 @@ spec:
               message: is required when job is archive; set it or change job
               reason: FieldValueRequired
               fieldPath: .archive
+            - rule: '!(has(self.backfill)) || self.job in ["backfill"]'
+              message: is only allowed when job is backfill; remove it
+              reason: FieldValueForbidden
+              fieldPath: .backfill
             - rule: '!(has(self.replay)) || self.job in ["replay"]'
               message: is only allowed when job is replay; remove it
               reason: FieldValueForbidden
@@ -1755,9 +1848,10 @@ spec:
               message: is required when job is replay; set it or change job
               reason: FieldValueRequired
               fieldPath: .replay
-            - rule: '!(has(self.objectStorage)) || self.job in ["compact-outcomes", "feed-report", "archive", "replay", "convert-archive"]'
-              message: is only allowed when job is compact-outcomes, feed-report, archive, replay or convert-archive; remove
-                it
+            - rule: '!(has(self.objectStorage)) || self.job in ["compact-outcomes", "feed-report", "archive", "replay", "convert-archive",
+                "backfill"]'
+              message: is only allowed when job is compact-outcomes, feed-report, archive, replay, convert-archive or backfill;
+                remove it
               reason: FieldValueForbidden
               fieldPath: .objectStorage
             - rule: '!self.?pod.?resources.hasValue()'
@@ -1892,6 +1986,12 @@ spec:
                           description: Reason that the latest attempt failed.
                           type: string
                           maxLength: 300
+                        misfitPercent:
+                          description: Percentage of the latest rows, about a thousand, that do not fit the schema. Absent
+                            if it is 0.
+                          type: integer
+                          minimum: 0
+                          maximum: 9007199254740992
                       required:
                       - store
                       - queue

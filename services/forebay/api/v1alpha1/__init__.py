@@ -17,6 +17,7 @@ from forebay.api.v1alpha1.announcer import (
 )
 from forebay.api.v1alpha1.compaction import (
     ArchiveOptions,
+    BackfillOptions,
     ClaimVolume,
     Compaction,
     CompactionMetadata,
@@ -213,6 +214,7 @@ __all__ = [
     "Authentication",
     "AuthoritiesSource",
     "AuthoritySource",
+    "BackfillOptions",
     "ClaimVolume",
     "ClientSettings",
     "Compaction",

@@ -1,7 +1,7 @@
 """The Compaction resource: a Spark job on a Spill, an Outfeed or a Store, its triggers and its resources."""
 
 from collections.abc import Iterator
-from datetime import timedelta
+from datetime import date, timedelta
 from enum import StrEnum
 from typing import Annotated, ClassVar, Literal, Self
 
@@ -84,6 +84,7 @@ Moment = Annotated[
         max_length=32,
     ),
 ]
+Day = Annotated[str, Text("^[0-9]{4}-[0-9]{2}-[0-9]{2}$", "a date, e.g. 2026-11-28", max_length=10)]
 MAX_QUEUES = 100
 MAX_ADDITIONAL_STORES, MAX_ADDITIONAL_QUEUES = 31, 20
 
@@ -126,6 +127,8 @@ class Job(StrEnum):
     """Publish archived messages to a Store."""
     CONVERT_ARCHIVE = "convert-archive"
     """Convert a Store's Parquet archive to a Delta Lake table, in place."""
+    BACKFILL = "backfill"
+    """Fill the typed columns of a table's earlier rows from their bodies."""
 
 
 class TargetKind(StrEnum):
@@ -237,12 +240,21 @@ class ArchiveOptions(Model):
     archive, or to `parquet`.
     """
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
-    """Typed columns to read from JSON bodies, e.g. `order_id BIGINT, total DOUBLE, placed_at TIMESTAMP`.
+    """Columns to read from JSON bodies or to compute with Spark SQL, e.g.
+    `watts INT FROM energy.power, kw DOUBLE AS watts / 1000`.
 
-    Columns can be added later. A body that does not fit is archived with its error.
+    Columns can be added later. A value that does not fit is null, and its row keeps the body and the error.
     """
+    source_time_zone: Zone | None = None
+    """Time zone of the times in bodies that have no offset. Defaults to that of the table, or to UTC."""
     event_time: Annotated[str, PlainText(253)] | None = None
     """`TIMESTAMP` or `DATE` column of `bodySchema` to partition by. Defaults to the time of receipt."""
+    max_event_age: Annotated[timedelta, Duration("1d", "36500d")] | None = None
+    """Age at receipt beyond which an event is partitioned by its receipt. Defaults to that of the table, or to 365d."""
+    max_event_lead: Annotated[timedelta, Duration("1d", "36500d")] | None = None
+    """Time after its receipt beyond which an event is partitioned by its receipt. Defaults to that of the table, or to
+    1d.
+    """
     drop_bodies: Flag | None = None
     """Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed."""
     retention: Annotated[timedelta, Duration("1h", "365d")] | None = None
@@ -263,19 +275,63 @@ class ArchiveOptions(Model):
 
     def schema_problems(self) -> Iterator[Problem]:
         """Yield the errors in the schema and in the fields that depend on it."""
+        for field, limit in (("maxEventAge", self.max_event_age), ("maxEventLead", self.max_event_lead)):
+            if limit and self.event_time is None:
+                yield field, "needs eventTime; set that, or remove this field"
         if self.body_schema is None:
-            for field, is_set in (("eventTime", self.event_time is not None), ("dropBodies", self.drop_bodies)):
+            dependent = {
+                "eventTime": self.event_time is not None,
+                "dropBodies": self.drop_bodies,
+                "sourceTimeZone": self.source_time_zone,
+            }
+            for field, is_set in dependent.items():
                 if is_set:
                     yield field, "needs bodySchema; set that, or remove this field"
             return
         field = "bodySchema"
         try:
             columns = parse_schema(self.body_schema)
+            if self.drop_bodies and all(column.expression for column in columns):
+                yield "dropBodies", "would leave nothing of a body; add some of its fields to bodySchema"
             field = "eventTime"
             if self.event_time is not None:
                 check_event_time(columns, self.event_time)
         except ValueError as error:
             yield field, str(error)
+
+
+class BackfillOptions(Model):
+    """The columns and rows that `backfill` fills in the table at `output`."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (Distinct("queues"),)
+
+    body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
+    """New schema of the table, as in `archive.bodySchema`. Defaults to the one that the table has."""
+    source_time_zone: Zone | None = None
+    """Time zone of the times in bodies that have no offset. Defaults to that of the table, or to UTC."""
+    columns: Annotated[Items[Annotated[str, PlainText(253)]], Field(max_length=100)] = ()
+    """Columns to fill. All of the schema if omitted."""
+    queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
+    """Queues that the rows were archived from. All if omitted."""
+    from_date: Day | None = None
+    """First partition, inclusive."""
+    until_date: Day | None = None
+    """Last partition, exclusive."""
+
+    def problems(self) -> Iterator[Problem]:
+        """Yield the errors in the schema and the dates."""
+        for field, text, parse in (
+            ("bodySchema", self.body_schema, parse_schema),
+            ("fromDate", self.from_date, date.fromisoformat),
+            ("untilDate", self.until_date, date.fromisoformat),
+        ):
+            try:
+                if text is not None:
+                    parse(text)
+            except ValueError as error:
+                yield field, str(error)
+        if self.from_date and self.until_date and self.from_date >= self.until_date:
+            yield "fromDate", f"{self.from_date} is not before untilDate; swap or widen them"
 
 
 class ReplayOptions(Model):
@@ -392,6 +448,7 @@ class CompactionSpec(Model):
                 ("archive", "Store"),
                 ("replay", "Store"),
                 ("convert-archive", "Store"),
+                ("backfill", "Store"),
             ),
         ),
         AllowedWhen("threshold", "job", ("compact-spill", "archive")),
@@ -399,17 +456,21 @@ class CompactionSpec(Model):
         AllowedWhen("limits", "job", ("compact-spill",)),
         AllowedWhen("archive", "job", ("archive",)),
         RequiredWhen("archive", "job", ("archive",)),
+        AllowedWhen("backfill", "job", ("backfill",)),
         AllowedWhen("replay", "job", ("replay",)),
         RequiredWhen("replay", "job", ("replay",)),
         AllowedWhen(
-            "objectStorage", "job", ("compact-outcomes", "feed-report", "archive", "replay", "convert-archive")
+            "objectStorage",
+            "job",
+            ("compact-outcomes", "feed-report", "archive", "replay", "convert-archive", "backfill"),
         ),
         Distinct("volumes", key="path"),
     )
 
     job: Job
     """Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`),
-    `verify-messages`, `archive`, `replay` or `convert-archive` (converts the Parquet archive in `output` to Delta).
+    `verify-messages`, `archive`, `backfill`, `replay` or `convert-archive` (converts the Parquet archive in `output`
+    to Delta).
     """
     target_ref: TargetReference
     """Spill, Outfeed or Store that the job operates on."""
@@ -437,6 +498,8 @@ class CompactionSpec(Model):
     """Age and size limits to enforce. Only for `compact-spill`. If omitted, only duplicates are dropped."""
     archive: ArchiveOptions | None = None
     """The queues to archive. Required for `archive`."""
+    backfill: BackfillOptions | None = None
+    """The columns and rows to fill. Only for `backfill`. If omitted, all are filled by the table's schema."""
     replay: ReplayOptions | None = None
     """The archive and the messages to publish from it. Required for `replay`."""
     output: Uri = f"{OUTFEED_DATA}/reports"
@@ -495,6 +558,8 @@ class CompactionSpec(Model):
     @model_validator(mode="after")
     def check_archive(self) -> Self:
         """Raise a validation error for mistakes that the CRD's rules do not cover. The operator reports them."""
+        if self.backfill and (problems := [(f"backfill.{field}", text) for field, text in self.backfill.problems()]):
+            raise PydanticCustomError("rules", "{text}", error_context(problems))
         if self.archive is None:
             return self
         problems = [(f"archive.{field}", problem) for field, problem in self.archive.schema_problems()]

@@ -15,6 +15,7 @@ import structlog
 
 from forebay.api import ApiError, read_files
 from forebay.api.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
+from forebay.api.table_schema import HIGH_MISFIT_PERCENT
 from forebay.api.v1alpha1 import Compaction, CompactionSpec
 from forebay.cli.errors import InputError
 from forebay.cli.hosting.addresses import client_address
@@ -166,6 +167,11 @@ class LocalArchive:
 
 def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
     yield from (f"{each['queue']}: {each['error']}" for each in progress.get("queues", ()) if "error" in each)
+    for each in progress.get("queues", ()):
+        if each.get("misfitPercent", 0) >= HIGH_MISFIT_PERCENT:
+            yield f"{each['queue']}: many of the latest rows do not fit the schema; see the column body_error"
+    if progress.get("figures", {}).get("rowsRejected"):
+        yield "rows that violate the table's constraints are kept in its _forebay/QUEUE/rejected"
     if "error" in progress:
         yield progress["error"]
 

@@ -1,5 +1,6 @@
 """`forebay spark`: run the Spark jobs locally or on a Spark cluster."""
 
+from collections.abc import Mapping
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
@@ -33,6 +34,23 @@ TlsOption = Annotated[
 StoreOption = Annotated[
     str, typer.Option("--store", metavar="ADDRESS", help="The Store's host:port, as every machine reaches it.")
 ]
+SchemaOption = Annotated[
+    str | None,
+    typer.Option(
+        "--schema",
+        metavar="COLUMNS",
+        help="Delta: columns read from JSON bodies or computed with Spark SQL, e.g. "
+        "'watts INT FROM energy.power, kw DOUBLE AS watts / 1000'.",
+    ),
+]
+TimeZoneOption = Annotated[
+    str | None,
+    typer.Option(
+        "--source-time-zone",
+        metavar="ZONE",
+        help="Delta: zone of the times in bodies that have no offset. Default: the table's, or UTC.",
+    ),
+]
 
 
 class ArchiveFormat(StrEnum):
@@ -44,6 +62,12 @@ class ArchiveFormat(StrEnum):
 
 def _spark_options(cores: int | None, master: str, conf: list[str] | None) -> dict[str, object]:
     return {"--cores": cores, "--master": master, "--conf": conf}
+
+
+def _refuse_empty(options: Mapping[str, object]) -> None:
+    for option, value in options.items():
+        if "" in (value if isinstance(value, list) else [value]):
+            raise InputError(f"{option} is empty", "Specify a value, or omit the option.")
 
 
 def _run(job: str, options: dict[str, object], output: Output, *arguments: str) -> None:
@@ -87,18 +111,26 @@ def archive(
         ArchiveFormat | None,
         typer.Option("--format", help="Format of the archive. Default: that of the existing archive, or parquet."),
     ] = None,
-    schema: Annotated[
-        str | None,
-        typer.Option(
-            "--schema",
-            metavar="COLUMNS",
-            help="Delta: typed columns to read from JSON bodies, e.g. 'order_id BIGINT, placed_at TIMESTAMP'.",
-        ),
-    ] = None,
+    schema: SchemaOption = None,
+    source_time_zone: TimeZoneOption = None,
     event_time: Annotated[
         str | None,
         typer.Option(
             "--event-time", metavar="COLUMN", help="Delta: the column to partition by. Default: the time of receipt."
+        ),
+    ] = None,
+    max_event_age: Annotated[
+        str | None,
+        typer.Option(
+            "--max-event-age", metavar="DURATION", help="Delta: partition older events by their receipt. Default: 365d."
+        ),
+    ] = None,
+    max_event_lead: Annotated[
+        str | None,
+        typer.Option(
+            "--max-event-lead",
+            metavar="DURATION",
+            help="Delta: partition events further in the future by their receipt. Default: 1d.",
         ),
     ] = None,
     drop_bodies: Annotated[
@@ -155,12 +187,71 @@ def archive(
     """
     table = {"--format": archive_format, "--schema": schema, "--event-time": event_time, "--retention": retention}
     running = {"--drop-bodies": drop_bodies, "--interval": interval, "--status": status}
-    for option, value in {**table, **running, "--tls": "" if "" in (tls or ()) else None}.items():
-        if value == "":
-            raise InputError(f"{option} is empty", "Specify a value, or omit the option.")
+    table |= {
+        "--source-time-zone": source_time_zone,
+        "--max-event-age": max_event_age,
+        "--max-event-lead": max_event_lead,
+    }
+    _refuse_empty({**table, **running, "--tls": tls})
     options = {"--store": stores, "--tls": tls, "--queue": queues, "--output": location, "--file-size": file_size}
     batches = {"--max-rows-per-batch": max_rows_per_batch, "--allow-data-loss": allow_data_loss}
     _run("archive", {**options, **table, **running, **batches, **_spark_options(cores, master, conf)}, output)
+
+
+@group.command(epilog="Example: `forebay spark preview --store 127.0.0.1:7672 --queue orders`")
+def preview(
+    store: StoreOption,
+    queue: Annotated[str, typer.Option("--queue", metavar="NAME", help="The queue to sample.")],
+    schema: SchemaOption = None,
+    source_time_zone: TimeZoneOption = None,
+    sample: Annotated[
+        int, typer.Option("--sample", metavar="NUMBER", min=1, help="Messages to read, up to 32 MiB.")
+    ] = 1000,
+    rows: Annotated[int, typer.Option("--rows", metavar="NUMBER", min=1, help="Rows and misfits to show.")] = 10,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Propose a schema for a queue's JSON bodies, or try one, and show the rows and misfits that it gives.
+
+    The first messages of the queue are read. Nothing is claimed, removed or written.
+    """
+    from forebay.cli.spark.launcher import format_options, run_job
+    from forebay.cli.spark.preview import print_preview
+
+    options = {"--store": store, "--tls": tls, "--queue": queue, "--sample": sample, "--rows": rows}
+    options |= {"--schema": schema, "--source-time-zone": source_time_zone}
+    _refuse_empty(options)
+    run_job(["preview", *format_options(options)], output, print_preview)
+
+
+@group.command(epilog="Example: `forebay spark backfill --output lake --column region`")
+def backfill(
+    location: Annotated[str, typer.Option("--output", metavar="URI", help="The Delta table.")],
+    schema: SchemaOption = None,
+    source_time_zone: TimeZoneOption = None,
+    columns: Annotated[
+        list[str] | None,
+        typer.Option("--column", metavar="NAME", help="A column to fill. May be repeated. Default: all of the schema."),
+    ] = None,
+    queues: Annotated[
+        list[str] | None,
+        typer.Option("--queue", metavar="NAME", help="An archived queue. May be repeated. Default: all."),
+    ] = None,
+    since: Annotated[str | None, typer.Option("--from", metavar="DATE", help="First partition to include.")] = None,
+    until: Annotated[str | None, typer.Option("--until", metavar="DATE", help="First partition to exclude.")] = None,
+    cores: CoresOption = None,
+    master: MasterOption = "",
+    conf: ConfOption = None,
+    output: Annotated[Output, typer.Option("-o", help="Output format.")] = Output.TABLE,
+) -> None:
+    """Fill new or corrected columns of a table's earlier rows from their stored bodies.
+
+    `--schema` replaces the table's schema, which is the default. The archive can keep running.
+    """
+    table = {"--output": location, "--schema": schema, "--source-time-zone": source_time_zone}
+    selection = {"--column": columns, "--queue": queues, "--from": since, "--until": until}
+    _refuse_empty({**table, **selection})
+    _run("backfill", {**table, **selection, **_spark_options(cores, master, conf)}, output)
 
 
 @group.command("convert-archive", epilog="Example: `forebay spark convert-archive --output lake`")

@@ -5,7 +5,7 @@ import json
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from importlib.util import find_spec
 from types import FrameType
@@ -46,8 +46,8 @@ def install_s3_libraries() -> int:
     return subprocess.run([sys.executable, "-m", f"{PROGRAM}.runtime.s3_libraries"], check=False).returncode
 
 
-def run_job(arguments: Sequence[str], output: Output) -> None:
-    """Run a job and print its statistics. If it fails, exit with its status.
+def run_job(arguments: Sequence[str], output: Output, show: Callable[[Mapping[str, Any]], None] | None = None) -> None:
+    """Run a job and print its statistics, or let `show` print its result. If it fails, exit with its status.
 
     Raises `InputError` if Spark is not installed.
     """
@@ -62,6 +62,8 @@ def run_job(arguments: Sequence[str], output: Output) -> None:
     figures = result.pop("figures", {})
     if output is Output.JSON:
         print_json({**figures, **result})
+    elif figures and show:
+        show({**figures, **result})
     elif figures:
         print_table("", ("statistic", ">value"), table_rows(figures))
     if process.returncode:

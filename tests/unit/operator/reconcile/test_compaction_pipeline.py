@@ -97,6 +97,14 @@ async def test_convert_archive_needs_only_the_output(env):
     assert not any("secret" in volume for volume in run["driver"]["template"]["spec"]["volumes"])
 
 
+async def test_backfill_options_become_job_arguments(env):
+    backfill = {"bodySchema": "watts INT,\n kw DOUBLE AS watts / 1000", "columns": ["kw"], "fromDate": "2026-03-01"}
+    _, options = await started(
+        env, job="backfill", backfill=backfill, output="/lake/a", volumes=LOCAL["volumes"], **ON_STORE
+    )
+    assert (options.schema[1].expression, options.column, str(options.since)) == ("watts / 1000", ["kw"], "2026-03-01")
+
+
 async def test_replay_filters_are_passed_as_escaped_job_arguments(env):
     replay = {"input": "s3a://lake/shop", "queues": ["orders"], "fromTime": "2026-11-28", "address": "again"}
     replay |= {"untilTime": "2026-11-29T01:00:00+01:00", "where": "-priority < 0 or address = '$(HOME)'"}

@@ -234,6 +234,15 @@ async def test_archive_is_degraded_by_a_failing_queue_or_an_unresponsive_driver(
     assert env.conditions()["Degraded"] == ("True", "StatusUnavailable")
 
 
+async def test_archive_is_degraded_while_many_rows_do_not_fit_the_schema(env):
+    await env.archive()
+    await env.start_driver()
+    await env.report(misfitPercent=40)
+    assert (env.conditions()["Degraded"], env.metric("misfit_ratio")) == (("True", "SchemaMismatch"), 0.4)
+    await env.report(misfitPercent=2)
+    assert env.conditions()["Degraded"] == ("False", "AsExpected")
+
+
 async def test_only_the_status_port_is_open_to_other_pods(env):
     await env.archive()
     own, status = env.kube.get(NETWORK_POLICY, "nightly-compaction")["spec"]["ingress"]
