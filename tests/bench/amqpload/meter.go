@@ -92,6 +92,8 @@ func (m *meter) measure() figures {
 	began := now()
 	before := m.handled()
 	waitUntil(m.isComplete, seconds(m.settings.Seconds))
+	// A broker that stalls for the whole interval gets a low rate, and does not end the benchmark.
+	waitUntil(func() bool { return m.handled() > before }, drainTimeout)
 	m.isOver.Store(true)
 
 	result := figures{"seconds": (now() - began).Seconds(), "messages": float64(m.handled() - before)}

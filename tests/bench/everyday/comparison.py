@@ -164,5 +164,5 @@ class Comparison:
             status = await asyncio.wait_for(generator.process.wait(), REPORT_TIMEOUT)
         assert status == 0, f"the load generator failed on {side.name}"
         count = report.pop("messages")
-        assert count, f"{side.name} handled no message in {seconds:g} s"
+        assert count, f"{side.name} handled no message"
         return Result(count / report.pop("seconds"), cpu * 1e6 / count, syncs / count, **report)

@@ -31,6 +31,7 @@ class Meter:
         confirmed = len(self.confirms)
         delivered = len(self.deliveries)
         await asyncio.sleep(seconds)
+        await eventually(lambda: len(self.deliveries) > delivered)  # in case the broker stalled throughout
         self.is_over = True
         report(
             seconds=time.monotonic() - began,
