@@ -14,11 +14,10 @@ from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceServicer
 from forebay.runtime.errors import (
     FailedPreconditionError,
-    FieldViolation,
-    InvalidArgumentError,
     NotFoundError,
     Resource,
     UnavailableError,
+    invalid_field,
 )
 from forebay.runtime.grpc.response_size import (
     BATCH_BYTES,
@@ -66,7 +65,9 @@ class AnnouncerServicer(AnnouncerServiceServicer):
         check_batch_size("info_hashes", len(request.info_hashes))
         for number, info_hash in enumerate(request.info_hashes):
             if len(info_hash) != messages.ID_BYTES:
-                raise invalid(f"info_hashes[{number}]", f"must be {messages.ID_BYTES} bytes, not {len(info_hash)}")
+                raise invalid_field(
+                    f"info_hashes[{number}]", f"must be {messages.ID_BYTES} bytes, not {len(info_hash)}"
+                )
         stats = tracker.handler.scrape(request.info_hashes)
         tracker.grpc_handler.counters.scrapes += 1
         return pb.ScrapeResponse(swarms=map(messages.swarm, request.info_hashes, stats))
@@ -126,13 +127,13 @@ def caller_address(context: Context) -> bytes:
 def check_batch_size(field: str, number: int) -> None:
     """Raise `InvalidArgumentError` if a repeated field is empty or too long."""
     if not 1 <= number <= MAX_BATCH_SIZE:
-        raise invalid(field, f"must have 1 to {MAX_BATCH_SIZE} entries, not {number}")
+        raise invalid_field(field, f"must have 1 to {MAX_BATCH_SIZE} entries, not {number}")
 
 
 def page_size(size: int) -> int:
     """Return the page size, with 0 as the default. Raises `InvalidArgumentError`."""
     if not 0 <= size <= MAX_PAGE_SIZE:
-        raise invalid("page_size", f"must be 1 to {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}, not {size}")
+        raise invalid_field("page_size", f"must be 1 to {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}, not {size}")
     return size or DEFAULT_PAGE_SIZE
 
 
@@ -141,9 +142,4 @@ def page_token(token: str) -> bytes:
     try:
         return binascii.unhexlify(token)
     except ValueError:
-        raise invalid("page_token", "is invalid: use next_page_token from the previous page") from None
-
-
-def invalid(field: str, problem: str) -> InvalidArgumentError:
-    """Build the error for one invalid field."""
-    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
+        raise invalid_field("page_token", "is invalid: use next_page_token from the previous page") from None

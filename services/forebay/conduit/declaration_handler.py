@@ -7,14 +7,14 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from forebay.conduit.errors import invalid, translate_errors
+from forebay.conduit.errors import translate_errors
 from forebay.conduit.request_parsing import parse_mode, parse_publisher, parse_qos, parse_queue, parse_resource
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.declarations import Resource, SimpleDeclaration, Subscriber
 from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.subscriber_queue import SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import AlreadyExistsError, NotFoundError
+from forebay.runtime.errors import AlreadyExistsError, NotFoundError, invalid_field
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -79,7 +79,7 @@ class DeclarationHandler:
         node = self._node
         options, conduits = parse_publisher(request, node.limits), len(node.runtime.core.settings.multicast)
         if options.conduit >= conduits:
-            raise invalid("conduit", f"is {options.conduit}: must be between 0 and {conduits - 1}")
+            raise invalid_field("conduit", f"is {options.conduit}: must be between 0 and {conduits - 1}")
         number = self._declare(
             Quota.PUBLISHERS,
             node.limits.publishers,
@@ -135,7 +135,7 @@ class DeclarationHandler:
 
     def _guard(self, writes: Sequence[pb.GuardedWrite]) -> list[tuple[PublisherHandle, int]]:
         if len(writes) > MAX_GUARDED_WRITES:
-            raise invalid("guard", f"has {len(writes)} writes: must have at most {MAX_GUARDED_WRITES}")
+            raise invalid_field("guard", f"has {len(writes)} writes: must have at most {MAX_GUARDED_WRITES}")
         attachments = self._node.attachments
         return [(attachments.get(self._client, each.publisher, Publisher).handle, each.size) for each in writes]
 

@@ -73,11 +73,6 @@ def _reason(error: ConduitError) -> str:
             return ""
 
 
-def invalid(field: str, problem: str) -> InvalidArgumentError:
-    """Build the error for an invalid request field."""
-    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
-
-
 def stopping() -> UnavailableError:
     """Build the error that ends streams when the service shuts down."""
     return UnavailableError("the service is shutting down: attach again", retry_after=RETRY_SECONDS)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.conduit.errors import invalid
 from forebay.conduit.node import PublisherOptions
 from forebay.conduit.streams.subscriber_queue import Slow
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
@@ -13,6 +12,7 @@ from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
 from forebay.protocols.conduit.wire.messages import PERIODIC, Period, SubscriptionMode
 from forebay.protocols.conduit.wire.properties import Durability
+from forebay.runtime.errors import invalid_field
 
 if TYPE_CHECKING:
     from google.protobuf.duration_pb2 import Duration
@@ -48,13 +48,13 @@ def parse_resource(request: pb.DeclarePublisherRequest | pb.DeclareSubscriberReq
         case "rid":
             return request.rid
         case _:
-            raise invalid("resource", "is missing: specify uri or rid")
+            raise invalid_field("resource", "is missing: specify uri or rid")
 
 
 def parse_qos(request: pb.DeclareResourceRequest) -> DeclaredQos:
     """Return the QoS of a resource. Raises `InvalidArgumentError`."""
     if request.durability not in DURABILITIES:
-        raise invalid("durability", f"is {request.durability}: must be a Durability value")
+        raise invalid_field("durability", f"is {request.durability}: must be a Durability value")
     return DeclaredQos(request.reliable if request.HasField("reliable") else None, DURABILITIES[request.durability])
 
 
@@ -63,7 +63,7 @@ def parse_publisher(request: pb.DeclarePublisherRequest, defaults: ClientSetting
     congestion = defaults.congestion
     if request.congestion:
         if request.congestion not in CONGESTIONS:
-            raise invalid("congestion", f"is {request.congestion}: must be a Congestion value")
+            raise invalid_field("congestion", f"is {request.congestion}: must be a Congestion value")
         congestion = CONGESTIONS[request.congestion]
     deadline = parse_seconds("deadline", request.deadline) or inf if request.HasField("deadline") else defaults.deadline
     return PublisherOptions(
@@ -82,12 +82,12 @@ def parse_mode(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, 
     try:
         mode = SubscriptionMode(request.mode or SubscriptionMode.PUSH)
     except ValueError:
-        raise invalid("mode", f"is {request.mode}: must be a SubscriptionMode value") from None
+        raise invalid_field("mode", f"is {request.mode}: must be a SubscriptionMode value") from None
     if mode not in PERIODIC:
         return mode, None
     period = Period(*(_milliseconds(request.period, name) for name in ("origin", "period", "duration")))
     if not 0 < period.duration < period.period:
-        raise invalid(
+        raise invalid_field(
             "period",
             f"is {period.period} ms with a duration of {period.duration} ms: the duration must be greater "
             "than 0 and less than the period",
@@ -98,9 +98,11 @@ def parse_mode(request: pb.DeclareSubscriberRequest) -> tuple[SubscriptionMode, 
 def parse_queue(request: pb.DeclareSubscriberRequest, limit: int) -> tuple[int, Slow]:
     """Return the queue size and the slow-subscriber policy. Raises `InvalidArgumentError`."""
     if request.queued_samples > limit:
-        raise invalid("queued_samples", f"is {request.queued_samples}: must be at most limits.queuedSamples ({limit})")
+        raise invalid_field(
+            "queued_samples", f"is {request.queued_samples}: must be at most limits.queuedSamples ({limit})"
+        )
     if request.slow not in SLOW:
-        raise invalid("slow", f"is {request.slow}: must be a Slow value")
+        raise invalid_field("slow", f"is {request.slow}: must be a Slow value")
     return request.queued_samples or limit, SLOW[request.slow]
 
 
@@ -108,7 +110,7 @@ def parse_seconds(field: str, duration: Duration) -> float:
     """Convert a duration to seconds. Raises `InvalidArgumentError` if it is out of range."""
     length = duration.ToNanoseconds() / 1e9
     if not 0 <= length <= MAX_SECONDS:
-        raise invalid(field, f"is {length:g} s: must be between 0 and {MAX_SECONDS} s")
+        raise invalid_field(field, f"is {length:g} s: must be between 0 and {MAX_SECONDS} s")
     return length
 
 

@@ -10,7 +10,7 @@ import grpc
 
 from forebay.conduit.addresses import find_address
 from forebay.conduit.declaration_handler import DeclarationHandler
-from forebay.conduit.errors import RETRY_SECONDS, invalid, stopping, translate_errors
+from forebay.conduit.errors import RETRY_SECONDS, stopping, translate_errors
 from forebay.conduit.node import ServiceNode
 from forebay.conduit.statuses import (
     KINDS,
@@ -33,7 +33,7 @@ from forebay.conduit.subscription_handler import SubscriptionHandler
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration, inventory
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
+from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.interceptor import caller_of
 from forebay.runtime.grpc.response_size import (
@@ -228,13 +228,13 @@ class ConduitServicer(GeneratedServicer):
         """List one page of declarations."""
         node = self._node()
         if request.page_size > MAX_PAGE_SIZE:
-            raise invalid("page_size", f"is {request.page_size}: must be at most {MAX_PAGE_SIZE}")
+            raise invalid_field("page_size", f"is {request.page_size}: must be at most {MAX_PAGE_SIZE}")
         try:
             page, next_token = paginate(
                 self._declarations(node, request), request.page_token, request.page_size or DEFAULT_PAGE_SIZE
             )
         except ValueError:
-            raise invalid("page_token", "is invalid: use the next_page_token of the previous page") from None
+            raise invalid_field("page_token", "is invalid: use the next_page_token of the previous page") from None
         fitting = next(batches(declaration(known, node.peer_id) for known in page))
         if len(fitting) < len(page):
             next_token = encode_page_token(page[len(fitting) - 1])
@@ -260,7 +260,7 @@ class ConduitServicer(GeneratedServicer):
                 address = find_address(request.address, peers)
                 found = next((peer for peer in peers if peer.address == address), None)
             case _:
-                raise invalid("peer", "is missing: specify peer_id or address")
+                raise invalid_field("peer", "is missing: specify peer_id or address")
         if found is None:
             who = request.address or f"ID {request.peer_id.hex()}"
             raise NotFoundError(f"no session with peer {who}: call GetNode or WatchPeers to list the peers")

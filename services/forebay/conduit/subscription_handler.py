@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from forebay.conduit.durable.formats import Overflow, SubscriptionState
-from forebay.conduit.errors import invalid, translate_errors
+from forebay.conduit.errors import translate_errors
 from forebay.conduit.streams.consume_stream import MAX_PREFETCH, ConsumeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
+from forebay.runtime.errors import FailedPreconditionError, invalid_field
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -65,7 +65,7 @@ class SubscriptionHandler:
     def consuming(self, request: pb.ConsumeRequest) -> Iterator[ConsumeStream]:
         """Make a new stream the subscription's only consumer for the duration of the context."""
         if request.prefetch > MAX_PREFETCH:
-            raise invalid("prefetch", f"is {request.prefetch}: must be at most {MAX_PREFETCH}")
+            raise invalid_field("prefetch", f"is {request.prefetch}: must be at most {MAX_PREFETCH}")
         subscription = self._durable.get(request.name)
         if subscription.consumed:
             raise FailedPreconditionError(
@@ -93,12 +93,12 @@ class SubscriptionHandler:
 def _validate(request: pb.CreateSubscriptionRequest) -> None:
     if not NAME.fullmatch(request.name):
         rule = "must be 1 to 128 letters, digits, '.', '_' and '-', starting with a letter or digit"
-        raise invalid("name", f"is {request.name[:140]!r}: {rule}")
+        raise invalid_field("name", f"is {request.name[:140]!r}: {rule}")
     for field, limit in LIMITS.items():
         if getattr(request, field) > limit:
-            raise invalid(field, f"is {getattr(request, field)}: must be at most {limit}")
+            raise invalid_field(field, f"is {getattr(request, field)}: must be at most {limit}")
     if request.overflow and request.overflow not in OVERFLOWS:
-        raise invalid("overflow", f"is {request.overflow}: must be an Overflow value")
+        raise invalid_field("overflow", f"is {request.overflow}: must be an Overflow value")
 
 
 def _configured(state: SubscriptionState, request: pb.CreateSubscriptionRequest) -> SubscriptionState:

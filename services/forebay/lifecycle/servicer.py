@@ -15,7 +15,7 @@ from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.report import DetachedData
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
 from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceServicer, add_LifecycleServiceServicer_to_server
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
+from forebay.runtime.errors import UnavailableError, invalid_field
 
 Context = grpc.aio.ServicerContext[Any, Any]
 
@@ -79,13 +79,11 @@ class LifecycleServicer(LifecycleServiceServicer):
 
 def _check(source: str, target: str = "") -> None:
     if not 0 < len(source) <= MAX_SOURCE_LENGTH:
-        raise _invalid("source", f"has {len(source)} characters: specify a name or ID from `forebay detached list`")
+        raise invalid_field(
+            "source", f"has {len(source)} characters: specify a name or ID from `forebay detached list`"
+        )
     if target:
         try:
             Reference(name=target)
         except ValidationError as error:
-            raise _invalid("target", violations(error, Reference)[0].description) from error
-
-
-def _invalid(field: str, problem: str) -> InvalidArgumentError:
-    return InvalidArgumentError(f"{field} is invalid", violations=[FieldViolation(field, problem)])
+            raise invalid_field("target", f"is invalid: {violations(error, Reference)[0].description}") from error

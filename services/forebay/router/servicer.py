@@ -11,7 +11,6 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceServicer as GeneratedServicer
 from forebay.pb.router.v1.router_pb2_grpc import add_RouterServiceServicer_to_server
 from forebay.router.attach_stream import AttachStream
-from forebay.router.gateway.errors import invalid
 from forebay.router.links.link_stream import LinkStream
 from forebay.router.node import RouterNode
 from forebay.router.processes import RETRY_SECONDS
@@ -19,7 +18,7 @@ from forebay.router.socket_listeners import Connection, SocketListeners
 from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
-from forebay.runtime.errors import UnavailableError
+from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.interceptor import caller_of
 from forebay.runtime.grpc.response_size import (
@@ -77,7 +76,7 @@ class RouterServicer(GeneratedServicer):
         if self._ending.is_set():
             raise stopping()
         if not opening.HasField("start") or opening.acks:
-            raise invalid("start", "is required, and must be the only field, in the first request")
+            raise invalid_field("start", "is required, and must be the only field, in the first request")
         await gateway.subscribe(opening.start, caller_of(context).names, request_iterator, context.write)
 
     async def Attach(self, request_iterator: AsyncIterator[pb.AttachRequest], context: Context) -> None:
@@ -104,7 +103,7 @@ class RouterServicer(GeneratedServicer):
         if self._ending.is_set():
             raise stopping()
         if not opening.HasField("hello"):
-            raise invalid("hello", "is required in the first request")
+            raise invalid_field("hello", "is required in the first request")
         attachment = processes.attach(opening.hello, principals)
         attachment.transport = transport
         stream = AttachStream(attachment, processes)
@@ -141,7 +140,7 @@ class RouterServicer(GeneratedServicer):
         """List the threads of the domain."""
         switch = self._switch()
         if request.page_size > MAX_PAGE_SIZE:
-            raise invalid(
+            raise invalid_field(
                 "page_size", f"{request.page_size} is above {MAX_PAGE_SIZE}: use a smaller page size and page_token"
             )
         count = request.page_size or DEFAULT_PAGE_SIZE
@@ -241,7 +240,7 @@ class RouterServicer(GeneratedServicer):
         if (opening := await read_first_request(requests, self._ending, stopping)) is None:
             return None
         if not opening.HasField("hello"):
-            raise invalid("hello", "is required in the first request")
+            raise invalid_field("hello", "is required in the first request")
         return opening.hello
 
     def _node(self) -> RouterNode:

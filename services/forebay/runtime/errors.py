@@ -119,6 +119,11 @@ class InvalidArgumentError(ServiceError):
     code = StatusCode.INVALID_ARGUMENT
 
 
+def invalid_field(field: str, problem: str) -> InvalidArgumentError:
+    """Return the error for one invalid field of a request. `problem` continues the sentence that `field` begins."""
+    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
+
+
 class ArgumentError(InvalidArgumentError, ValueError):
     """An argument or setting of a client is out of range. Nothing was sent."""
 

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from forebay.conduit.durable.formats import Overflow
 from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.conduit.durable.table_writer import TableWriter
-from forebay.conduit.errors import RETRY_SECONDS, invalid
+from forebay.conduit.errors import RETRY_SECONDS
 from forebay.protocols.conduit.conduits.ack_holds import Hold
-from forebay.runtime.errors import NotFoundError, UnavailableError
+from forebay.runtime.errors import NotFoundError, UnavailableError, invalid_field
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -113,7 +113,9 @@ class DurableSubscription(TableWriter):
         """Delete the samples up to a position. Raises `ServiceError`."""
         await self.ready()
         if position > self.log.end:
-            raise invalid("position", f"is {position}, which no sample has yet: use the position of a delivered sample")
+            raise invalid_field(
+                "position", f"is {position}, which no sample has yet: use the position of a delivered sample"
+            )
         self._acknowledged = max(self._acknowledged, position)
         self.wake()
         if await self.written():

@@ -7,9 +7,9 @@ import time
 from collections import deque
 from typing import TYPE_CHECKING
 
-from forebay.conduit.errors import invalid, stopping
+from forebay.conduit.errors import stopping
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.runtime.errors import ResourceExhaustedError, invalid_field
 from forebay.runtime.grpc.response_size import (
     split,
 )
@@ -52,7 +52,7 @@ class QueryStream:
         """
         deadline = request.deadline.ToNanoseconds() / 1e9 if request.HasField("deadline") else DEADLINE
         if not 0 < deadline <= MAX_DEADLINE:
-            raise invalid("deadline", f"is {deadline:g} s: must be greater than 0 and at most {MAX_DEADLINE:g} s")
+            raise invalid_field("deadline", f"is {deadline:g} s: must be greater than 0 and at most {MAX_DEADLINE:g} s")
         now = time.monotonic()
         self._runtime.participant.query(request.uri, request.payload, now, self._answered, deadline=deadline)
         self._runtime.advance()

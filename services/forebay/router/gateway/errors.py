@@ -10,13 +10,13 @@ from forebay.protocols.router.skal import DROP_NO_MEMBERS, DROP_NO_NETWORK, DROP
 from forebay.runtime.errors import (
     AbortedError,
     AlreadyExistsError,
-    FieldViolation,
     InvalidArgumentError,
     NotFoundError,
     PermissionDeniedError,
     ResourceExhaustedError,
     ServiceError,
     UnavailableError,
+    invalid_field,
 )
 
 _DROP_ERRORS: dict[str, type[ServiceError]] = {
@@ -31,18 +31,13 @@ _REGISTRATION_ERRORS: dict[int, type[ServiceError]] = {
 }
 
 
-def invalid(field: str, problem: str) -> InvalidArgumentError:
-    """Return an INVALID_ARGUMENT error for one field."""
-    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
-
-
 @contextmanager
 def checking(field: str) -> Iterator[None]:
     """Report an invalid name or message, or a refused registration, as an error of a request's field."""
     try:
         yield
     except CoreError as error:
-        raise invalid(field, f"is not accepted: {error}") from error
+        raise invalid_field(field, f"is not accepted: {error}") from error
     except RegistrationError as error:
         raise _REGISTRATION_ERRORS.get(error.state, InvalidArgumentError)(f"{field}: {error}") from error
 

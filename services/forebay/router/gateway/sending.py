@@ -10,8 +10,8 @@ from forebay.protocols.router.errors import MessageTooLargeError
 from forebay.protocols.router.flags import MULTICAST, URGENT
 from forebay.protocols.router.message import MAX_MESSAGE_BYTES, read_fields, to_protobuf
 from forebay.protocols.router.skal import DEFAULT_TTL
-from forebay.router.gateway.errors import checking, invalid, undelivered_error
-from forebay.runtime.errors import DeadlineExceededError
+from forebay.router.gateway.errors import checking, undelivered_error
+from forebay.runtime.errors import DeadlineExceededError, invalid_field
 from forebay.runtime.grpc.interceptor import time_remaining
 
 MAX_MESSAGES = 1000
@@ -25,11 +25,13 @@ def check_send(request: pb.SendRequest) -> None:
     """Raise `InvalidArgumentError` unless all messages of a call can be sent."""
     _check_recipient(request.recipient)
     if request.distribution not in pb.Distribution.values():
-        raise invalid("distribution", f"is {request.distribution}: use a value of Distribution")
+        raise invalid_field("distribution", f"is {request.distribution}: use a value of Distribution")
     if request.wait_until_handled and request.distribution == pb.DISTRIBUTION_ALL_MEMBERS:
-        raise invalid("wait_until_handled", "is not possible for all members of a group: use DISTRIBUTION_ONE_MEMBER")
+        raise invalid_field(
+            "wait_until_handled", "is not possible for all members of a group: use DISTRIBUTION_ONE_MEMBER"
+        )
     if not 0 < len(request.messages) <= MAX_MESSAGES:
-        raise invalid("messages", f"has {len(request.messages)} items: send 1 to {MAX_MESSAGES} per call")
+        raise invalid_field("messages", f"has {len(request.messages)} items: send 1 to {MAX_MESSAGES} per call")
     for index, message in enumerate(request.messages):
         check_message(f"messages[{index}]", message)
 
@@ -38,9 +40,9 @@ def check_request(request: pb.RequestRequest) -> None:
     """Raise `InvalidArgumentError` unless a request can be sent."""
     _check_recipient(request.recipient)
     if request.distribution not in (pb.DISTRIBUTION_UNSPECIFIED, pb.DISTRIBUTION_ONE_MEMBER):
-        raise invalid("distribution", "must select one recipient: omit it, or use DISTRIBUTION_ONE_MEMBER")
+        raise invalid_field("distribution", "must select one recipient: omit it, or use DISTRIBUTION_ONE_MEMBER")
     if not request.HasField("message"):
-        raise invalid("message", "is required")
+        raise invalid_field("message", "is required")
     check_message("message", request.message)
 
 
@@ -52,14 +54,16 @@ def _check_recipient(recipient: str) -> None:
 def check_message(field: str, message: pb.Message) -> None:
     """Raise `InvalidArgumentError` unless routers can carry a message."""
     if len(message.name) > MAX_MESSAGE_NAME_LENGTH:
-        raise invalid(f"{field}.name", f"has {len(message.name)} characters: use at most {MAX_MESSAGE_NAME_LENGTH}")
+        raise invalid_field(
+            f"{field}.name", f"has {len(message.name)} characters: use at most {MAX_MESSAGE_NAME_LENGTH}"
+        )
     if message.correlation:
-        raise invalid(f"{field}.correlation", "is set by the router: omit it")
+        raise invalid_field(f"{field}.correlation", "is set by the router: omit it")
     if (size := message.ByteSize() + _FRAMING_BYTES) > MAX_MESSAGE_BYTES:
-        raise invalid(field, f"is not accepted: {MessageTooLargeError(size, MAX_MESSAGE_BYTES)}")
+        raise invalid_field(field, f"is not accepted: {MessageTooLargeError(size, MAX_MESSAGE_BYTES)}")
     for name, value in message.fields.items():
         if value.WhichOneof("kind") is None:
-            raise invalid(f"{field}.fields", f"has no value for {name[:MAX_MESSAGE_NAME_LENGTH]!r}: set one")
+            raise invalid_field(f"{field}.fields", f"has no value for {name[:MAX_MESSAGE_NAME_LENGTH]!r}: set one")
 
 
 async def send(thread: Thread, request: pb.SendRequest) -> pb.SendResponse:

@@ -12,9 +12,9 @@ from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import REQUEST
 from forebay.protocols.router.message import ENVELOPE_BYTES, Message, read_fields, to_protobuf
 from forebay.protocols.router.skal import DROP_SHUTDOWN, DROP_TOO_LARGE
-from forebay.router.gateway.errors import checking, invalid
+from forebay.router.gateway.errors import checking
 from forebay.router.gateway.sending import check_message
-from forebay.runtime.errors import UnavailableError
+from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit, split
 
 MAX_PREFETCH = 10_000
@@ -26,9 +26,9 @@ _ENDED = Failure(DROP_SHUTDOWN, "the subscriber disconnected before it got this 
 def check_subscription(start: pb.Subscription, max_groups: int) -> None:
     """Raise `InvalidArgumentError` unless a subscription is valid."""
     if start.prefetch > MAX_PREFETCH:
-        raise invalid("start.prefetch", f"is {start.prefetch}: use at most {MAX_PREFETCH}")
+        raise invalid_field("start.prefetch", f"is {start.prefetch}: use at most {MAX_PREFETCH}")
     if len(start.groups) > max_groups:
-        raise invalid("start.groups", f"has {len(start.groups)} items: join at most {max_groups}")
+        raise invalid_field("start.groups", f"has {len(start.groups)} items: join at most {max_groups}")
     for index, group in enumerate(start.groups):
         with checking(f"start.groups[{index}]"):
             check_name("group", group)
@@ -130,14 +130,14 @@ class Subscriber:
     async def _read(self, thread: Thread, requests: AsyncIterator[pb.SubscribeRequest]) -> None:
         async for request in requests:
             if request.HasField("start"):
-                raise invalid("start", "is allowed only in the first request")
+                raise invalid_field("start", "is allowed only in the first request")
             await self._acknowledge(thread, request.acks)
             self._capacity.set()
 
     async def _acknowledge(self, thread: Thread, acks: Iterable[pb.Ack]) -> None:
         for index, ack in enumerate(acks):
             if ack.id not in self._unacknowledged:
-                raise invalid(f"acks[{index}].id", f"is {ack.id}: acknowledge each delivery of this stream once")
+                raise invalid_field(f"acks[{index}].id", f"is {ack.id}: acknowledge each delivery of this stream once")
             message, size = self._unacknowledged.pop(ack.id)
             self._unacknowledged_bytes -= size
             if ack.rejection:
