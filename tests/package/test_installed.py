@@ -58,7 +58,7 @@ def test_quick_start_with_compaction_runs_after_the_suggested_spark_install(inst
     installed(remedy, timeout=LONG_TIMEOUT)
     output = installed(f"{QUICKSTART_COMMAND} --compact", timeout=LONG_TIMEOUT).stdout
     assert "Delivery complete" in output
-    assert "Compacted the closed" in output
+    assert "Compacted the backlogs" in output
 
 
 def test_pip_installs_from_a_git_url_and_adds_an_extra(tmp_path):

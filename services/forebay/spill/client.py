@@ -200,7 +200,7 @@ class Spill:
 
     def refused(self, error: SpillFullError) -> None:
         """Record that Redis refused a write because it is full."""
-        self._health.full(error, self._topology)
+        self._health.full(error, self._topology, lambda: [each.keys.meta for each in self._lease_holders()])
 
     async def joined(self, server: RedisServer, session: RedisSession) -> None:
         """Handle a new session: void the leases granted by another server process, and notify listeners."""

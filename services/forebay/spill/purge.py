@@ -22,7 +22,7 @@ async def purge(spill: Spill, wait: float) -> AsyncIterator[Depth]:
     for spool in spools:
         state = spool.state
         await spool.purge()
-        yield state.backlog + state.deferred + state.resend + state.dead
+        yield state.total
 
 
 async def _acquire_all(spools: list[Spool], wait: float) -> None:

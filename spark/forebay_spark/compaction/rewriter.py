@@ -14,7 +14,7 @@ from forebay.spill import SpillError
 from forebay.spill.compaction import Batch, Compactor, Input, Output, Plan, Remainder
 from forebay_spark.compaction.compaction import Changes, CompactionLimits, CompactionResult, apply_changes, changes_in
 from forebay_spark.compaction.spill_location import SpillLocation
-from forebay_spark.compaction.stats import CompactionStats, failure_stats, plan_stats
+from forebay_spark.compaction.stats import CompactionStats, failure_stats, plan_stats, skipped_entries
 from forebay_spark.compaction.tokens import append_times
 from forebay_spark.errors import AbortedError
 
@@ -64,13 +64,16 @@ def compact_with_retries(compactor: Compactor, owner: str, attempt: Callable[[Pl
     stats, problem = CompactionStats(), ""
     for number in range(MAX_ATTEMPTS):
         try:
+            # A peer that keeps overtaking the job is left to drain its resend stream.
+            if number < MAX_ATTEMPTS - 1:
+                compactor.split_resend(owner)
             plan = compactor.plan(owner)
             if number == 0:
                 stats = plan_stats(plan)
             difference, problem = attempt(plan)
         except SpillError as error:
             return stats + failure_stats(owner, error)
-        stats = replace(stats + difference, corrupt=difference.corrupt)
+        stats = replace(stats + difference, corrupt=difference.corrupt, skipped=skipped_entries(plan))
         if not problem:
             return replace(stats, owners=1)
     return stats + failure_stats(owner, problem)

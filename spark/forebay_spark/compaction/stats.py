@@ -30,6 +30,8 @@ class CompactionStats:
     """Error messages of the first failed owners."""
     streams_in: int = 0
     streams_out: int = 0
+    skipped: Counter[str] = field(default_factory=Counter)
+    """Entries that were not examined, by reason."""
 
     def __add__(self, other: "CompactionStats") -> "CompactionStats":
         return CompactionStats(
@@ -44,6 +46,7 @@ class CompactionStats:
             (self.failures + other.failures)[:MAX_REPORTED_FAILURES],
             self.streams_in + other.streams_in,
             self.streams_out + other.streams_out,
+            self.skipped + other.skipped,
         )
 
     def to_result(self) -> JobResult:
@@ -59,6 +62,7 @@ class CompactionStats:
             "streamsOut": self.streams_out,
             "corrupt": self.corrupt,
             "dropped": dict(sorted(self.dropped.items())),
+            "skipped": dict(sorted(self.skipped.items())),
         }
         return JobResult(values, self.failures, self.failed - len(self.failures))
 
@@ -68,6 +72,11 @@ def plan_stats(plan: Plan) -> CompactionStats:
     entries, size = sum(part.entries for part in plan.inputs), sum(part.bytes for part in plan.inputs)
     streams = len(plan.inputs)
     return CompactionStats(0, entries, size, entries, size, streams_in=streams, streams_out=streams)
+
+
+def skipped_entries(plan: Plan) -> Counter[str]:
+    """Return the entries that a plan leaves out, by reason."""
+    return +Counter({"being-sent": plan.resending, "dead-letter": plan.dead_letters})
 
 
 def failure_stats(owner: str, problem: object) -> CompactionStats:

@@ -9,6 +9,7 @@ left alone.
 import argparse
 import heapq
 import time
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -73,13 +74,14 @@ def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
             location, limits, options.rotate_bytes, options.task_bytes, spark.sparkContext.defaultParallelism
         )
         for location in parse_locations(options)
-        if location.service in ARTICLE_SERVICES
     ]
     return sum((_compact(spark, task) for task in tasks), CompactionStats()).to_result()
 
 
 def _compact(spark: "SparkSession", task: CompactionTask) -> CompactionStats:
-    sizes = _sizes(task.location)
+    if task.location.service not in ARTICLE_SERVICES:
+        return _skip(task.location)
+    sizes = _seal(task.location)
     small = {owner: total for owner, total in sizes.items() if total <= task.task_bytes}
     large = sorted(sizes.keys() - small.keys())
     return _compact_small(spark, small, task) + _compact_large(spark, large, task)
@@ -89,11 +91,22 @@ def _oldest(age: timedelta | None) -> int | None:
     return None if age is None else round((time.time() - age.total_seconds()) * 1000)
 
 
-def _sizes(location: SpillLocation) -> dict[str, int]:
-    """Return the bytes to compact for each owner."""
+def _skip(location: SpillLocation) -> CompactionStats:
     with location.connect() as compactor:
-        plans = map(compactor.plan, compactor.owners())
-        return {plan.owner: sum(part.bytes for part in plan.inputs) for plan in plans if plan.inputs}
+        entries = sum(compactor.state(owner).total.entries for owner in compactor.owners())
+    return CompactionStats(skipped=Counter({"not-an-outfeed": entries}))
+
+
+def _seal(location: SpillLocation) -> dict[str, int]:
+    """Separate the present backlogs from later arrivals, and return the size of each that is not empty."""
+    sizes = {}
+    with location.connect() as compactor:
+        for owner in compactor.owners():
+            compactor.seal(owner)
+            state = compactor.state(owner)
+            if state.segments or state.dead.entries:
+                sizes[owner] = state.total.bytes
+    return sizes
 
 
 def _compact_small(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:

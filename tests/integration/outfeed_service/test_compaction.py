@@ -89,6 +89,22 @@ async def test_compaction_during_a_resend_preserves_all_articles_and_their_order
     await service.emptied()
 
 
+async def test_resend_stream_can_be_split_within_the_articles_in_flight(service, peer, redis, compactor):
+    articles = await spill(service, redis, list(synthetic(100, 500)), segments=1)
+    peer.silent = True
+    await peer.start()
+    await eventually(lambda: len(peer.offered) == 10)
+    compactor.seal(owner(service))
+    compactor.split_resend(owner(service), keep=3)
+    assert compact(compactor, owner(service), article_selector(token_filter(articles[60:])), BYTES).done
+    peer.silent = False
+    peer.cut()
+    counters = await service.drained("away")
+    assert (counters.accepted, counters.expired) == (60, 40)
+    assert peer.articles.keys() == set(ids(articles[:60]))
+    await service.emptied()
+
+
 async def test_peer_gets_every_article_once_despite_repeated_compactions(service, peer, compactor, redis):
     """Run two jobs at a time, killing some, while articles are offered and sent."""
     articles = list(synthetic(3000, 500))

@@ -1,9 +1,11 @@
 """compact-spill on a real Valkey, including random spills that are checked against a reference model."""
 
 import argparse
+import asyncio
 import time
 from collections import Counter
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from hypothesis import HealthCheck, Phase, example, given, settings
@@ -15,6 +17,7 @@ from forebay.announcer.forwarding.job import Job
 from forebay.announcer.persistence.digest import NO_DIGEST
 from forebay.announcer.persistence.job_codec import ClockReading, encode
 from forebay.outfeed.token import decode
+from forebay.spill import DeadLetter
 from forebay.spill.keys import Kind, OwnerKeys, registry_key
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.plans import serialize_plan
@@ -24,6 +27,7 @@ from forebay_spark.compaction.split import compact_split
 from forebay_spark.jobs import compact_spill
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.sources.spill import SpillSource
+from integration.spill.conftest import connect
 from support.announcer.dispatcher_harness import announce
 from support.common.environment import examples
 from support.peers.valkey import Valkey
@@ -224,3 +228,21 @@ def test_writing_a_dataframe_replaces_the_streams_of_a_compaction_plan(spark, cl
     written = even.sort("reason", "appended").write.format("forebay.spill").mode("append")
     written.options(**location.options(), plan=serialize_plan(plan), rotateBytes="1000").save()
     assert data(client, "peer")[Kind.BACKLOG] == [entry for _, entry in (*numbered(0, 3), *numbered(3, 3))][::2]
+
+
+def test_job_covers_open_and_resend_streams_and_reports_what_it_skips(spark, valkey) -> None:
+    async def write() -> None:
+        async with connect(valkey.url) as spill:
+            spool = spill.spool("peer")
+            await spool.load()
+            await spool.append(Kind.BACKLOG, [entry for _, entry in numbered(0, 1500)])
+            await spool.promote(0)
+            await spool.append(Kind.BACKLOG, [entry for _, entry in numbered(1500, 70)])
+            await spool.append(Kind.DEFERRED, [entry for _, entry in numbered(1600, 3)])
+            await spool.dead_letter([DeadLetter(b"entry", "refused", 1, 0)])
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(asyncio.run, write()).result()
+    figures = run(spark, valkey, "--max-age", "1s").values
+    assert figures["dropped"] == {"limit-age": 573}
+    assert figures["skipped"] == {"being-sent": 1000, "dead-letter": 1}

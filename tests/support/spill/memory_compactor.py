@@ -42,6 +42,9 @@ class MemoryCompactor:
         """Return the data of all listed entries, in order."""
         return [data for stream in self.lists.get(kind, ()) for _, data in self.streams[stream]]
 
+    def split_resend(self, owner: str) -> None:
+        """Do nothing: this fake has no resend stream."""
+
     def plan(self, owner: str) -> Plan:
         inputs = [
             self._input(kind, number, stream)

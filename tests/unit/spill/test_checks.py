@@ -32,7 +32,7 @@ def test_supported_redis_versions_pass_the_server_check(version: str) -> None:
         pytest.param({"redis_version": "7.0.15"}, "redis_version", "7.2 or later", id="old"),
         pytest.param({"redis_version": ""}, "redis_version", "7.2 or later", id="no version"),
         pytest.param({"aof_enabled": "0"}, "appendonly", "set appendonly yes", id="no log"),
-        pytest.param({"maxmemory_policy": "volatile-lru"}, "maxmemory-policy", "noeviction", id="evicts"),
+        pytest.param({"maxmemory_policy": "allkeys-lru"}, "maxmemory-policy", "noeviction", id="evicts"),
         pytest.param({"cluster_enabled": "1"}, "cluster-enabled", "redis+cluster://", id="a cluster"),
     ],
 )

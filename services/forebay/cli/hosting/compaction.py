@@ -58,4 +58,6 @@ class BacklogCompaction:
 def headline(stats: Mapping[str, Any]) -> str:
     """Return the table title, with the duration and the dropped entries by reason."""
     dropped = ", ".join(f"{count} {reason}" for reason, count in stats["dropped"].items() if count)
-    return f"Compacted the closed backlog streams in {stats['seconds']:.1f} s: dropped {dropped or 'nothing'}"
+    skipped = ", ".join(f"{count} {reason}" for reason, count in stats.get("skipped", {}).items())
+    text = f"Compacted the backlogs in {stats['seconds']:.1f} s: dropped {dropped or 'nothing'}"
+    return f"{text}; skipped {skipped}" if skipped else text

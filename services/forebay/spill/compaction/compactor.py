@@ -4,24 +4,25 @@ The API is blocking and takes no lease. It is meant for jobs that run while the 
 """
 
 import json
-import re
 import secrets
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from types import TracebackType
 
 from forebay.spill.compaction.plan import Batch, Commit, Input, Output, Plan, Remainder
-from forebay.spill.compaction.staging import DroppedEntryStager, EntryStager, abandon, refresh
-from forebay.spill.errors import SpillAnswerError, SpillCheckError
+from forebay.spill.compaction.staging import DroppedEntryStager, EntryStager, abandon, memory_info, refresh
 from forebay.spill.keys import Kind, OwnerKeys, Reason, decode_owner, registry_key
 from forebay.spill.redis import scripts
 from forebay.spill.redis.blocking import BlockingClient, PendingReply
 from forebay.spill.redis.replies import Entry, parse_entries
 from forebay.spill.settings import TlsFiles
 from forebay.spill.spool.context import MAX_RELOADS, too_many_reloads
-from forebay.spill.spool.metadata import Segment, SpoolMetadata
+from forebay.spill.spool.metadata import Segment, SpoolMetadata, SpoolState
 
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
+RESEND_HEAD = 1000
+"""Entries that stay in the resend stream, so that the service goes on sending during a compaction."""
 
 
 class Compactor:
@@ -59,14 +60,41 @@ class Compactor:
         """Return all owners that may have data in Redis."""
         return sorted(map(decode_owner, self._client.run("SMEMBERS", registry_key(self._service, self._uid))))
 
+    def seal(self, owner: str) -> None:
+        """Close the owner's open segments, so that a plan includes them, and delete abandoned staging streams."""
+        keys = self._keys(owner)
+        now = time.time() * 1000
+        abandoned = [stream for stream, deadline in self._metadata(keys).staged.items() if deadline < now]
+        self._client.run_script(scripts.SEAL.call([keys.meta, *abandoned]))
+
+    def split_resend(self, owner: str, keep: int = RESEND_HEAD) -> None:
+        """Return the resend stream to the backlog, except for its first `keep` entries, so that a plan includes it.
+
+        If anything moves, the service has to load the spool again.
+        """
+        keys = self._keys(owner)
+        for _ in range(MAX_RELOADS):
+            segment = self._metadata(keys).last + 1
+            streams = [keys.meta, keys.resend, keys.stream(Kind.BACKLOG, segment)]
+            if self._client.run_script(scripts.SPLIT_RESEND.call(streams, [segment, max(1, keep)]))[0] == b"OK":
+                return
+
+    def state(self, owner: str) -> SpoolState:
+        """Return the contents of an owner's spool."""
+        return self._metadata(self._keys(owner)).state()
+
+    def _metadata(self, keys: OwnerKeys) -> SpoolMetadata:
+        fields: Mapping[bytes, bytes] = self._client.run("HGETALL", keys.meta)
+        return SpoolMetadata.parse(list(chain.from_iterable(fields.items())))
+
     def plan(self, owner: str) -> Plan:
         """Return a plan whose inputs are the owner's closed segments, without the resend stream."""
         keys = self._keys(owner)
-        fields: Mapping[bytes, bytes] = self._client.run("HGETALL", keys.meta)
-        metadata = SpoolMetadata.parse(list(chain.from_iterable(fields.items())))
+        metadata = self._metadata(keys)
         closed = [segment for kind in KINDS for segment in metadata.queues[kind] if segment.closed]
         inputs = tuple(self._input(keys, segment) for segment in closed)
-        return Plan(owner, metadata.generation, metadata.last, inputs)
+        state = metadata.state()
+        return Plan(owner, metadata.generation, metadata.last, inputs, state.resend.entries, state.dead.entries)
 
     def _input(self, keys: OwnerKeys, segment: Segment) -> Input:
         stream = keys.stream(segment.kind, segment.id)
@@ -77,12 +105,7 @@ class Compactor:
 
     def free_memory(self, owner: str) -> int | None:
         """Return the bytes below `maxmemory` on an owner's server: None without a limit, 0 if it is full or unknown."""
-        try:
-            info = self._client.submit(self._keys(owner).meta, "INFO", "memory").result()
-        except (SpillAnswerError, SpillCheckError):  # the ACL may deny INFO
-            return 0
-        if isinstance(info, bytes):
-            info = dict(re.findall(r"^(\w+):(\d+)\s", info.decode(), re.MULTILINE))
+        info = memory_info(self._client, self._keys(owner))
         if "maxmemory" not in info:
             return 0
         limit, used = int(info["maxmemory"]), int(info["used_memory"]) - int(info.get("mem_not_counted_for_evict", 0))

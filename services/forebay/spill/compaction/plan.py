@@ -36,6 +36,9 @@ class Plan:
     """The last segment ID assigned."""
     inputs: tuple[Input, ...]
     """Backlog, then deferred, each oldest first."""
+    resending: int = 0
+    """Entries in the resend stream, which are not among the inputs."""
+    dead_letters: int = 0
 
     def of(self, kind: Kind) -> tuple[Input, ...]:
         """Return the inputs of one kind."""

@@ -9,11 +9,12 @@ from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.spill.compaction.plan import Output
-from forebay.spill.errors import SpillError, SpillUnavailableError
+from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillUnavailableError
 from forebay.spill.keys import Kind, OwnerKeys, Reason
 from forebay.spill.redis import scripts
 from forebay.spill.redis.blocking import BlockingClient, PendingReply
 from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES, batches
+from forebay.spill.redis.session import evicts_expiring_keys, parse_info
 
 if TYPE_CHECKING:
     from forebay.spill.redis.scripts import Argument, Script
@@ -39,7 +40,9 @@ class InFlightBatch(NamedTuple):
 class StagingWriter:
     """Writes staging streams of one kind with pipelined batches."""
 
-    def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason | None) -> None:
+    def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason | None, force: bool) -> None:
+        """With `force`, the streams must survive on a full Redis."""
+        self._may_expire = not (force and evicts_expiring_keys(memory_info(client, keys).get("maxmemory_policy", "")))
         self.outputs: list[Output] = []
         self._client = client
         self._keys = keys
@@ -68,12 +71,17 @@ class StagingWriter:
     def send(self, script: "Script", args: Sequence["Argument"], added: Output) -> None:
         """Append a batch to the last stream. `added` describes the stream after the append."""
         before = self.outputs[-1]
-        command = script.call([before.stream], [round(TEMPORARY_TTL * 1000), before.entries, FIELD, *args])
+        keys = [before.stream]
+        lifetime = TEMPORARY_TTL
+        if not self._may_expire:
+            keys.append(self._keys.meta)
+            lifetime += time.time()
+        command = script.call(keys, [round(lifetime * 1000), before.entries, FIELD, *args])
         pending = self._client.submit(before.stream, *scripts.with_text(command))
         self._sent.append(InFlightBatch(pending, added.stream, added.entries))
         self.outputs[-1] = added
         self._confirm(MAX_IN_FLIGHT)
-        if time.monotonic() - self._refreshed > TEMPORARY_TTL / 4:
+        if self._may_expire and time.monotonic() - self._refreshed > TEMPORARY_TTL / 4:
             refresh(self._client, self.outputs)
             self._refreshed = time.monotonic()
 
@@ -92,7 +100,7 @@ class EntryStager:
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, rotate_bytes: float, force: bool) -> None:
         self._script = scripts.STAGE_FORCED if force else scripts.STAGE
-        self._writer = StagingWriter(client, keys, kind, None)
+        self._writer = StagingWriter(client, keys, kind, None, force)
         self._rotate_bytes = rotate_bytes
 
     def write(self, rows: Iterable[tuple[int, bytes]]) -> list[Output]:
@@ -138,7 +146,7 @@ class DroppedEntryStager:
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason, force: bool) -> None:
         self._script = scripts.STAGE_DROPPED_FORCED if force else scripts.STAGE_DROPPED
-        self._writer = StagingWriter(client, keys, kind, reason)
+        self._writer = StagingWriter(client, keys, kind, reason, force)
 
     def write(self, entries: Iterable[bytes]) -> list[Output]:
         """Write entries in order, and delete them all on failure."""
@@ -157,6 +165,15 @@ class DroppedEntryStager:
         size += sum(map(len, batch))
         added = output._replace(entries=entries, bytes=size, last=b"0-%d" % entries)
         self._writer.send(self._script, [DROPPED_PER_ENTRY, *batch], added)
+
+
+def memory_info(client: BlockingClient, keys: OwnerKeys) -> dict[str, str]:
+    """Return the reply to INFO MEMORY of an owner's server; nothing if the ACL denies it."""
+    try:
+        info = client.submit(keys.meta, "INFO", "memory").result()
+    except (SpillAnswerError, SpillCheckError):
+        return {}
+    return parse_info(info) if isinstance(info, bytes) else info
 
 
 def refresh(client: BlockingClient, outputs: Iterable[Output]) -> None:

@@ -63,6 +63,7 @@ local lists = {B = {}, D = {}, dropped = {}}
 for i, output in ipairs(change.outputs) do
   local id, temporary, stream = last + i, KEYS[first + 2 * i - 1], KEYS[first + 2 * i]
   redis.call('PERSIST', temporary)
+  redis.call('HDEL', meta, 'staged:' .. temporary)
   redis.call('RENAME', temporary, stream)
   if output.reason then
     redis.call('HSET', meta, id .. ':kind', output.kind, id .. ':reason', output.reason, id .. ':entries', output.entries)

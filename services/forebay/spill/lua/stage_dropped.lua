@@ -1,7 +1,7 @@
 #!lua
 -- Append dropped entries to a staging stream, packing many into each stream entry, and reset its expiry.
 -- Retrying a batch has no effect, even after later batches.
--- KEYS: stream
+-- KEYS: stream, and optionally meta; see staging.lua
 -- ARGV: TTL (ms), expected length before the append, field name, entries per stream entry, then the data of each
 -- Returns the length after this batch, or 0 if the stream has expired
 local call, stream, field, lump = redis.call, KEYS[1], ARGV[3], tonumber(ARGV[4])
@@ -16,5 +16,5 @@ for entry = 1, added do
   end
   call('XADD', stream, '0-' .. before + entry, unpack(fields))
 end
-call('PEXPIRE', stream, ARGV[1])
+limit_lifetime()
 return before + added

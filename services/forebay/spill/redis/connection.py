@@ -25,6 +25,9 @@ from forebay.spill.redis.scripts import Command
 from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import SpillSettings, TlsFiles
 
+KEEPALIVE_SECONDS = 2.0
+"""Interval of the commands that keep a server or proxy from closing a connection as idle."""
+
 log = structlog.stdlib.get_logger(__name__)
 
 
@@ -66,6 +69,7 @@ class PipelinedConnection:
         self._tasks = [
             asyncio.create_task(self._guard(self._send())),
             asyncio.create_task(self._guard(self._receive())),
+            asyncio.create_task(self._keep_alive()),
         ]
 
     async def run(self, commands: Sequence[Command], deadline: float) -> list[Reply]:
@@ -76,9 +80,7 @@ class PipelinedConnection:
         """
         if self._error:
             raise SpillUnavailableError(str(self._error))
-        future: asyncio.Future[list[Reply]] = asyncio.get_running_loop().create_future()
-        self._to_send.put_nowait(commands)
-        self._pending.append((len(commands), future))
+        future = self._submit(commands)
         try:
             async with asyncio.timeout(deadline):
                 return await future
@@ -105,6 +107,19 @@ class PipelinedConnection:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await self._connection.disconnect(nowait=True)
+
+    def _submit(self, commands: Sequence[Command]) -> asyncio.Future[list[Reply]]:
+        future: asyncio.Future[list[Reply]] = asyncio.get_running_loop().create_future()
+        self._to_send.put_nowait(commands)
+        self._pending.append((len(commands), future))
+        return future
+
+    async def _keep_alive(self) -> None:
+        while True:
+            await asyncio.sleep(KEEPALIVE_SECONDS)
+            if not (self._pending or self._error):
+                # Unlike PING, TIME is in every service's ACL. Nobody waits for the reply.
+                self._submit([("TIME",)]).cancel()
 
     async def _send(self) -> None:
         while True:

@@ -1,7 +1,8 @@
 """Tracks whether Redis is available, full or restarted, and notifies listeners once per change."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
 from functools import partial
@@ -10,6 +11,7 @@ from redis.exceptions import OutOfMemoryError, ResponseError
 
 from forebay.runtime import Supervisor
 from forebay.spill.errors import SpillCheckError, SpillError, SpillFullError, SpillUnavailableError
+from forebay.spill.keys import hash_slot
 from forebay.spill.redis import scripts
 from forebay.spill.redis.server import RedisServer
 from forebay.spill.redis.session import Channel
@@ -92,23 +94,25 @@ class HealthMonitor:
         """Record that a different server process now holds loaded spools."""
         self._emit(StateEvent(Change.RESTARTED, str(server), empty=empty))
 
-    def full(self, error: SpillFullError, topology: Topology) -> None:
-        """Record that Redis is full, and probe until it accepts writes again."""
+    def full(self, error: SpillFullError, topology: Topology, keys: Callable[[], Iterable[str]]) -> None:
+        """Record that Redis is full, and probe until the servers of all `keys` accept writes again."""
         if self.is_full:
             return
         self.is_full = True
         self._emit(StateEvent(Change.FULL, "", str(error)))
-        self._supervisor.spawn("spill capacity probe", partial(self._probe, topology), RESTART)
+        self._supervisor.spawn("spill capacity probe", partial(self._probe, topology, keys), RESTART)
 
     async def close(self) -> None:
         """Stop probing."""
         await self._supervisor.close()
 
-    async def _probe(self, topology: Topology) -> None:
+    async def _probe(self, topology: Topology, keys: Callable[[], Iterable[str]]) -> None:
         while self.is_full:
             await asyncio.sleep(PROBE_INTERVAL)
-            refusals = [await _refuses(server) for server in topology.servers()]
-            self.is_full = any(refusals)
+            with suppress(SpillUnavailableError, SpillCheckError):
+                by_server = {topology.server(hash_slot(key)): key for key in keys()}
+                refusals = [await _refuses(server, key) for server, key in by_server.items()]
+                self.is_full = any(refusals)
         self._emit(StateEvent(Change.AVAILABLE, "", "Redis accepts writes again"))
 
     def _emit(self, event: StateEvent) -> None:
@@ -117,13 +121,9 @@ class HealthMonitor:
             listener(event)
 
 
-async def _refuses(server: RedisServer) -> bool:
-    """Return whether a server refuses writes or is unreachable."""
-    try:
-        session = server.session()
-        (reply,) = await session.run(Channel.WORK, [scripts.with_text(scripts.PROBE.call([]))])
-    except (SpillUnavailableError, SpillCheckError):
-        return True
+async def _refuses(server: RedisServer, key: str) -> bool:
+    """Return whether a server refuses writes. Raises `SpillUnavailableError` or `SpillCheckError`."""
+    (reply,) = await server.session().run(Channel.WORK, [scripts.with_text(scripts.PROBE.call([key]))])
     return isinstance(reply, OutOfMemoryError) or (
         isinstance(reply, ResponseError) and str(reply).startswith("MISCONF")
     )

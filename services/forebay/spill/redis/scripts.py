@@ -37,10 +37,12 @@ def _source(name: str) -> str:
 
 
 _COMMON = _source("common")
+_STAGING = _source("staging")
 ACQUIRE = Script("acquire", _COMMON)
 APPEND = Script("append", _COMMON)
 CHECKPOINT = Script("checkpoint", _COMMON)
 COMPACT = Script("compact", _COMMON)
+DISCARD = Script("discard", _COMMON)
 FENCE = Script("fence", "")
 FORGET = Script("forget", _COMMON)
 LIMIT = Script("limit", _COMMON)
@@ -52,10 +54,12 @@ REGISTER = Script("register", "")
 RELEASE = Script("release", _COMMON)
 RENEW = Script("renew", _COMMON)
 REPAIR = Script("repair", _COMMON)
-STAGE = Script("stage", "")
-STAGE_DROPPED = Script("stage_dropped", "")
-STAGE_DROPPED_FORCED = Script("stage_dropped", "", allow_oom=True)
-STAGE_FORCED = Script("stage", "", allow_oom=True)
+SEAL = Script("seal", _COMMON)
+SPLIT_RESEND = Script("split_resend", _COMMON)
+STAGE = Script("stage", _STAGING)
+STAGE_DROPPED = Script("stage_dropped", _STAGING)
+STAGE_DROPPED_FORCED = Script("stage_dropped", _STAGING, allow_oom=True)
+STAGE_FORCED = Script("stage", _STAGING, allow_oom=True)
 TIMETABLE_PUT = Script("timetable_put", _COMMON)
 TIMETABLE_REPAIR = Script("timetable_repair", _COMMON)
 TIMETABLE_STRIKE = Script("timetable_strike", _COMMON)
@@ -65,6 +69,7 @@ _ALL = (
     APPEND,
     CHECKPOINT,
     COMPACT,
+    DISCARD,
     FENCE,
     FORGET,
     LIMIT,
@@ -76,6 +81,8 @@ _ALL = (
     RELEASE,
     RENEW,
     REPAIR,
+    SEAL,
+    SPLIT_RESEND,
     STAGE,
     STAGE_DROPPED,
     STAGE_DROPPED_FORCED,

@@ -214,11 +214,15 @@ def check_server(info: dict[str, str], deployment: Deployment, *, persistent: bo
             "appendonly", "no", f"set appendonly yes, otherwise a restart loses the backlog; {OPT_OUT}"
         )
     policy = info.get("maxmemory_policy", "")
-    if policy != "noeviction":
-        raise SpillCheckError(
-            "maxmemory-policy", policy, "set it to noeviction, otherwise a full Redis drops the backlog"
-        )
+    if policy != "noeviction" and not evicts_expiring_keys(policy):
+        remedy = "set it to noeviction or a volatile-* policy, otherwise a full Redis drops the backlog"
+        raise SpillCheckError("maxmemory-policy", policy, remedy)
     _check_deployment(info, deployment)
+
+
+def evicts_expiring_keys(policy: str) -> bool:
+    """Return whether a policy evicts keys with an expiry, and no others. Backlogs and leases are in keys without."""
+    return policy.startswith("volatile-")
 
 
 def check_sync(appendfsync: str) -> None:

@@ -11,7 +11,7 @@ from typing import Any, Protocol
 from redis.asyncio import Redis
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
-from redis.exceptions import RedisError, ResponseError
+from redis.exceptions import NoPermissionError, RedisError, ResponseError
 
 from forebay.runtime import Supervisor
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
@@ -193,6 +193,8 @@ class ClusterTopology:
                 await connection.connect()  # type: ignore[no-untyped-call]
                 await connection.send_command("CLUSTER", "SLOTS")
                 reply = await connection.read_response(disable_decoding=True)
+        except NoPermissionError as error:
+            raise SpillCheckError("acl", str(error), "grant the user +cluster|slots") from error
         except ResponseError as error:
             raise SpillCheckError("cluster-enabled", str(error), "use a URL of the form redis://") from error
         except (RedisError, OSError) as error:

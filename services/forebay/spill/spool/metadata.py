@@ -10,6 +10,8 @@ from forebay.spill.keys import Kind, Reason
 from forebay.spill.redis.replies import Entry, hash_fields
 from forebay.util.aliases import renamed
 
+STAGED = b"staged:"
+
 
 @dataclass(frozen=True, slots=True)
 class Segment:
@@ -66,6 +68,11 @@ class SpoolState:
     dropped_streams: int
     """Number of streams of entries that compactions dropped; see `Spool.dropped`."""
 
+    @property
+    def total(self) -> Depth:
+        """All entries, including the dead letters."""
+        return self.backlog + self.deferred + self.resend + self.dead
+
 
 @dataclass(slots=True)
 class SpoolMetadata:
@@ -83,6 +90,8 @@ class SpoolMetadata:
     dead: Depth = Depth()
     dropped_streams: list[DroppedStream] = field(default_factory=list)
     """Oldest first."""
+    staged: dict[str, int] = field(default_factory=dict)
+    """Staging streams without an expiry, and the time at which each is abandoned, in milliseconds since the epoch."""
 
     @classmethod
     def parse(cls, flat: Sequence[bytes]) -> "SpoolMetadata":
@@ -107,6 +116,9 @@ class SpoolMetadata:
         metadata.dropped_streams = [
             _parse_dropped_stream(fields, number) for number in fields.get(b"dropped", b"").split()
         ]
+        for name, value in fields.items():
+            if name.startswith(STAGED):
+                metadata.staged[name.removeprefix(STAGED).decode()] = int(value)
         return metadata
 
     def segment_fields(self) -> dict[str, str]:

@@ -217,6 +217,17 @@ class Spool:
             self._context.metrics.replayed += moved
             return moved
 
+    async def discard_dead_letters(self, entry_ids: Sequence[bytes]) -> None:
+        """Delete dead letters. Unknown IDs are ignored."""
+        context = self._context
+        async with self._exclusive():
+            for batch in scripts.batches(entry_ids):
+                keys = [context.keys.meta, context.keys.dead]
+                ((_, entries, size),) = await context.run(
+                    scripts.DISCARD.call(keys, [context.lease_holder.token, *batch])
+                )
+                context.metadata.removed(Kind.DEAD, entries, size, gone=False)
+
     async def enforce(self, count: int = BATCH_ENTRIES) -> Dropped | None:
         """Drop at most `count` of the oldest entries that exceed a limit. Repeat until it returns None.
 
@@ -290,7 +301,7 @@ class Spool:
         for _ in range(MAX_RELOADS):
             keys = [context.keys.meta, context.keys.resend, context.keys.dead, context.keys.fence]
             # The registry has only names, so this owner may in fact be a timetable.
-            keys += [context.keys.times, context.keys.values]
+            keys += [context.keys.times, context.keys.values, *context.metadata.staged]
             keys += [context.stream(segment) for segment in context.metadata.segments()]
             keys += [
                 context.keys.dropped_stream(dropped_stream.id) for dropped_stream in context.metadata.dropped_streams

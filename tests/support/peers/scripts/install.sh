@@ -12,6 +12,7 @@ support/peers/scripts/install-inn.sh
 support/peers/scripts/install-debian.sh "${packages[@]}"
 npm ci --prefix support/peers/npm --ignore-scripts --no-audit --no-fund --loglevel=error
 cluster/binaries.sh
+support/peers/scripts/install-redis.sh
 support/peers/scripts/install-seaweedfs.sh
 support/peers/scripts/install-actionlint.sh
 support/peers/scripts/install-clients.sh

@@ -94,7 +94,7 @@ def test_compaction_stats_are_printed_as_a_before_and_after_table(make_compactio
     compaction.outcome = JobOutcome(STATS, "west: its entries are sent just now")
     compaction.print()
     assert [line.rstrip() for line in capsys.readouterr().out.splitlines()] == [
-        "Compacted the closed backlog streams in 3.3 s: dropped 1 duplicate",
+        "Compacted the backlogs in 3.3 s: dropped 1 duplicate",
         "       entries bytes streams",
         "before      90  6506       3",
         "after       89  6400       1",
