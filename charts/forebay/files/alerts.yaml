@@ -42,8 +42,8 @@ groups:
           runbook: >-
             The Degraded condition and `/readyz` on the health port give details. Damage: corrupt records were set
             aside; check the disk. CertificatesUnreadable: the last valid certificates are in use; check the Secret.
-            NotConfigured: the configuration was refused; the Ready condition names the field. DeletionHeld: wait while
-            stored articles are compared with the backlogs in Redis. SnapshotFailed: the volume is full or faulty, and a
+            NotConfigured: the configuration was refused; the Ready condition names the field. DeletionHeld: repair or
+            purge the Store's unreadable queue, and restart. SnapshotFailed: the volume is full or faulty, and a
             restart would lose peers. NotListening: a port is in use, or a listener's Secret is unusable.
             DetachedData: reattach or purge it with `kubectl forebay detached` before its retention ends.
       - alert: ForebayDataLost

@@ -28,8 +28,6 @@ from forebay.runtime.tasks import finished
 log = structlog.stdlib.get_logger(__name__)
 
 HISTORY = "history"
-UNAUDITED = "backlogs not audited"
-"""Hold that blocks body deletion until entries that Redis may have lost are restored."""
 RELEASE_BATCH = 500
 """References to release before yielding to the event loop."""
 
@@ -58,7 +56,6 @@ class ArticleStorage:
         disk, reserve = RealDisk(directory / "messages"), Reserve.in_directory(directory)
         store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve)
         reserve.adjust(store.size_bytes)
-        store.hold(UNAUDITED)
         missing = store.recount(feedlog.references())
         history = History.open(directory / HISTORY, remember)
         if history.dirty:

@@ -1,9 +1,9 @@
 """Selects an outfeed's resources from a configuration document: the Outfeed, its Spill and its Peerfeeds."""
 
 import ssl
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from forebay.api import ParsedManifest, apply_defaults, read_objects
 from forebay.api.v1alpha1 import Auth, Durability, NntpListener, NntpListenerTls, Outfeed, Peerfeed, Spill, TlsMode
@@ -33,8 +33,6 @@ class Selection(BaseSelection[Outfeed]):
     peers: list[PeerOptions] = field(default_factory=list)
     nntp_access: ListenerAccess | None = None
     """None if the Outfeed is invalid, has no NNTP listener, or refers to a Secret that cannot be used."""
-    nntp_passwords: dict[str, Secret] = field(default_factory=dict, repr=False)
-    """The listener's usable passwords by user name, also if another of its Secrets cannot be used."""
 
     def is_child(self, result: ResourceResult) -> bool:
         """Return whether a result belongs to one of the selected Peerfeeds."""
@@ -77,7 +75,6 @@ class Selector:
             selection.durability = resource.spec.durability
             selection.url = spill_url(resource, selection.document, self._environment.managed_url)
         if isinstance(resource, Outfeed) and resource is selection.resource:
-            selection.nntp_passwords = _usable_passwords(resource, selection.document)
             selection.nntp_access = _listener_access(resource, selection.document)
         if isinstance(resource, Peerfeed) and _parent(resource) == self._identity:
             selection.peers.append(self._options(resource, readings, selection))
@@ -110,26 +107,12 @@ class Selector:
         return self._environment.target_host(found), found.spec.listeners.nntp.port
 
 
-def restricted_access(
-    access: ListenerAccess, wanted: NntpListener, passwords: Mapping[str, Secret]
-) -> ListenerAccess | None:
-    """Apply a spec whose Secrets are not all usable to the rules in effect. Return None if it cannot be enforced.
-
-    Users whose new password is not among `passwords` keep their previous one. No kind of restriction is lifted.
-    """
-    known = {**access.passwords, **passwords}
-    kept = {user.username: known[user.username] for user in wanted.users or () if user.username in known}
-    if (wanted.users and not (kept and access.passwords)) or (wanted.tls and not access.tls):
-        return None
-    networks = tuple(map(parse_network, wanted.allow or ()))
-    return replace(access, networks=networks or access.networks, passwords=kept or access.passwords)
-
-
-def _usable_passwords(outfeed: Outfeed, document: ConfigDocument) -> dict[str, Secret]:
-    listener, passwords = outfeed.spec.listeners.nntp, {}
-    for user in (listener.users or ()) if listener else ():
+def usable_passwords(listener: NntpListener, namespace: str, document: ConfigDocument) -> dict[str, Secret]:
+    """Return a listener's passwords by user name, without those whose Secret cannot be used."""
+    passwords = {}
+    for user in listener.users or ():
         with suppress(FieldError):
-            passwords[user.username] = _login(user, "", outfeed.metadata.namespace, document).password
+            passwords[user.username] = _login(user, "", namespace, document).password
     return passwords
 
 

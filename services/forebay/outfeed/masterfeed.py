@@ -19,6 +19,7 @@ from forebay.outfeed.disk_space import DiskFullTracker
 from forebay.outfeed.errors import ArticleError, HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.article import Article, ArticleLimits, parse, printable_id, stated_message_id
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
+from forebay.outfeed.incoming.path_header import with_identity
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
@@ -91,6 +92,8 @@ class Masterfeed:
     def __init__(self, storage: ArticleStorage, clock: Clock) -> None:
         self.limits = ArticleLimits()
         self.reject_old = True
+        self.path_identity = b""
+        """The name to add to the Path of stored articles, if any."""
         self.routing = Routing([])
         self.peerfeeds: Mapping[int, Peerfeed] = {}
         """Peerfeeds by peer number."""
@@ -305,6 +308,8 @@ class Masterfeed:
         storage.feedlog.capacity.check()
         storage.history.reserve(len(batch.articles), now)
         message_ids, keys, groups, _, _, _, bodies, _ = zip(*batch.articles, strict=True)
+        if self.path_identity:
+            bodies = tuple(with_identity(body, self.path_identity) for body in bodies)
         sizes = list(map(len, bodies))
         puts = list(map(_put, zip(keys, zip(bodies), map(int.bit_count, batch.peers), strict=True)))
         first_groups = [names[0] for names in groups]

@@ -7,7 +7,7 @@ from contextlib import suppress
 import structlog
 
 from forebay.msgstore import DiskFullError
-from forebay.outfeed.article_storage import UNAUDITED, ArticleStorage
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.disk_space import DropPacer
 from forebay.outfeed.errors import OutfeedError
 from forebay.outfeed.incoming.routing import Routing
@@ -52,7 +52,6 @@ class PeerManager:
         self._pacer = DropPacer()
         self._cutoff = 0
         """Position up to which `make_room` has dropped articles. What remains before it could not be dropped."""
-        self._applied = False
         self._purge_needed = False
         self._purge: asyncio.Task[None] | None = None
         spill.on_state(self._spill_changed)
@@ -94,7 +93,7 @@ class PeerManager:
             await asyncio.gather(self._masterfeed.written(), *(peer.detach(DETACH_GRACE) for peer in leaving))
             # A renamed peer could not start while its old instance held the spool.
             self._run(options, numbers)
-        self._applied = self._purge_needed = True
+        self._purge_needed = True
         return violations
 
     def stored(self) -> list[str]:
@@ -150,28 +149,28 @@ class PeerManager:
         self._masterfeed.peerfeeds = {peer.number: peer.feed for peer in self._peers.values()}
 
     async def poll(self) -> None:
-        """Poll all peers, and allow body deletion once every backlog is audited. Call once per second."""
+        """Poll all peers. Call once per second."""
         for peer in self._peers.values():
             peer.poll()
-        if self._applied and all(peer.supervisor.audited for peer in self._peers.values()):
-            self._storage.store.allow(UNAUDITED)
-        else:
-            self._storage.store.hold(UNAUDITED)
         if self._purge_needed and self._spill.available and (self._purge is None or self._purge.done()):
             # A separate task, because it may have to wait for a lease.
             self._purge = self._tasks.spawn("purge orphaned spools", self._purge_orphaned_spools)
+
+    async def flush(self) -> None:
+        """Make the peers' progress durable, and release the bodies that none of them needs any more."""
+        await self._storage.flush(self.checkpoints)
 
     async def make_room(self) -> None:
         """Drop the oldest articles of all peers if the disk is nearly full. Call once per second, after a flush."""
         storage = self._storage
         feeds = [peer.feed for peer in self._peers.values()]
-        # Until the last cutoff is applied, which needs Redis, another would make up the same shortfall again.
+        # Until the last cutoff is applied, another would make up the same shortfall again.
         if any(feed.trimmer.cutoff for feed in feeds):
             self._pacer.postpone()
             return
         stats = storage.store.stats
-        # Dead letters and detached peers' articles cannot be dropped, so they count like other files on the volume.
-        droppable = min(stats.live_bytes, sum(feed.article_bytes for feed in feeds))
+        # Detached peers' articles cannot be dropped, so they count like other files on the volume.
+        droppable = min(stats.live_bytes, sum(feed.droppable_bytes for feed in feeds))
         size = self._pacer.poll(storage.disk_free, droppable, stats.garbage_bytes)
         # While deletion is held, dropping would free nothing.
         if not size or stats.holds:

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain
 from pathlib import Path
+from typing import Any
 
 import grpc
 import structlog
@@ -16,10 +17,10 @@ from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
-from forebay.outfeed.article_storage import UNAUDITED, ArticleStorage
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.catalog_backend import PeerBackend, PeerConfiguration
 from forebay.outfeed.components import OutfeedComponents
-from forebay.outfeed.configuration import Selection, Selector, restricted_access
+from forebay.outfeed.configuration import Selection, Selector, usable_passwords
 from forebay.outfeed.environment import OutfeedEnvironment
 from forebay.outfeed.incoming.article import ArticleLimits
 from forebay.outfeed.incoming.listener import Listener, ListenerSettings
@@ -28,6 +29,7 @@ from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.pages.status_page import PATH, StatusPage
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering.peer_status import backlog_sample
+from forebay.outfeed.revocation import restricted_access, with_stated_listener_rules
 from forebay.outfeed.service_metrics import service_metrics
 from forebay.outfeed.servicer import OutfeedServicer
 from forebay.pb.outfeed.v1 import outfeed_pb2
@@ -104,6 +106,9 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         environment = replace(self._environment, managed_url=planned_url(self._environment.managed_url))
         return Selector(self._identity, environment, self._applied).select(document)
 
+    def _with_revocations(self, previous: Outfeed, spec: Any) -> Outfeed:
+        return with_stated_listener_rules(previous, spec)
+
     def _can_run(self, selection: Selection) -> bool:
         return bool(selection.url or self._components)
 
@@ -121,6 +126,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         self._backend.configuration = PeerConfiguration(selection.document, outfeed, selection)
         spec = outfeed.spec
         components.masterfeed.limits = ArticleLimits(spec.articles.max_size, spec.articles.max_header_size)
+        components.masterfeed.path_identity = (spec.path_identity or "").encode()
         components.masterfeed.reject_old = spec.history.reject_old
         found: Violations = {}
         if problem := self._spill.update(selection.url):
@@ -189,7 +195,8 @@ class OutfeedService(BaseService[Outfeed, Selection]):
 
     async def _restrict(self, listener: Listener, wanted: NntpListener, selection: Selection) -> None:
         """Apply the revocations of a change that cannot be applied whole."""
-        if access := restricted_access(listener.settings.access, wanted, selection.nntp_passwords):
+        passwords = usable_passwords(wanted, self._identity[0], selection.document)
+        if access := restricted_access(listener.settings.access, wanted, passwords):
             listener.apply(replace(listener.settings, access=access))
         else:
             await listener.drain("the access rules changed")
@@ -208,7 +215,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
                 self._listener.poll()
             await components.peers.poll()
             fan_out_head = components.masterfeed.fan_out.head
-            await components.storage.flush(components.peers.checkpoints)
+            await components.peers.flush()
             if self._applied and self._applied.spec.storage.when_full is DiskFullPolicy.DROP_OLDEST:
                 await components.peers.make_room()
             if polls % MAINTENANCE_POLLS == 0:
@@ -236,7 +243,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             await self._lifecycle.close()
             await components.peers.stop(SHUTDOWN_GRACE)
             await self._tasks.close()
-            await components.storage.flush(components.peers.checkpoints)
+            await components.peers.flush()
             await components.storage.close()
             await components.spill.close()
         await super().drain()
@@ -294,8 +301,6 @@ def spill_degradations(components: OutfeedComponents, name: str) -> list[Degrada
     elif not components.spill.available:
         problem = f"Redis cannot be used ({components.spill.problem})"
         found.append(Degradation("SpillUnavailable", f"{problem}; no backlog is affected yet", "Spill", name))
-    if UNAUDITED in components.storage.store.stats.holds:
-        found.append(Degradation("DeletionHeld", "no bodies are deleted until every backlog has been audited"))
     return found
 
 
@@ -323,8 +328,8 @@ def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
         found.append(Degradation("FeedLogFull", f"new articles are refused: {remedy}"))
     if components.masterfeed.disk_full:
         remedy = "free disk space or enlarge the volume"
-        largest = max(components.peers, key=lambda peer: peer.feed.article_bytes, default=None)
-        if largest and (size := largest.feed.article_bytes):
+        largest = max(components.peers, key=lambda peer: peer.feed.droppable_bytes, default=None)
+        if largest and (size := largest.feed.droppable_bytes):
             remedy += f", or set spec.backlog.maxArticleBytes of {largest.options.name}, which keeps {size} bytes"
         found.append(Degradation("DiskFull", f"new articles are refused: {remedy}"))
     if components.masterfeed.write_seconds >= STALLED_SECONDS:

@@ -152,6 +152,16 @@ class OutfeedServicer(OutfeedServiceServicer):
             entries=await dead_letters_module.replay(peer, _dead_letter_filter(request))
         )
 
+    async def PurgeDeadLetters(
+        self, request: pb.PurgeDeadLettersRequest, context: Context
+    ) -> pb.PurgeDeadLettersResponse:
+        """Delete dead letters."""
+        peers = _configured(self.peers)
+        entries = await dead_letters_module.purge(peers[request.peer], _dead_letter_filter(request))
+        # After a crash, the audit would otherwise take the articles for lost, and send them.
+        await asyncio.shield(peers.flush())
+        return pb.PurgeDeadLettersResponse(entries=entries)
+
     async def ListRefusals(self, request: pb.ListRefusalsRequest, context: Context) -> pb.ListRefusalsResponse:
         """Return the replies with which peers declined articles."""
         return pb.ListRefusalsResponse(peers=map(peer_refusals, self._select_peers(request.peers)))
@@ -255,7 +265,7 @@ def explanation(
 
 
 def _dead_letter_filter(
-    request: pb.ListDeadLettersRequest | pb.ReplayDeadLettersRequest,
+    request: pb.ListDeadLettersRequest | pb.ReplayDeadLettersRequest | pb.PurgeDeadLettersRequest,
 ) -> dead_letters_module.DeadLetterFilter:
     return dead_letters_module.DeadLetterFilter(
         frozenset(each.encode() for each in request.message_ids), request.reason

@@ -119,12 +119,12 @@ class BaseService(ResourceService, Generic[R, S]):
         selection = self._select(document, dry_run=False)
         if selection.resource:
             self._access = selection.resource.spec.access
-        elif rules := _stated_access(document, self.resource):
+        elif rules := _stated_access(_stated_spec(document, self.resource)):
             self._access = rules
         self._apply_users(selection)
         resource = selection.resource
         if resource is None and self._applied is not None:
-            resource = _with_stated_rules(self._applied, document, self.resource, self.rule_fields)
+            resource = self._with_revocations(self._applied, _stated_spec(document, self.resource))
         subject = {self.kind.lower(): "/".join(self._identity)}
         if resource is None or not self._can_run(selection):
             log.error("cannot start: the resource or a dependency is missing or invalid", **subject)
@@ -153,6 +153,17 @@ class BaseService(ResourceService, Generic[R, S]):
     def _apply_users(self, selection: S) -> None:
         """Apply the service's own users together with the access rules, whatever else is invalid."""
 
+    def _with_revocations(self, previous: R, spec: Any) -> R:
+        """Return the last valid resource with those `rule_fields` of an invalid spec that are set and valid."""
+        stated = {}
+        for name in self.rule_fields:
+            with suppress(KeyError, TypeError, ValueError):
+                if value := spec[name]:
+                    stated[name] = getattr(type(previous.spec).model_validate({name: value}), name)
+        if not stated:
+            return previous
+        return cast("R", previous.model_copy(update={"spec": previous.spec.model_copy(update=stated)}))
+
     def _can_run(self, selection: S) -> bool:
         """Return whether everything else that the service needs to run is available."""
         return True
@@ -162,27 +173,16 @@ class BaseService(ResourceService, Generic[R, S]):
         """Bring the service in line with a selection, set `_applied`, and return the results."""
 
 
-def _stated_access(document: ConfigDocument, resource: tuple[str, str, str]) -> list[AccessRule]:
-    """Return the access rules in a resource's manifest if they are valid by themselves, or else none."""
-    for manifest in document.manifests:
-        if identify(manifest).identity == resource:
-            with suppress(KeyError, TypeError, ValueError):
-                return [AccessRule.model_validate(rule) for rule in manifest["spec"]["access"][:MAX_ACCESS_RULES]]
+def _stated_spec(document: ConfigDocument, resource: tuple[str, str, str]) -> Any:
+    """Return the spec in a resource's manifest, which may have any form; None if there is none."""
+    return next((each.get("spec") for each in document.manifests if identify(each).identity == resource), None)
+
+
+def _stated_access(spec: Any) -> list[AccessRule]:
+    """Return the access rules in a spec if they are valid by themselves, or else none."""
+    with suppress(KeyError, TypeError, ValueError):
+        return [AccessRule.model_validate(rule) for rule in spec["access"][:MAX_ACCESS_RULES]]
     return []
-
-
-def _with_stated_rules(
-    previous: R, document: ConfigDocument, resource: tuple[str, str, str], fields: Iterable[str]
-) -> R:
-    """Return a resource with those fields of an invalid manifest's spec that are set, and valid by themselves."""
-    spec, stated = previous.spec, {}
-    for manifest in document.manifests:
-        if identify(manifest).identity == resource:
-            for name in fields:
-                with suppress(KeyError, TypeError, ValueError):
-                    if value := manifest["spec"][name]:
-                        stated[name] = getattr(type(spec).model_validate({name: value}), name)
-    return cast("R", previous.model_copy(update={"spec": spec.model_copy(update=stated)})) if stated else previous
 
 
 def result_of(reading: ParsedManifest, faults: Sequence[FieldViolation]) -> ResourceResult:

@@ -6,6 +6,7 @@ import aiohttp
 import pytest
 from grpc.aio import AioRpcError
 
+from forebay.client import OutfeedClient
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from integration.outfeed_service.waiting import wait_for_dead_letters
 from support.common.eventually import eventually
@@ -103,3 +104,32 @@ async def test_dead_letters_can_be_filtered_and_replayed_by_reason(outfeed, peer
     assert (await replay(pb.ReplayDeadLettersRequest(peer="west", reason="501"))).entries == 5
     assert (await outfeed.drained("west")).accepted == 5
     await outfeed.emptied()
+
+
+@pytest.mark.slow
+async def test_purged_dead_letters_free_their_bodies_and_stay_purged_after_a_crash(outfeed, peer):
+    peer.check_reply = b"431"
+    outfeed.peer("west", peer.port, deferral={"maxTries": 1})
+    await outfeed.start()
+    await outfeed.offer(synthetic(5, 500))
+    letters = await wait_for_dead_letters(outfeed, "west", 5)
+    async with OutfeedClient.connect(outfeed.address) as client:
+        assert await client.purge_dead_letters("west", reason="another") == 0
+        assert await client.purge_dead_letters("west", letters[0].message_id) == 1
+        assert await dead_letters(outfeed) == letters[1:]
+        assert await client.purge_dead_letters("west") == 4
+    await outfeed.kill()
+    await outfeed.start()
+    assert (await outfeed.counters("west")).offered == 0
+    await outfeed.emptied()
+
+
+@pytest.mark.slow
+async def test_peer_gets_articles_with_the_path_identity_of_the_outfeed(outfeed, peer):
+    outfeed.spec["pathIdentity"] = "hub.example"
+    outfeed.peer("west", peer.port)
+    await outfeed.start()
+    (article,) = synthetic(1, 500)
+    await outfeed.offer([article])
+    await outfeed.drained("west")
+    assert peer.articles[article.message_id] == article.content.replace(b"Path: ", b"Path: hub.example!") + b".\r\n"

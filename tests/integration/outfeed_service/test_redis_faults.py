@@ -62,7 +62,7 @@ async def test_no_article_is_lost_when_redis_is_killed_and_restarted(spilling, p
     assert len(offered.confirmed) == 100
     await maybe_restart(spilling, restart)
     if restart:
-        assert "DeletionHeld" in await spilling.problems()
+        assert "SpillUnavailable" in await spilling.problems()
     if scale > 1:
         await asyncio.sleep(30)
     fault(redis)
@@ -154,7 +154,7 @@ async def test_no_body_is_deleted_while_a_wiped_redis_is_being_restored(spilling
     await spilling.kill()
     redis.remove_log()
     await spilling.start()
-    assert "DeletionHeld" in await spilling.problems()
+    assert "SpillUnavailable" in await spilling.problems()
     assert await spilling.metric("forebay_outfeed_store_messages") == 500
     await redis.start()
     await eventually(lambda: has_spilled(spilling, "away", 500))

@@ -295,6 +295,12 @@ class MemorySpool:
 
         return await self._run("replay", replay)
 
+    async def discard_dead_letters(self, entry_ids) -> None:
+        def discard() -> None:
+            self.streams.dead = [entry for entry in self.streams.dead if entry.id not in entry_ids]
+
+        await self._run("discard_dead_letters", discard)
+
     async def enforce(self, count: int = 1000) -> Dropped | None:
         return await self._run("enforce", lambda: self._enforce(count))
 

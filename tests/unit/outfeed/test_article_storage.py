@@ -4,7 +4,6 @@ import pytest
 
 from forebay.feed_log.log_segment import LogRecord
 from forebay.msgstore import DiskFullError, Put
-from forebay.outfeed.article_storage import UNAUDITED
 from forebay.outfeed.token import Token, message_key
 from support.common.fake_clock import FakeClock
 from support.outfeed.article_storage import message_id, open_article_storage, wire
@@ -31,10 +30,10 @@ async def store_articles(storage):
     ]
 
 
-async def test_new_storage_is_empty_and_holds_deletion_until_audited(tmp_path, clock):
+async def test_new_storage_is_empty_and_allows_deletion(tmp_path, clock):
     async with open_article_storage(tmp_path, clock) as storage:
         assert storage.store.stats.messages == 0
-        assert UNAUDITED in storage.store.stats.holds
+        assert not storage.store.stats.holds
 
 
 async def test_flush_deletes_released_bodies_and_saves_checkpoints(tmp_path, clock):

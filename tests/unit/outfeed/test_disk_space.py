@@ -68,14 +68,16 @@ def owed(harness, name):
     return list(harness.storage.feedlog.owed(harness.peers[name].number))
 
 
-async def test_pending_drops_do_not_accumulate_during_a_redis_outage(harness, monkeypatch):
+async def test_room_is_made_during_a_redis_outage_and_not_again_afterwards(harness, monkeypatch):
     await harness.add("east")
     await harness.offer("a", "b", "c", "d")
     for _ in range(3):
         await harness.tick()
     harness.redis.unavailable = True
-    for _ in range(4):
-        await make_room(harness, monkeypatch, 1)
+    await make_room(harness, monkeypatch, 1)
+    for _ in range(3):
+        await harness.tick()
+    assert owed(harness, "east") == [1, 2, 3]
     harness.redis.unavailable = False
     harness.spill.notify(Change.AVAILABLE)
     await harness.tick()

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from forebay.outfeed.article_storage import UNAUDITED
 from forebay.outfeed.incoming.intake import Verdict
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.sending.feed import Outcome
@@ -118,21 +117,11 @@ async def test_streams_of_an_erased_peer_are_deleted_when_redis_returns(harness,
     assert not harness.redis.owners
 
 
-async def test_bodies_are_kept_until_every_spool_was_audited(harness, fake_connections):
+async def test_bodies_can_be_deleted_before_redis_was_ever_reached(harness, fake_connections):
     harness.redis.unavailable = True
     await harness.add("a")
-    assert UNAUDITED in holds(harness)
-    harness.redis.unavailable = False
-    harness.spill.notify(Change.AVAILABLE)
     await harness.tick()
-    assert UNAUDITED not in holds(harness)
-
-
-async def test_bodies_are_kept_until_the_peers_are_known(harness):
-    await harness.tick()
-    assert UNAUDITED in holds(harness)
-    await harness.apply()
-    assert UNAUDITED not in holds(harness)
+    assert not holds(harness)
 
 
 async def test_backlog_errors_of_all_peers_clear_when_redis_returns(harness, fake_connections):

@@ -285,6 +285,23 @@ async def test_revocations_apply_although_a_secret_is_missing(env, service):
     assert (settings.access.allows("192.0.2.2"), settings.connections_per_feeder) == (False, 3)
 
 
+@pytest.mark.parametrize("mistake", [{"history": {"remember": "soon"}}, {"spillRef": {"name": "absent"}}, {}])
+async def test_revocations_apply_although_the_outfeed_is_invalid(env, service, mistake):
+    names = ("mistyped", "rotated", "removed")
+    users = [{"username": name, "passwordFrom": {"secretRef": {"name": "nntp", "key": name}}} for name in names]
+    values = dict.fromkeys(names, Secret("old"))
+    nntp = {"allow": ["192.0.2.0/24"], "users": users}
+    await apply(env, service, spill(), outfeed(listeners={"nntp": nntp}), secrets={f"{NAMESPACE}/nntp": values})
+    nntp = {"allow": ["192.0.2.1"], "users": users[:2]}
+    if not mistake:
+        nntp = {"allow": ["192.0.2.1", "192.0.2"], "users": [{"username": "mistyped"}, users[1], 7]}
+    secrets = {f"{NAMESPACE}/nntp": values | {"rotated": Secret("new")}}
+    assert violations(await apply(env, service, spill(), outfeed(listeners={"nntp": nntp}, **mistake), secrets=secrets))
+    access = service._listener.settings.access
+    assert access.passwords == {"mistyped": Secret("old"), "rotated": Secret("new")}
+    assert (access.allows("192.0.2.1"), access.allows("192.0.2.2")) == (True, False)
+
+
 async def test_port_in_use_is_reported_and_the_peers_are_still_applied(env, service):
     FakeListener.taken = frozenset({1190})
     results = await apply(env, service, spill(), outfeed(listeners=PORT), peerfeed("a"))
@@ -331,10 +348,10 @@ async def test_redis_outage_is_reported_even_without_peers(env, service):
     assert "Redis is away" in degradation.message
 
 
-async def test_deletion_held_is_reported_until_redis_is_available(env, service):
+async def test_start_without_redis_is_reported_until_redis_is_available(env, service):
     env.redis.unavailable = True
     await apply(env, service, spill(), outfeed(), peerfeed("a"))
-    assert reasons(service) == ["SpillUnavailable", "DeletionHeld"]
+    assert reasons(service) == ["SpillUnavailable"]
     env.redis.unavailable = False
     service._components.peers["a"].on_redis_available()
     await advance_seconds(env, 2)

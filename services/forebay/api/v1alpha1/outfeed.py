@@ -26,6 +26,8 @@ from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
 from forebay.api.values import Duration, Flag, Integer, Size, Text
 from forebay.util.sizes import GIBIBYTE
 
+OwnPathIdentity = Annotated[str, Text(r"^[0-9A-Za-z][0-9A-Za-z._-]*$", "a site name, e.g. news.example.com")]
+
 
 class NntpListenerTls(Model):
     """TLS settings of the NNTP listener."""
@@ -182,6 +184,11 @@ class OutfeedSpec(ServiceSpec):
     """Duplicate detection by message-id."""
     articles: ArticleLimits = ArticleLimits()
     """Size limits of articles."""
+    path_identity: OwnPathIdentity | None = None
+    """Name to add to the front of every article's Path header, as a relaying agent must.
+
+    Set it unless a news server in front of the Outfeed adds the site's name. If omitted, articles are not modified.
+    """
     defaults: PeerDefaults | None = None
     """Defaults for all Peerfeeds of this Outfeed.
 

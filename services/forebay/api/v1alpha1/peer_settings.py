@@ -305,9 +305,10 @@ class PeerBacklog(Model):
     The oldest entries beyond it are dropped. No limit if omitted. To limit disk use, set `maxArticleBytes`.
     """
     max_article_bytes: Annotated[int, Size("1MB", "64TiB")] | None = None
-    """Maximum total size of the articles that are kept on disk for the peer, not counting dead letters.
+    """Maximum total size of the articles that are kept on disk for the peer, including dead letters.
 
-    The oldest articles beyond it are dropped, except for those in flight. No limit if omitted.
+    Beyond it, dead letters and then the oldest articles are dropped, except for those in flight.
+    No limit if omitted.
     """
     max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
     """Maximum time since an article's arrival, not counting `delay`. Older ones are not sent. No limit if omitted."""

@@ -19,7 +19,7 @@ class PeerIdentity(Model):
     target: Reference | None = None
     """Another Outfeed to use as the peer, through its NNTP listener."""
     path_identity: Items[PathIdentity] = ()
-    """Names that the peer adds to the Path header. Articles that already contain one are not sent."""
+    """Names that the peer adds to the Path header. Articles that it has already relayed are not sent."""
     hashfeed: HashRange | None = None
     """Share of articles to send, selected by message-id hash, so that several peers can split a feed.
 

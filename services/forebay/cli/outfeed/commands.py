@@ -199,6 +199,21 @@ def replay(
     _run(replay_dead_letters(peer, DeadLetterFilter(message_ids or [], reason), address, tls, output))
 
 
+@group.command(epilog="Example: `forebay outfeed purge-dead-letters west '<20260701.1@news.example>'`")
+def purge_dead_letters(
+    peer: PeerArgument,
+    message_ids: MessageIdsArgument = None,
+    reason: ReasonOption = "",
+    address: AddressOption = DEFAULT_ADDRESS,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Permanently delete a peer's dead-lettered articles."""
+    from forebay.cli.outfeed import views
+
+    _run(views.purge_dead_letters(peer, views.DeadLetterFilter(message_ids or [], reason), address, tls, output))
+
+
 def _run(command: Coroutine[Any, Any, None]) -> None:
     from forebay.cli.async_runner import run_call
 

@@ -113,6 +113,15 @@ async def replay_dead_letters(
     _print_entries(entries, f"requeued for {peer}", output)
 
 
+async def purge_dead_letters(
+    peer: str, selection: DeadLetterFilter, address: str, tls: Path | None, output: Output
+) -> None:
+    """Delete matching dead letters and print their number."""
+    async with OutfeedClient.connect(address, tls) as client:
+        entries = await client.purge_dead_letters(peer, *selection.message_ids, reason=selection.reason)
+    _print_entries(entries, f"deleted for {peer}", output)
+
+
 def _print_peers(peers: Sequence[pb.PeerStatus], output: Output) -> None:
     if output is Output.JSON:
         print_json([message_to_dict(peer) for peer in peers])

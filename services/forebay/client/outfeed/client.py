@@ -218,6 +218,24 @@ class OutfeedClient(ServiceClient):
         with service_errors(self._channel):
             return (await self._stub().ReplayDeadLetters(request, timeout=TIMEOUT)).entries
 
+    async def purge_dead_letters(self, peer: str, *message_ids: str, reason: str = "") -> int:
+        """Permanently delete a peer's dead-lettered articles.
+
+        Args:
+            peer: Peerfeed name.
+            *message_ids: Message IDs to match, with angle brackets. If omitted, all.
+            reason: Case-insensitive text that the reason must contain.
+
+        Returns:
+            The number of articles deleted.
+
+        Raises:
+            ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
+        """
+        request = pb.PurgeDeadLettersRequest(peer=peer, message_ids=message_ids, reason=reason)
+        with service_errors(self._channel):
+            return (await self._stub().PurgeDeadLetters(request, timeout=TIMEOUT)).entries
+
     def _stub(self) -> OutfeedServiceStub:
         return OutfeedServiceStub(self._channel.get())
 

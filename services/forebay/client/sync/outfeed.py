@@ -72,6 +72,10 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
         """Requeue a peer's dead letters, and return their number. See `OutfeedClient.replay`."""
         return self._call(lambda client: client.replay(peer, *message_ids, reason=reason))
 
+    def purge_dead_letters(self, peer: str, *message_ids: str, reason: str = "") -> int:
+        """Delete a peer's dead letters, and return their number. See `OutfeedClient.purge_dead_letters`."""
+        return self._call(lambda client: client.purge_dead_letters(peer, *message_ids, reason=reason))
+
 
 async def _offer(
     articles: list[bytes], first: int, settings: OfferSettings | None, client: OutfeedClient

@@ -1,6 +1,6 @@
 """Parses and validates articles (RFC 5536), and converts them to the wire form in which they are stored and sent.
 
-Articles are never modified, except for dot-stuffing. The parser accepts what INN relays, which is more than the RFCs
+Parsing changes nothing, except for dot-stuffing. The parser accepts what INN relays, which is more than the RFCs
 allow:
 
 - Only CRLF ends a line, and a bare CR or LF is text. The exception is a lone dot next to a bare LF: a peer could take

@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import hash_value, message_digest
-from forebay.outfeed.incoming.rules import PeerRules, Refusal, count_hops, sites
+from forebay.outfeed.incoming.path_header import count_hops, relays, sites
+from forebay.outfeed.incoming.rules import PeerRules, Refusal
 from forebay.outfeed.incoming.traits import ArticleTraits
 from forebay.outfeed.incoming.wildmat import Match, Wildmat
 
@@ -79,11 +80,14 @@ class Routing:
         self._paths: dict[bytes, int] = {}
         self._hops = Ranges((rule.min_hops, rule.max_hops, rule.bit) for rule in items)
         self._excluding: defaultdict[bytes, int] = defaultdict(int)
+        self._identities: defaultdict[bytes, int] = defaultdict(int)
         for rule in items:
+            for site in rule.identities:
+                self._identities[site] |= rule.bit
             for site in rule.excluded:
                 self._excluding[site] |= rule.bit
         self._reads_hops = any(rule.min_hops or rule.max_hops is not None for rule in items)
-        self._reads_path = bool(self._excluding) or self._reads_hops
+        self._reads_path = bool(self._excluding or self._identities) or self._reads_hops
         self._unhashed = _union(rule.bit for rule in items if not rule.hashfeed)
         self._hashed = _hash_tables(items)
         self._trait_rules = [rule for rule in items if rule.uses_traits]
@@ -149,6 +153,9 @@ class Routing:
         peers = self._hops[count_hops(path, passed)] if self._reads_hops else -1
         for site in self._excluding.keys() & passed:
             peers &= ~self._excluding[site]
+        if named := self._identities.keys() & passed:
+            for site in named.intersection(relays(passed)):
+                peers &= ~self._identities[site]
         if len(path) <= _CACHED_NAME_BYTES:
             if len(self._paths) >= _CACHED_PATHS:
                 self._paths.clear()

@@ -1,20 +1,16 @@
 """One peer's routing rules, and the explanation of which rule excludes an article."""
 
-import re
 from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import HashShare
+from forebay.outfeed.incoming.path_header import count_hops, relays, sites
 from forebay.outfeed.incoming.traits import ALL, ArticleTraits, wanted
 from forebay.outfeed.incoming.wildmat import Match, Wildmat, compile_wildmat
 
 _MAX_REPORTED_GROUPS = 5
-_PATH_TABLE = re.sub(rb"[^0-9a-z._:-]", b"!", bytes(range(256)).lower())
-_SPACE, _TAB = b" \t"
-"""As numbers, which `in` finds several times faster than one-byte strings."""
-_BLANKS_BEFORE_SITE = re.compile(rb"(?<![0-9A-Za-z._-])[ \t]+")
 
 
 class Refusal(NamedTuple):
@@ -41,7 +37,7 @@ class PeerRules:
     needs_distribution: bool = False
     """Whether to exclude articles without a Distribution header, which otherwise always pass."""
     path_identity: frozenset[str] = frozenset()
-    """The peer's own names. Articles with one of them in Path are excluded. Case-insensitive."""
+    """The peer's own names. Articles that it has relayed are excluded. Case-insensitive."""
     exclude_path: frozenset[str] = frozenset()
     """Articles with one of these sites in Path are excluded. Case-insensitive."""
     min_size: int = 0
@@ -79,8 +75,13 @@ class PeerRules:
 
     @cached_property
     def excluded(self) -> frozenset[bytes]:
-        """The excluded sites and the peer's own names, normalized like `sites`."""
-        return frozenset(site.lower().encode() for site in self.exclude_path | self.path_identity)
+        """The excluded sites, normalized like `sites`."""
+        return frozenset(site.lower().encode() for site in self.exclude_path)
+
+    @cached_property
+    def identities(self) -> frozenset[bytes]:
+        """The peer's own names, normalized like `sites`."""
+        return frozenset(site.lower().encode() for site in self.path_identity)
 
     @cached_property
     def wildmat(self) -> Wildmat:
@@ -172,11 +173,12 @@ class PeerRules:
         return any(listed.startswith("!") for listed in self.distributions)
 
     def _path_refusal(self, article: Article) -> Refusal | None:
-        met = self.excluded.intersection(sites(article.path)) if self.excluded else None
+        entries = sites(article.path)
+        own = self.identities.intersection(relays(entries))
+        met = own | self.excluded.intersection(entries)
         if not met:
             return None
-        own = {site.lower().encode() for site in self.path_identity}
-        rule = "pathIdentity" if met & own else "excludePath"
+        rule = "pathIdentity" if own else "excludePath"
         return Refusal(rule, f"it passed through {_text(b', '.join(sorted(met)))}")
 
     def _size_refusal(self, article: Article) -> Refusal | None:
@@ -237,22 +239,6 @@ class PeerRules:
         if not self.hashfeed or any(share.takes(article.message_id) for share in self.hashfeed):
             return None
         return Refusal("hashfeed", "; ".join(_missed(share, article.message_id) for share in self.hashfeed))
-
-
-def sites(path: bytes) -> list[bytes]:
-    """Split a Path into lower-case entries, since case is not significant (RFC 5536 section 3.1.5).
-
-    Follows INN, so that its limits and exclusions carry over: any character that a site name cannot contain ends an
-    entry, and the tail entry, diagnostics such as `.POSTED` and the empty entry of `!!` all count.
-    """
-    if _SPACE in path or _TAB in path:
-        path = _BLANKS_BEFORE_SITE.sub(b"", path)
-    return path.translate(_PATH_TABLE).removesuffix(b"!").split(b"!")
-
-
-def count_hops(path: bytes, entries: list[bytes]) -> int:
-    """Return the number of hops in a Path, given its `sites`. INN also splits the IPv6 address of a diagnostic."""
-    return len(entries) + path.count(b":")
 
 
 def _text(name: bytes) -> str:

@@ -239,6 +239,8 @@ class Backlog:
         self.deferral_backoff = deferral_backoff
         self.error: SpillError | None = SpillUnavailableError("not connected to Redis yet")
         """The error that prevents appends, or None."""
+        self.needs_audit = False
+        """Whether articles were dropped without their entries, so that the counters have to be corrected."""
         self.unsynced = UnsyncedAppends()
         self.discards = DroppedEntryReleaser(owner, spool, self.lacks)
         self._owner = owner

@@ -1,7 +1,10 @@
-"""Lists and replays a peer's dead letters: articles that are no longer retried automatically."""
+"""Lists, replays and purges a peer's dead letters: articles that are no longer retried automatically."""
 
+from collections.abc import AsyncIterator, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 
+from forebay.outfeed.peering.drop_reasons import PURGED
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.token import Token, read_token
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -21,14 +24,20 @@ async def page(peer: Peer, size: int, token: str) -> list[DeadLetter]:
     if token and not (token.isascii() and dash and milliseconds.isdecimal() and number.isdecimal()):
         problem = "is invalid: use next_page_token from the previous page, or omit it for the first page"
         raise InvalidArgumentError(f"page_token: {problem}", violations=[FieldViolation("page_token", problem)])
-    return await _letters(peer, size, token.encode() or None)
+    with _using_redis(peer):
+        return await peer.spool.dead_letters(size, token.encode() or None)
 
 
-async def _letters(peer: Peer, size: int, after: bytes | None) -> list[DeadLetter]:
+@contextmanager
+def _using_redis(peer: Peer) -> Iterator[None]:
     try:
-        return await peer.spool.dead_letters(size, after)
+        yield
     except SpillError as error:
-        raise UnavailableError(f"peer {peer.options.name}: {error}", retry_after=RETRY_SECONDS) from error
+        raise _unavailable(peer, error) from error
+
+
+def _unavailable(peer: Peer, error: SpillError) -> UnavailableError:
+    return UnavailableError(f"peer {peer.options.name}: {error}", retry_after=RETRY_SECONDS)
 
 
 @dataclass(frozen=True)
@@ -56,26 +65,41 @@ async def replay(peer: Peer, selection: DeadLetterFilter) -> int:
     Raises `UnavailableError` if the backlog is unavailable.
     """
     if peer.backlog.error:
-        raise UnavailableError(f"peer {peer.options.name}: {peer.backlog.error}", retry_after=RETRY_SECONDS)
-    replayed, after = 0, None
-    while letters := await _letters(peer, PAGE, after):
-        after = letters[-1].id
-        chosen = [
-            (letter.id, token) for letter in letters if selection.matches(letter) and (token := read_token(letter.data))
-        ]
-        if chosen:
-            replayed += await _replay(peer, chosen)
+        raise _unavailable(peer, peer.backlog.error)
+    replayed = 0
+    with _using_redis(peer):
+        async for letters in _matching(peer, selection):
+            if readable := [(letter.id, token) for letter in letters if (token := read_token(letter.data))]:
+                replayed += await _replay(peer, readable)
     peer.backlog.wake()
     return replayed
 
 
+async def purge(peer: Peer, selection: DeadLetterFilter) -> int:
+    """Delete matching dead letters, also from a full Redis, and return the count.
+
+    Raises `UnavailableError` if the backlog is unavailable.
+    """
+    if peer.backlog.error and not peer.backlog.is_draining:
+        raise _unavailable(peer, peer.backlog.error)
+    purged = 0
+    with _using_redis(peer):
+        async for letters in _matching(peer, selection):
+            purged += await peer.feed.trimmer.dead_letters.delete(letters, PURGED)
+    return purged
+
+
+async def _matching(peer: Peer, selection: DeadLetterFilter) -> AsyncIterator[list[DeadLetter]]:
+    after = None
+    while letters := await peer.spool.dead_letters(PAGE, after):
+        after = letters[-1].id
+        yield list(filter(selection.matches, letters))
+
+
 async def _replay(peer: Peer, letters: list[tuple[bytes, Token]]) -> int:
+    await peer.spool.replay([(letter_id, token._replace(tries=0).encode()) for letter_id, token in letters])
     # A crash may leave two dead letters for one article, or one for an article that is also queued.
     sizes = {token.seq: token.size for _, token in letters if peer.backlog.lacks(token.seq)}
-    try:
-        await peer.spool.replay([(letter_id, token._replace(tries=0).encode()) for letter_id, token in letters])
-    except SpillError as error:
-        raise UnavailableError(f"peer {peer.options.name}: {error}", retry_after=RETRY_SECONDS) from error
     peer.feed.counters.replay(len(sizes), sum(sizes.values()))
     return len(sizes)
 

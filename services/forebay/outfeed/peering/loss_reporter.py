@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from forebay.outfeed.peering.drop_reasons import EXPIRED, PURGED
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.runtime.monitoring.throttled_log import LogRate, ThrottledLog
 
@@ -27,8 +28,9 @@ class LossReporter:
     def poll(self) -> None:
         """Look for new losses."""
         now = self._now()
-        totals = {**self._counters.dropped, "limit-age": self._counters.expired}
+        totals = {**self._counters.dropped, EXPIRED: self._counters.expired}
         totals.pop("duplicate", None)  # another entry remains
+        totals.pop(PURGED, None)
         for reason, total in totals.items():
             if new := total - self._seen.get(reason, 0):
                 self.reasons.add(reason)

@@ -106,13 +106,17 @@ class PeerCounters:
 
     def send(self, count: int) -> None:
         """Move articles from queued to in flight."""
+        self._dequeue(count)
+        self.in_flight += count
+
+    def _dequeue(self, count: int) -> None:
         # An append whose reply was lost can leave an article in the backlog and also deferred or dead-lettered.
+        # And without Redis, the state of a dropped article is unknown.
         if (twice := count - self.queued) > 0:
             self.recall(twice)
         if (again := count - self.queued) > 0:
             self.replay(again)
         self.queued -= count
-        self.in_flight += count
 
     def requeue(self, count: int) -> None:
         """Move unanswered articles from in flight back to queued."""
@@ -160,12 +164,12 @@ class PeerCounters:
 
     def drop(self, count: int, reason: str) -> None:
         """Move articles from queued to dropped."""
-        self.queued -= count
+        self._dequeue(count)
         self.dropped[reason] += count
 
     def expire(self, count: int) -> None:
         """Move articles from queued to expired."""
-        self.queued -= count
+        self._dequeue(count)
         self.expired += count
 
     def recall(self, count: int) -> None:

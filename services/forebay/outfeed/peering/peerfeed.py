@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.outfeed.log.checkpoint import Checkpoint
+from forebay.outfeed.peering.drop_reasons import EXPIRED
 from forebay.outfeed.peering.flow import DelayGate, FlowSettings, PeerContext, RateLimiter
 from forebay.outfeed.peering.peer_counters import PeerCounters, QueueOccupancy, RateMeter
 from forebay.outfeed.peering.peer_queue import PeerQueue
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
 log = structlog.stdlib.get_logger(__name__)
 CATCH_UP_BATCH = 1000
 """Number of records to read from the feed log at once."""
-EXPIRED = "limit-age"
 DISCONNECT_REASON = "the connection broke at this article"
 """Recorded in place of a reply when an article makes the peer drop the connection."""
 
@@ -57,7 +57,7 @@ class Peerfeed:
         self.counters = PeerCounters()
         self.replies = ReplyCounter()
         self.occupancy = QueueOccupancy()
-        self.trimmer = BacklogTrimmer(self)
+        self.trimmer = BacklogTrimmer(self, context.now)
         self.pool: ConnectionPool
         self.backlog: Backlog
         self.cursor = context.feedlog.checkpoint(number) + 1
@@ -71,6 +71,7 @@ class Peerfeed:
         self._log = context.feedlog
         self._window = Checkpoint(self.cursor - 1)
         self._spilled: set[int] = set()
+        self._polls_without_redis = 0
         self._behind = asyncio.Event()
         self._handlers: dict[Outcome, Callable[[list[Token], str], None]] = {
             Outcome.ACCEPTED: self._accepted,
@@ -94,6 +95,24 @@ class Peerfeed:
     def article_bytes(self) -> int:
         """Size of the articles that are kept for the peer, except for its dead letters."""
         return max(0, self._log.owed_bytes(self.number) - (self.counters.dead_bytes or 0))
+
+    @property
+    def droppable_bytes(self) -> int:
+        """Size of all articles that are kept for the peer, except for dead letters on their way to Redis."""
+        return self._log.owed_bytes(self.number) - self.backlog.pending_dead_bytes
+
+    @property
+    def excess_bytes(self) -> int:
+        """Amount by which those articles exceed their size limit."""
+        limit = self._flow.max_article_bytes
+        return 0 if limit is None else self.droppable_bytes - limit
+
+    @property
+    def earliest_arrival(self) -> int:
+        """Arrival time before which an article has expired, in milliseconds since the epoch; 0 without a limit."""
+        if self._flow.max_age is None:
+            return 0
+        return self._context.now() - int((self._flow.max_age + self._flow.delay) * 1000)
 
     @property
     def flow(self) -> FlowSettings:
@@ -205,14 +224,24 @@ class Peerfeed:
                 return tokens
         return []
 
+    def spilled(self, limit: int) -> list[Token]:
+        """Return up to `limit` of the first articles that wait only in Redis, from their records in the feed log."""
+        position = 0
+        while position < self.cursor:
+            tokens, position = self._log.read(position, limit, self.number)
+            if tokens := [token for token in tokens if token.seq < self.cursor and self.backlog.lacks(token.seq)]:
+                return tokens
+        return []
+
     def poll(self) -> None:
         """Sample statistics, poll the pool and wake the background tasks. Call once per second."""
         self.rate.sample(self.counters.settled)
         self.occupancy.sample(len(self.queue.fresh), self.queue.size)
         self.pool.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
-        # Before the first audit, dead letters would count towards the limit.
-        if not self.backlog.is_draining and self.counters.dead_bytes is not None:
-            self.trimmer.trim_local()
+        self._polls_without_redis = 0 if self.backlog.is_draining else self._polls_without_redis + 1
+        # The first poll precedes the connection to Redis, with which dead letters would be dropped first.
+        if self._polls_without_redis > 1:
+            self.trimmer.trim_without_redis()
         self._behind.set()
         self.backlog.wake()
 
@@ -300,7 +329,7 @@ class Peerfeed:
         """Expire the articles that are too old. Redis knows only when an entry was last written."""
         if self._flow.max_age is None:
             return tokens
-        earliest = self._context.now() - int((self._flow.max_age + self._flow.delay) * 1000)
+        earliest = self.earliest_arrival
         if expired := [token for token in tokens if token.arrival < earliest]:
             self.discard(expired, EXPIRED)
         return [token for token in tokens if token.arrival >= earliest]
@@ -354,11 +383,13 @@ class Peerfeed:
         self._finish(tokens)
 
     def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
-        """Drop articles whose entries were removed from a stream of this kind."""
+        """Drop articles whose entries are or were in a stream of this kind."""
         foreign = foreign_seqs(self._log, self.number, tokens)
         if tokens := self._log.release(self.number, [token for token in tokens if token.seq not in foreign]):
             if kind is Kind.DEFERRED:
                 self.counters.recall(len(tokens))
+            elif kind is Kind.DEAD:
+                self.counters.replay(len(tokens), _total_size(tokens))
             self._count_dropped(tokens, reason)
 
     def _count_dropped(self, tokens: list[Token], reason: str) -> None:

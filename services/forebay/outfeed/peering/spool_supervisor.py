@@ -81,6 +81,8 @@ class SpoolInventory:
     def __init__(self, owner: SpoolOwner, lacks: Callable[[int], bool]) -> None:
         """`lacks` is `Backlog.lacks`."""
         self.found = SeqSet()
+        self.obsolete_dead_letters: list[bytes] = []
+        """IDs of the dead letters whose articles the peer no longer needs."""
         self._lacks = lacks
         self._ahead: set[int] = set()
         self._dead = array("Q")
@@ -92,7 +94,10 @@ class SpoolInventory:
         """Record entries from one kind of stream, and return their tokens."""
         owner = self._owner
         cursor = owner.cursor
-        tokens = [token for entry in entries if (token := _token(kind, entry))]
+        readable = [(entry.id, token) for entry in entries if (token := _token(kind, entry))]
+        if kind is Kind.DEAD:
+            self.obsolete_dead_letters += [entry_id for entry_id, token in readable if not owner.needs(token.seq)]
+        tokens = [token for _, token in readable]
         for token in tokens:
             if not owner.needs(token.seq) or not self.found.add(token.seq):
                 continue
@@ -185,7 +190,7 @@ class SpoolSupervisor:
             self._backlog.reset_resend(restarted=changed)
             self.audited = self.audited and not changed and not self._backlog.unsynced.in_doubt
             await self._release_dropped()
-            if self.audited or await self._audit(spool):
+            if (self.audited and not self._backlog.needs_audit) or await self._audit(spool):
                 break
             # Tokens only point into a feed log. If the other directory returns, its own audit restores them.
             log.warning("Redis does not match the data directory: rebuilding the backlog", peer=self._owner.name)
@@ -210,6 +215,8 @@ class SpoolSupervisor:
         async for held in spool.iterate():
             if foreign_seqs(self._log, owner.number, inventory.add(held.kind, held.entries)):
                 return False
+        if inventory.obsolete_dead_letters:
+            await spool.discard_dead_letters(inventory.obsolete_dead_letters)
         # Entries that a compaction dropped during the scan would otherwise look lost.
         await self._release_dropped()
         doubtful = self._backlog.unsynced.forget()
@@ -218,6 +225,7 @@ class SpoolSupervisor:
         orphans = self._orphans(inventory.found, doubtful)
         await self._restore(spool, orphans)
         owner.mark_handed_off(doubtful.intersection(orphans))
+        self._backlog.needs_audit = False
         owner.counters.recover(
             inventory.deferred + self._backlog.pending_deferrals, inventory.dead + self._backlog.pending_dead_letters
         )

@@ -1,36 +1,28 @@
 """Drops a peer's oldest articles, wherever they wait, to keep a size limit or to free disk space."""
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Protocol
 
-from forebay.outfeed.peering.backlog import Backlog
-from forebay.outfeed.peering.flow import FlowSettings
+from forebay.outfeed.peering.dead_letter_trimmer import DeadLetterOwner, DeadLetterTrimmer
+from forebay.outfeed.peering.drop_reasons import DISK_FULL, OVER_LIMIT
 from forebay.outfeed.peering.peer_queue import PeerQueue, pop
 from forebay.outfeed.token import Token, read_token
 from forebay.spill import Kind
 
-OVER_LIMIT = "limit-article-bytes"
-DISK_FULL = "disk-full"
 FIRST_BATCH, MAX_BATCH = 16, 1000
 """Articles to examine at once. A backlog that stays at its limit loses only a few each time."""
 MAX_LOG_BATCHES = 20
 """Reads of the feed log in one call, which blocks the event loop."""
 
 
-class TrimmedFeed(Protocol):
+class TrimmedFeed(DeadLetterOwner, Protocol):
     """The peerfeed, as seen by its trimmer."""
 
     queue: PeerQueue
-    backlog: Backlog
 
-    @property
-    def flow(self) -> FlowSettings:
-        """The settings, which include the size limit."""
-
-    @property
-    def article_bytes(self) -> int:
-        """Size of the articles that count towards the limit."""
+    def spilled(self, limit: int) -> list[Token]:
+        """Return up to `limit` of the first articles that wait only in Redis, from their records in the feed log."""
 
     def undispatched(self, limit: int) -> list[Token]:
         """Return up to `limit` of the first articles that wait only in the feed log."""
@@ -38,21 +30,20 @@ class TrimmedFeed(Protocol):
     def discard(self, tokens: list[Token], reason: str) -> None:
         """Drop articles that were taken from the memory queue, or that wait only in the feed log."""
 
-    def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
-        """Drop articles whose entries were removed from a stream of this kind."""
-
 
 class BacklogTrimmer:
-    """Trims one peer's backlog. Articles in flight and dead letters are never dropped."""
+    """Trims one peer's backlog. Articles in flight are never dropped."""
 
-    def __init__(self, feed: TrimmedFeed) -> None:
+    def __init__(self, feed: TrimmedFeed, now: Callable[[], int]) -> None:
         self.cutoff = 0
         """Set to a feed log position to have the next trim drop the articles before it."""
+        self.dead_letters = DeadLetterTrimmer(feed, now)
         self._feed = feed
 
     async def trim(self) -> None:
-        """Drop what is due, oldest first. Call it from the backlog's drain task. Raises `SpillError`."""
+        """Drop what is due: dead letters, then the oldest. Call it from the drain task. Raises `SpillError`."""
         feed, cutoff = self._feed, self.cutoff
+        await self.dead_letters.trim(cutoff)
         if not self._is_due:
             return
         self._trim_queue(feed.queue.resent)
@@ -62,10 +53,26 @@ class BacklogTrimmer:
             feed.drop_spilled(dropped.kind, [token for token in tokens if feed.backlog.lacks(token.seq)], self._reason)
             count = min(count * 4, MAX_BATCH)
         # A cutoff that was set meanwhile may not have been applied to Redis.
-        if self.trim_local() and self.cutoff == cutoff:
+        if self._trim_local() and self.cutoff == cutoff:
             self.cutoff = 0
 
-    def trim_local(self) -> bool:
+    def trim_without_redis(self) -> None:
+        """Drop the oldest articles that are due. Their entries stay in Redis, and are skipped when they are read."""
+        feed = self._feed
+        if not self._is_due:
+            return
+        self._trim_queue(feed.queue.resent)
+        for _ in range(MAX_LOG_BATCHES):
+            tokens = feed.spilled(MAX_BATCH)
+            if not (count := self._count(tokens)):
+                if self._trim_local():
+                    self.cutoff = 0
+                return
+            # Only an audit can tell which of them were deferred or dead-lettered.
+            feed.backlog.needs_audit = True
+            feed.drop_spilled(Kind.BACKLOG, tokens[:count], self._reason)
+
+    def _trim_local(self) -> bool:
         """Drop what is due from memory and the feed log, which needs no Redis. Return False if more is left."""
         feed = self._feed
         if not self._is_due:
@@ -80,13 +87,8 @@ class BacklogTrimmer:
         return False
 
     @property
-    def _excess(self) -> int:
-        limit = self._feed.flow.max_article_bytes
-        return 0 if limit is None else self._feed.article_bytes - limit
-
-    @property
     def _is_due(self) -> bool:
-        return self.cutoff > 0 or self._excess > 0
+        return self.cutoff > 0 or self._feed.excess_bytes > 0
 
     @property
     def _reason(self) -> str:
@@ -103,7 +105,7 @@ class BacklogTrimmer:
 
     def _count(self, tokens: Iterable[Token | None]) -> int:
         """Return how many of the first tokens are to be dropped."""
-        excess, count = self._excess, 0
+        excess, count = self._feed.excess_bytes, 0
         for token in tokens:
             if token:
                 if excess <= 0 and token.seq >= self.cutoff:

@@ -6,8 +6,9 @@ from hypothesis import strategies as st
 
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import HashShare
+from forebay.outfeed.incoming.path_header import count_hops, sites
 from forebay.outfeed.incoming.routing import Ranges, Routing
-from forebay.outfeed.incoming.rules import PeerRules, count_hops, sites
+from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.token import message_key
 
 
@@ -27,6 +28,10 @@ def article(
     ("rules", "offered", "rule", "detail"),
     [
         ({}, article(), "", ""),
+        ({"path_identity": frozenset({"b"})}, article(path=b"a!b"), "", ""),
+        ({"path_identity": frozenset({"b"})}, article(path=b"a!.POSTED.192.0.2.1!b!x"), "", ""),
+        ({"path_identity": frozenset({"b"})}, article(path=b"a!!b!.POSTED!x"), "pathIdentity", "b"),
+        ({"exclude_path": frozenset({"b"})}, article(path=b"a!.POSTED!b"), "excludePath", "b"),
         ({"groups": "rec.*"}, article(), "groups", "test.feed"),
         ({"groups": "*,@test.feed"}, article((b"rec.a", b"test.feed")), "groups", "test.feed is poisoned"),
         ({"groups": "*,@test.x,@test.*"}, article((b"rec.a", b"test.feed")), "groups", "poisoned by @test.*"),

@@ -53,7 +53,16 @@ async def without_redis(peer):
     await peer.offer(4)
 
 
-everywhere = pytest.mark.parametrize("wait", [in_redis, in_memory, read_back, deferred, delayed, without_redis])
+async def in_unavailable_redis(peer):
+    await deferred(peer)
+    await peer.run_until_idle()
+    peer.redis.unavailable = True
+    peer.backlog.wake()
+
+
+everywhere = pytest.mark.parametrize(
+    "wait", [in_redis, in_memory, read_back, deferred, delayed, without_redis, in_unavailable_redis]
+)
 
 
 async def deliver(peer):
@@ -121,13 +130,62 @@ async def test_byte_counts_survive_a_restart_with_dead_letters_counted_separatel
     assert (peer.feed.article_bytes, peer.feed.counters.dead_bytes) == (3012, 2003)
     await peer.flush()
     await getattr(peer, restart)()
-    peer.flow = replace(peer.flow, max_article_bytes=THREE_ARTICLES)
     await peer.start()
     await peer.run_until_idle()
     assert (peer.feed.article_bytes, peer.feed.counters.dead_bytes) == (3012, 2003)
-    await configure(peer, max_article_bytes=None)
     await dead_letters.replay(peer, dead_letters.DeadLetterFilter())
     assert (peer.feed.article_bytes, peer.feed.counters.dead_bytes) == (5015, 0)
+
+
+@pytest.fixture
+async def failed(peer):
+    """A peer whose articles 1 to 3 are dead letters, while 0 is deferred, and 4 and 5 are queued."""
+    peer.feed.poison.limits = replace(peer.limits, failures=1)
+    await in_memory(peer)
+    peer.take(4)
+    peer.settle(Outcome.DEFERRED, [0])
+    peer.settle(Outcome.FAILED, reply="500 no")
+    await peer.run_until_idle()
+    return peer
+
+
+def assert_kept(peer, seqs, dead):
+    counters = peer.feed.counters
+    assert list(peer.log.owed(peer.number)) == seqs
+    assert (counters.dead_kept, peer.spool.state.dead.entries, counters.imbalance) == (dead, dead, 0)
+    assert counters.owed == len(seqs) - dead
+
+
+async def test_size_limit_drops_dead_letters_first(failed):
+    await configure(failed, max_article_bytes=4500)
+    assert_kept(failed, [0, 3, 4, 5], dead=1)
+    assert failed.feed.counters.dropped == {"limit-article-bytes": 2}
+
+
+async def test_entry_limit_covers_dead_letters(failed):
+    failed.spool.settings = replace(failed.spool.settings, limit_bytes=failed.spool.state.total.bytes - 1)
+    await configure(failed)
+    assert_kept(failed, [0, 2, 3, 4, 5], dead=2)
+
+
+async def test_dead_letters_expire(failed):
+    await configure(failed, max_age=2)
+    assert_kept(failed, [0, 1, 2, 3, 4, 5], dead=3)
+    failed.clock.advance(3)
+    await configure(failed)
+    assert_kept(failed, [0, 4, 5], dead=0)
+
+
+@pytest.mark.parametrize("outage", [False, True])
+async def test_full_disk_drops_dead_letters_with_or_without_redis(failed, outage):
+    failed.redis.unavailable = outage
+    await configure(failed)
+    failed.feed.trimmer.cutoff = 3
+    await configure(failed)
+    assert failed.feed.counters.dropped == {"disk-full": 3}
+    failed.on_redis_available()
+    await configure(failed)
+    assert_kept(failed, [3, 4, 5], dead=1)
 
 
 async def test_losses_are_logged_once_a_minute_and_reported_for_a_while(peer):

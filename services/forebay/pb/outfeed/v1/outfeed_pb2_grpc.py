@@ -67,6 +67,11 @@ class OutfeedServiceStub:
                 request_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.ReplayDeadLettersRequest.SerializeToString,
                 response_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.ReplayDeadLettersResponse.FromString,
                 _registered_method=True)
+        self.PurgeDeadLetters = channel.unary_unary(
+                '/forebay.outfeed.v1.OutfeedService/PurgeDeadLetters',
+                request_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersRequest.SerializeToString,
+                response_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersResponse.FromString,
+                _registered_method=True)
 
 
 class OutfeedServiceServicer:
@@ -148,6 +153,13 @@ class OutfeedServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def PurgeDeadLetters(self, request, context):
+        """Permanently deletes a peer's dead-lettered articles.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_OutfeedServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -200,6 +212,11 @@ def add_OutfeedServiceServicer_to_server(servicer, server):
                     servicer.ReplayDeadLetters,
                     request_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.ReplayDeadLettersRequest.FromString,
                     response_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.ReplayDeadLettersResponse.SerializeToString,
+            ),
+            'PurgeDeadLetters': grpc.unary_unary_rpc_method_handler(
+                    servicer.PurgeDeadLetters,
+                    request_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersRequest.FromString,
+                    response_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -473,6 +490,33 @@ class OutfeedService:
             '/forebay.outfeed.v1.OutfeedService/ReplayDeadLetters',
             forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.ReplayDeadLettersRequest.SerializeToString,
             forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.ReplayDeadLettersResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def PurgeDeadLetters(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.outfeed.v1.OutfeedService/PurgeDeadLetters',
+            forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersRequest.SerializeToString,
+            forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersResponse.FromString,
             options,
             channel_credentials,
             insecure,

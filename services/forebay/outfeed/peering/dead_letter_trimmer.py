@@ -1,0 +1,90 @@
+"""Deletes a peer's dead letters, on request or to keep the limits of its backlog."""
+
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.peering.drop_reasons import DISK_FULL, EXPIRED, OVER_ENTRY_LIMIT, OVER_LIMIT
+from forebay.outfeed.token import Token, read_token
+from forebay.spill import DeadLetter, Kind
+
+BATCH = 100
+AGE_CHECK_MS = 1000
+
+
+class DeadLetterOwner(Protocol):
+    """The peerfeed, as seen by the trimmer of its dead letters."""
+
+    backlog: Backlog
+
+    @property
+    def excess_bytes(self) -> int:
+        """Amount by which the peer's articles exceed their size limit."""
+
+    @property
+    def earliest_arrival(self) -> int:
+        """Arrival time before which an article has expired; 0 without an age limit."""
+
+    def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+        """Drop articles whose entries are in a stream of this kind."""
+
+
+class DeadLetterTrimmer:
+    """Deletes dead letters in the order in which they failed. All methods raise `SpillError`."""
+
+    def __init__(self, feed: DeadLetterOwner, now: Callable[[], int]) -> None:
+        self._feed = feed
+        self._now = now
+        self._next_age_check = 0
+
+    async def trim(self, cutoff: int) -> None:
+        """Delete the dead letters that exceed a limit, or precede the feed log position `cutoff`."""
+        spool = self._feed.backlog.spool
+        checks_age = self._feed.earliest_arrival and self._now() >= self._next_age_check
+        if not (cutoff or checks_age or self._feed.excess_bytes > 0 or self._entry_excess() > 0):
+            return
+        self._next_age_check = self._now() + AGE_CHECK_MS
+        while spool.state.dead.entries:
+            letters, reason = self._due(await spool.dead_letters(BATCH), cutoff)
+            if not letters:
+                return
+            await self.delete(letters, reason)
+
+    async def delete(self, letters: Sequence[DeadLetter], reason: str) -> int:
+        """Delete dead letters, and return the number of articles that this has dropped."""
+        tokens = {token.seq: token for letter in letters if (token := self._token(letter))}
+        # In this order, a failure leaves entries without articles, and not articles that nothing would release.
+        self._feed.drop_spilled(Kind.DEAD, list(tokens.values()), reason)
+        await self._feed.backlog.spool.discard_dead_letters([letter.id for letter in letters])
+        return len(tokens)
+
+    def _token(self, letter: DeadLetter) -> Token | None:
+        """Return the article that a dead letter keeps on disk, if any."""
+        token = read_token(letter.data)
+        return token if token and self._feed.backlog.lacks(token.seq) else None
+
+    def _entry_excess(self) -> int:
+        spool = self._feed.backlog.spool
+        limit = spool.settings.limit_bytes
+        return 0 if limit is None else spool.state.total.bytes - limit
+
+    def _due(self, letters: list[DeadLetter], cutoff: int) -> tuple[list[DeadLetter], str]:
+        """Return the first dead letters that are to be deleted for one and the same reason."""
+        earliest = self._feed.earliest_arrival
+        excess = self._feed.excess_bytes
+        entry_excess = self._entry_excess()
+        reason = ""
+        for index, letter in enumerate(letters):
+            if token := self._token(letter):
+                exceeded = {
+                    EXPIRED: token.arrival < earliest,
+                    DISK_FULL: token.seq < cutoff,
+                    OVER_LIMIT: excess > 0,
+                    OVER_ENTRY_LIMIT: entry_excess > 0,
+                }
+                reason = reason or next(filter(exceeded.get, exceeded), "")
+                if not exceeded.get(reason):
+                    return letters[:index], reason
+                excess -= token.size
+            entry_excess -= len(letter.encode())
+        return letters, reason

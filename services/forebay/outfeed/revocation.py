@@ -1,0 +1,66 @@
+"""Applies the restrictions of the NNTP listener from a configuration that cannot be applied whole."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from forebay.api.v1alpha1 import NntpListener, Outfeed
+from forebay.outfeed.incoming.access import ListenerAccess, parse_network
+from forebay.runtime.security.secret import Secret
+
+
+def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
+    """Return the last valid Outfeed with the networks, users and TLS that an invalid `spec` states.
+
+    An invalid network admits nobody, and an invalid user keeps the previous password. A missing field changes nothing.
+    """
+    listener = previous.spec.listeners.nntp
+    stated = _field(_field(spec, "listeners"), "nntp")
+    if listener is None:
+        return previous
+    names = [_field(user, "username") for user in _items(stated, "users")]
+    users = {user.username: user for user in listener.users or () if user.username in names}
+    users |= {user.username: user for user in _valid_items(stated, "users")}
+    rules = {
+        "allow": tuple(_valid_items(stated, "allow")) or listener.allow,
+        "users": tuple(users.values()) or listener.users,
+        "tls": _validated("tls", _field(stated, "tls")) or listener.tls,
+    }
+    listeners = previous.spec.listeners.model_copy(update={"nntp": listener.model_copy(update=rules)})
+    return previous.model_copy(update={"spec": previous.spec.model_copy(update={"listeners": listeners})})
+
+
+def restricted_access(
+    access: ListenerAccess, wanted: NntpListener, passwords: Mapping[str, Secret]
+) -> ListenerAccess | None:
+    """Apply a spec whose Secrets are not all usable to the rules in effect. Return None if it cannot be enforced.
+
+    Users whose new password is not among `passwords` keep their previous one. No kind of restriction is lifted.
+    """
+    known = {**access.passwords, **passwords}
+    kept = {user.username: known[user.username] for user in wanted.users or () if user.username in known}
+    if (wanted.users and not (kept and access.passwords)) or (wanted.tls and not access.tls):
+        return None
+    networks = tuple(map(parse_network, wanted.allow or ()))
+    return replace(access, networks=networks or access.networks, passwords=kept or access.passwords)
+
+
+def _field(parent: Any, name: str) -> Any:
+    return parent.get(name) if isinstance(parent, Mapping) else None
+
+
+def _items(parent: Any, name: str) -> list[Any]:
+    value = _field(parent, name)
+    return list(value) if isinstance(value, list | tuple) else []
+
+
+def _valid_items(listener: Any, name: str) -> list[Any]:
+    return [valid for item in _items(listener, name) for valid in _validated(name, [item]) or ()]
+
+
+def _validated(name: str, value: Any) -> Any:
+    """Return the parsed value of one field of a listener, or None if it is invalid."""
+    with suppress(ValueError):
+        return getattr(NntpListener.model_validate({name: value}), name)
+    return None
