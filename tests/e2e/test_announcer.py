@@ -185,10 +185,8 @@ def test_announcer_and_forwarder_edits_apply_without_pod_restart(swarm: ClusterN
     swarm.edit("announcer", "swarm", announces={"interval": "20m"})
     swarm.edit("forwarder", "late", pause=True)
     swarm.until_ready()
-    announced(
-        swarm, NEAR, "http", torrent("edited"), 4001
-    )  # a first answer without upstream peers has a short interval
-    assert announced(swarm, NEAR, "http", torrent("edited"), 4001)["interval"] == 1200
+    # The interval is short until a forwarder has answered.
+    until(lambda: announced(swarm, NEAR, "http", torrent("edited"), 4001)["interval"] == 1200)
     until(lambda: swarm.get("forwarder", "late")["status"]["state"] == "Paused", within=60)
     assert swarm.pods() == pods
 

@@ -11,7 +11,7 @@ from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.frontends.announce_handler import DEFAULT_MIN_INTERVAL, AnnounceSettings
 from forebay.announcer.frontends.http_server import HttpLimits
-from forebay.announcer.frontends.proxies import TrustedProxies
+from forebay.announcer.frontends.proxies import TrustedNetworks, TrustedProxies
 from forebay.announcer.swarms.swarm_table import SwarmLimits
 
 if TYPE_CHECKING:
@@ -45,6 +45,12 @@ def http_limits(clients: ClientSettings) -> HttpLimits:
 def trusted_proxies(clients: ClientSettings) -> TrustedProxies:
     """Return the proxies whose X-Forwarded-For is trusted. Raises `ValueError` for an invalid network."""
     return TrustedProxies(ip_network(network, strict=False) for network in clients.trusted_proxies)
+
+
+def trusted_clients(clients: ClientSettings) -> TrustedNetworks | None:
+    """Return the networks whose clients may state their address, or None if there are none."""
+    networks = [ip_network(network, strict=False) for network in clients.trusted_clients]
+    return TrustedNetworks(networks) if networks else None
 
 
 def swarm_limits(swarms: SwarmSettings) -> SwarmLimits:

@@ -32,6 +32,7 @@ from forebay.announcer.settings import (
     forwarding_settings,
     http_limits,
     swarm_limits,
+    trusted_clients,
     trusted_proxies,
 )
 from forebay.announcer.swarms.largest import LargestSwarms
@@ -70,6 +71,8 @@ FORWARDER_LOG_INTERVAL = 1.0
 """Seconds between checks for forwarder errors to log."""
 REPORT_INTERVAL = 10.0
 """Seconds between warnings about detached and discarded jobs."""
+MIN_NUMWANT = 50
+"""Fewest peers that a forwarder is asked for."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -137,6 +140,7 @@ class Tracker:
         self.spec, self.paused = spec, list(paused)
         self.table.limits = swarm_limits(spec.swarms)
         self.handler.access = access_list(spec.torrents)
+        self.handler.trusted_clients = trusted_clients(spec.announces)
         settings = announce_settings(spec.announces)
         if settings != self.handler.settings:
             self.handler.settings = settings
@@ -224,7 +228,11 @@ class Tracker:
         self.refusals.record(reason, problem, str(ip_address(address)))
 
     async def _forward(self, spec: ForwarderSpec, announce: Announce) -> Outcome:
-        return await self.upstreams.announce(spec, replace(announce, via=announce.via + self.handler.id))
+        # The response serves all clients of the torrent until its next turn, however few peers this one wants.
+        numwant = None if announce.numwant is None else max(announce.numwant, MIN_NUMWANT)
+        return await self.upstreams.announce(
+            spec, replace(announce, numwant=numwant, via=announce.via + self.handler.id)
+        )
 
     def _record_outcome(self, announce: Announce, forwarder: str, outcome: Outcome) -> None:
         if isinstance(outcome, UpstreamResponse):

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     from forebay.announcer.access import AccessList
     from forebay.announcer.announce import Announce
+    from forebay.announcer.frontends.proxies import TrustedNetworks
     from forebay.announcer.frontends.upstream_wait import UpstreamWait
     from forebay.announcer.swarms.swarm import Swarm
     from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
@@ -27,6 +28,8 @@ BOTH_FAMILIES = 4 + 16
 DEFAULT_MIN_INTERVAL = 900
 FIRST_INTERVAL = 60
 """Seconds after which a new client is asked to return if the forwarders have supplied no peers yet."""
+OVERLOAD_INTERVAL = 300
+"""The same for a known client while the queue is long, which frequent announces would make longer."""
 LOOP_RETRY_SECONDS = 3600.0
 """Time for which a forwarder that leads back to this announcer is not sent the same torrent again."""
 
@@ -69,9 +72,10 @@ class AnnounceSettings:
 
 
 @lru_cache(8)
-def _shortened(settings: AnnounceSettings) -> AnnounceSettings:
+def _shortened(settings: AnnounceSettings, seconds: int) -> AnnounceSettings:
     """Return the settings for a client that should return soon."""
-    interval, min_interval = min(settings.interval, FIRST_INTERVAL), min(settings.min_interval, FIRST_INTERVAL // 2)
+    interval = min(settings.interval, seconds)
+    min_interval = min(settings.min_interval, seconds // 2)
     return replace(settings, interval=interval, min_interval=min_interval)
 
 
@@ -95,6 +99,8 @@ class AnnounceHandler:
         self.table = table
         self.access = access
         self.settings = settings
+        self.trusted_clients: TrustedNetworks | None = None
+        """The clients that may state their own address."""
         self.id = token_bytes(ANNOUNCER_ID_BYTES)
         """Marks the announces that this announcer forwards."""
         self.returned = 0
@@ -118,7 +124,7 @@ class AnnounceHandler:
         if announce.via and self._is_loop(announce.via):
             return respond(announce, self._looped(announce), -1, self.settings)
         wait = self._upstream_wait
-        if wait is None or not self.forwarders or not self._needs_upstream_peers(announce):
+        if wait is None or not self.forwarders or not self._needs_upstream_peers(announce, now, wait):
             swarm, index = self.register(announce, now)
             return respond(announce, swarm, index, self.settings)
         return self._handle_first(announce, now, respond, wait)
@@ -147,21 +153,29 @@ class AnnounceHandler:
     def _handle_first(
         self, announce: Announce, now: float, respond: Respond[_Response], wait: UpstreamWait
     ) -> _Response | asyncio.Future[_Response]:
+        is_new = announce.event is STARTED or not self.table.knows(announce)
         swarm, _ = self.register(announce, now)
 
         def respond_now() -> _Response:
-            settings = self.settings if swarm.has_upstream_peers else _shortened(self.settings)
+            settings = self.settings
+            if is_new and not swarm.has_upstream_peers:
+                settings = _shortened(settings, FIRST_INTERVAL)
+            elif not swarm.has_upstream_response:
+                settings = _shortened(settings, OVERLOAD_INTERVAL if wait.is_overloaded else FIRST_INTERVAL)
             return respond(announce, swarm, swarm.index_of(announce), settings)
 
         return wait.defer(announce, swarm, self.settings.upstream_wait, respond_now) or respond_now()
 
-    def _needs_upstream_peers(self, announce: Announce) -> bool:
-        """Return whether this is a client's first announce of a torrent that has no upstream peers."""
+    def _needs_upstream_peers(self, announce: Announce, now: float, wait: UpstreamWait) -> bool:
+        """Return whether the torrent has no upstream peers, and the client is new or no forwarder has been asked."""
         swarm = self.table.get(announce.info_hash)
-        if swarm is not None and (
-            swarm.has_upstream_peers or (announce.event is not STARTED and swarm.knows(announce))
-        ):
-            return False
+        if swarm is not None:
+            if swarm.has_upstream_peers:
+                return False
+            is_known = announce.event is not STARTED and swarm.knows(announce)
+            # A restart keeps the clients, but not what the forwarders had supplied.
+            if is_known and (swarm.has_upstream_response or not wait.can_ask(announce.info_hash, now)):
+                return False
         return self.numwant(announce) > 0
 
     def register(self, announce: Announce, now: float) -> tuple[Swarm, int]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from forebay.announcer.errors import RefusedError, RequestError
 from forebay.announcer.frontends.announce_handler import BOTH_FAMILIES, RequestCounters
 from forebay.announcer.frontends.http_response import Page
-from forebay.announcer.wire.http_query import read_announce, read_scrape
+from forebay.announcer.wire.http_query import read_announce, read_scrape, stated_address
 from forebay.announcer.wire.tracker_response import AnnounceEncoder, failure_response, scrape_response
 
 if TYPE_CHECKING:
@@ -35,6 +35,8 @@ class HttpHandler:
     def announce(self, query: bytes, address: bytes, now: float) -> bytes | asyncio.Future[bytes]:
         """Return the bencoded response to an announce, which may be a failure, or a future if it is deferred."""
         try:
+            if (trusted := self._handler.trusted_clients) and b"ip=" in query and trusted.trusts(address):
+                address = stated_address(query) or address
             response = self._handler.handle(read_announce(query, address), now, self._respond)
         except RequestError as error:
             return self._fail(str(error))

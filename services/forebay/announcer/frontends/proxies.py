@@ -1,4 +1,4 @@
-"""Determines a client's address from the X-Forwarded-For header of a trusted proxy."""
+"""Determines a client's address from what a trusted proxy, or a trusted client itself, states."""
 
 from __future__ import annotations
 
@@ -17,18 +17,22 @@ MAX_ADDRESS_LENGTH = 60
 """Maximum characters of an address, including its port."""
 
 
-class TrustedProxies:
-    """The networks whose X-Forwarded-For headers are trusted."""
+class TrustedNetworks:
+    """Networks from which a stated address is believed."""
 
     def __init__(self, networks: Iterable[Network] = ()) -> None:
         self._networks = tuple(networks)
 
     def trusts(self, address: bytes) -> bool:
-        """Return whether a packed address belongs to a trusted proxy."""
+        """Return whether a packed address belongs to one of the networks."""
         if not self._networks:
             return False
-        proxy = ip_address(address)
-        return any(proxy in network for network in self._networks)
+        source = ip_address(address)
+        return any(source in network for network in self._networks)
+
+
+class TrustedProxies(TrustedNetworks):
+    """The networks whose X-Forwarded-For headers are trusted."""
 
     def client(self, proxy: bytes, forwarded: bytes) -> bytes:
         """Return the rightmost address in X-Forwarded-For that is not a trusted proxy.

@@ -30,6 +30,7 @@ from forebay.announcer.wire.udp_packet import (
     read_scrape,
     read_via,
     scrape_response,
+    stated_address,
 )
 
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ class UdpHandler:
             handler.table.random,
         )
         interval, default, maximum = handler.settings.interval, handler.settings.numwant, handler.settings.max_numwant
+        trusted = handler.trusted_clients
         unpack, pack = REFRESH.unpack_from, ANNOUNCED.pack
         responses: list[bytes | None] = []
         append = responses.append
@@ -87,6 +89,7 @@ class UdpHandler:
                 and permits(info_hash)
                 and not is_due(info_hash, now)
                 and (size == MIN_ANNOUNCE_BYTES or _is_from_client(packet))
+                and not (trusted and stated_address(packet, address))
             ):
                 count = default if count < 0 else count if count < maximum else maximum
                 if count > _FEWEST_MAX_PEERS:
@@ -122,6 +125,9 @@ class UdpHandler:
 
     def _announce(self, transaction: bytes, packet: bytes, address: bytes, now: float) -> bytes | asyncio.Future[bytes]:
         handler = self._handler
+        trusted = handler.trusted_clients
+        if trusted and (stated := stated_address(packet, address)) and trusted.trusts(address):
+            address = stated
         try:
             announce = read_announce(packet, address)
             if handler.forwarders or announce.via:

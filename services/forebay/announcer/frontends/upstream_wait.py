@@ -43,6 +43,16 @@ class UpstreamWait:
         self.forwarders = dispatcher.forwarders.all()
         """A live view of the unpaused forwarders, for a quick test on every announce."""
 
+    @property
+    def is_overloaded(self) -> bool:
+        """Whether so many jobs are queued that a new one will not run soon."""
+        return self._dispatcher.jobs.queue.reaches(self._dispatcher.settings.scale_threshold)
+
+    def can_ask(self, info_hash: bytes, now: float) -> bool:
+        """Return whether a torrent is due at a forwarder that answers."""
+        due = self._dispatcher.eligibility.due(info_hash, self.forwarders, now).forwarders
+        return any(forwarder.timer.pace is not Pace.SILENT for forwarder in due)
+
     def defer(
         self, announce: Announce, swarm: Swarm, seconds: float, respond: Callable[[], _Response]
     ) -> asyncio.Future[_Response] | None:
@@ -50,10 +60,9 @@ class UpstreamWait:
 
         `respond` is called when peers arrive, when none are expected any more, or after `seconds`.
         """
-        info_hash, dispatcher = announce.info_hash, self._dispatcher
+        info_hash = announce.info_hash
         is_full = self._count >= MAX_WAITING or len(self._waiting.get(info_hash, ())) >= MAX_WAITING_PER_TORRENT
-        is_overloaded = dispatcher.jobs.queue.reaches(dispatcher.settings.scale_threshold)
-        if self._is_closed or is_full or is_overloaded or not self._expects_peers(announce, seconds):
+        if self._is_closed or is_full or self.is_overloaded or not self._expects_peers(announce, seconds):
             return None
         loop = asyncio.get_running_loop()
         future: asyncio.Future[_Response] = loop.create_future()

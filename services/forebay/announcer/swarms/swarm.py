@@ -53,6 +53,11 @@ class Swarm:
         return self._upstream is not None and self._upstream.has_peers
 
     @property
+    def has_upstream_response(self) -> bool:
+        """Whether a response of an upstream tracker is cached, with or without peers."""
+        return self._upstream is not None
+
+    @property
     def upstream_peers(self) -> int:
         """Number of peers known only from upstream trackers."""
         return 0 if self._upstream is None else len(self._upstream)

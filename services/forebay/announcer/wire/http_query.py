@@ -1,6 +1,6 @@
 """Parses the query strings of HTTP announces (BEP 3, 7, 21, 23) and scrapes (BEP 48).
 
-Unused parameters are ignored. These include `ip`, `ipv4` and `ipv6`, because a client that could name any address could
+Unused parameters are ignored. `ip` is read only for trusted clients, because a client that could name any address could
 direct a swarm at a victim.
 """
 
@@ -9,6 +9,7 @@ from functools import lru_cache
 
 from forebay.announcer.announce import MAX_VIA_BYTES, Announce, Event
 from forebay.announcer.errors import RequestError
+from forebay.announcer.wire.addresses import packed
 
 MAX_SCRAPE_HASHES = 74
 """Maximum torrents per scrape. BEP 15 gives this number; BEP 48 leaves it to the tracker."""
@@ -97,6 +98,16 @@ def read_announce(query: bytes, address: bytes) -> Announce:
         field(b"no_peer_id") == b"1",
         _via(fields[b"forebay_via"]) if b"forebay_via" in fields else b"",
     )
+
+
+def stated_address(query: bytes) -> bytes:
+    """Return the packed address in the `ip` parameter; empty if it names none. Raises `RequestError`."""
+    text = percent_decode(parameters(query).get(b"ip", b"")).decode("latin-1")
+    try:
+        address = packed(text.strip("[]")) if text else b""
+    except ValueError:
+        raise RequestError("invalid ip: use an IPv4 or IPv6 address, not a host name") from None
+    return address if any(address) else b""
 
 
 def _via(value: bytes) -> bytes:

@@ -38,6 +38,7 @@ ANNOUNCED = Struct(">I4siII")
 NO_KEY = bytes(4)
 
 _ANNOUNCE = Struct(">16x20s20sQQQI4x4siH")
+_ADDRESS_FIELD = slice(84, 88)
 _SCRAPED = Struct(">III")
 _EVENTS = (Event.NONE, Event.COMPLETED, Event.STARTED, Event.STOPPED, Event.PAUSED)
 _END_OF_OPTIONS, _NO_OPERATION = 0, 1
@@ -67,6 +68,12 @@ def read_announce(packet: bytes, address: bytes) -> Announce:
         address,
         via=via,
     )
+
+
+def stated_address(packet: bytes, source: bytes) -> bytes:
+    """Return the address in an announce's IP field; empty if it names none. The field is unused over IPv6."""
+    address = packet[_ADDRESS_FIELD]
+    return address if any(address) and len(address) == len(source) else b""
 
 
 def read_via(packet: bytes) -> bytes:

@@ -124,6 +124,11 @@ class ClientSettings(Model):
 
     If empty, the header is ignored.
     """
+    trusted_clients: Annotated[Items[Network], Field(max_length=100)] = ()
+    """Networks of clients that may state their address, with `ip=` or in the address field of a UDP announce.
+
+    Use it for a seeder on the tracker's host or behind the same NAT. Other clients' stated addresses are ignored.
+    """
 
 
 class SwarmSettings(Model):

@@ -8,6 +8,7 @@ import pytest
 
 from forebay.runtime import InvalidArgumentError, UnavailableError
 from support.announcer.announce_requests import announce, client_announce, get, padded_id
+from support.announcer.trackers import V4
 from support.common.eventually import eventually
 
 
@@ -18,7 +19,7 @@ async def server(make_announcer):
     return server
 
 
-async def udp_announce(port, torrent, peer, own_port):
+async def udp_announce(port, torrent, peer, own_port, ip=bytes(4)):
     """Announce over UDP from 127.0.0.1 and return the compact peer list."""
     loop = asyncio.get_running_loop()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
@@ -28,7 +29,7 @@ async def udp_announce(port, torrent, peer, own_port):
         async with asyncio.timeout(30):
             answer = await loop.sock_recv(sock, 2048)
         packet = answer[8:16] + struct.pack(">II", 1, 8) + padded_id(torrent) + padded_id(peer)
-        packet += struct.pack(">QQQIIIiH", 0, 100, 0, 0, 0, 0, -1, own_port)
+        packet += struct.pack(">QQQI4sIiH", 0, 100, 0, 0, ip, 0, -1, own_port)
         await loop.sock_sendall(sock, packet)
         async with asyncio.timeout(30):
             return (await loop.sock_recv(sock, 2048))[20:]
@@ -129,3 +130,30 @@ async def test_invalid_configuration_is_reported_and_the_announcer_keeps_serving
     with pytest.raises(UnavailableError):
         async with make_announcer().client() as unreachable:
             await unreachable.queue()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("network", "advertised"), [("127.0.0.0/8", "192.0.2.7"), ("10.0.0.0/8", "127.0.0.1")])
+async def test_only_trusted_clients_may_state_their_address(make_announcer, network, advertised):
+    server = make_announcer(announces={"trustedClients": [network]})
+    await server.start()
+    await announce(server, peer="http", port=1, ip="192.0.2.7")
+    await announce(server, peer="unspecified", port=2, ip="::")
+    await udp_announce(server.port, "torrent", "udp", 3, socket.inet_aton("192.0.2.7"))
+    async with server.client() as client:
+        (answer,) = await client.announce([client_announce()])
+    assert {peer.port: peer.ip for peer in answer.peers} == {1: advertised, 2: "127.0.0.1", 3: advertised}
+    assert (b"failure reason" in await announce(server, ip="seeder.example")) == (advertised != "127.0.0.1")
+
+
+@pytest.mark.slow
+async def test_client_gets_upstream_peers_after_one_that_wanted_none_and_after_a_restart(make_announcer, tracker):
+    server = make_announcer(announces={"upstreamWait": "10s"})
+    server.forwarder("public", tracker.url())
+    await server.start()
+    await announce(server, port=1, numwant=0)
+    (request,) = await eventually(lambda: tracker.requests)
+    assert request.parameters["numwant"] == "50"
+    await server.stop()
+    await server.start()
+    assert (await announce(server, port=1))[b"peers"] == V4
