@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 DEGRADATIONS = {
     ProblemKind.PEER_LIMIT: ("PeersRefused", 60.0),
     ProblemKind.INCOMPATIBLE: ("PeersRefused", 60.0),
+    ProblemKind.SILENT: ("PeerSilent", 300.0),
     ProblemKind.LARGE_DATAGRAMS: ("LargeDatagramsDropped", 900.0),
 }
 """The problems that only an administrator can remedy: their reason, and the seconds for which they are shown."""

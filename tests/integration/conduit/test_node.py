@@ -25,7 +25,7 @@ URI = "/field/pump"
 
 
 def settings(*peers, **options):
-    defaults = {"listen": "udp/127.0.0.1:0", "peers": peers, "scout_interval": 0.1, "lease": 60}
+    defaults = {"listen": "udp/127.0.0.1:0", "peers": peers, "scout_interval": 0.1, "lease": 60, "close_timeout": 0.1}
     return ConduitNodeSettings(**defaults | options)
 
 

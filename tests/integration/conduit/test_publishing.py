@@ -182,3 +182,24 @@ async def test_a_spilled_sample_that_is_too_large_for_the_next_subscriber_is_rep
     with pytest.raises(SamplesLostError, match="too large"):
         await device.drained()
     assert publisher.lost_samples == 1
+
+
+@pytest.mark.parametrize(("congestion", "count"), [(Congestion.BLOCK, 5), (Congestion.SPILL, 100)])
+async def test_closing_a_node_first_delivers_what_was_written(start, congestion, count):
+    hub = await start()
+    subscription = hub.subscribe(URI)
+    async with Node(settings(locator_of(hub), conduits=SMALL, discovery_timeout=600, close_timeout=600)) as device:
+        await device.publisher(URI, congestion=congestion).write(numbered(count))
+    assert device.lost_samples == 0
+    assert await collect(subscription, count) == numbered(count)
+
+
+async def test_closing_a_node_reports_what_it_cannot_deliver_in_time(start):
+    hub = await start(queue_samples=4)
+    hub.subscribe(URI)
+    async with Node(settings(locator_of(hub), discovery_timeout=600)) as device:
+        publisher = device.publisher(URI)
+        await publisher.write(numbered(4))
+        await device.drained()
+        await publisher.write(numbered(6))
+    assert device.lost_samples == 6

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
+from contextlib import suppress
 from datetime import timedelta
 from functools import partial
 from math import inf
@@ -96,10 +97,24 @@ class Node:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Notify the peers, end all subscriptions and close the sockets.
+        """Deliver what was written, notify the peers, end all subscriptions and close the sockets.
 
-        Await `drained` first to avoid losing samples.
+        Samples that are unacknowledged after `close_timeout` are reported as lost. A cancelled task does not wait.
         """
+        try:
+            if self._open and not isinstance(error, asyncio.CancelledError):
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(self.settings.close_timeout):
+                        await self._deliver()
+        finally:
+            await self._close()
+
+    async def _deliver(self) -> None:
+        self.gatherer.flush()
+        await self.until(lambda: not any(each.aside and each.matched for each in self._publishers.values()))
+        await self._runtime.engine.drained()
+
+    async def _close(self) -> None:
         self.gatherer.flush()
         self._open = False
         self._discovery.finished = True

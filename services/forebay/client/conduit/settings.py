@@ -70,6 +70,8 @@ class ConduitNodeSettings:
     """Maximum time after opening for which writes wait until the node knows the subscriptions of `peers` or `group`."""
     queue_bytes: int = 64 << 20
     """Size in bytes of the unread samples of a subscription at which senders get backpressure."""
+    close_timeout: float = 5.0
+    """Maximum time for which closing the node waits until peers have acknowledged what was written."""
 
     if TYPE_CHECKING:
         spill_octets: int = field(default=0, kw_only=True)
@@ -89,7 +91,7 @@ class ConduitNodeSettings:
         for peer in self.peers:
             parse_endpoint(peer, "peers")
         self._check_group()
-        for name in ("largest_sample", "resume_period", "discovery_timeout"):
+        for name in ("largest_sample", "resume_period", "discovery_timeout", "close_timeout"):
             if getattr(self, name) < 0:
                 raise SettingError(f"{name} is {getattr(self, name)}: must not be negative")
         for name in ("resolve_interval", "queue_samples", "queue_bytes", "spill_bytes", "socket_bytes"):

@@ -16,8 +16,10 @@ from forebay.protocols.conduit.datagram_receiver import DatagramReceiver
 from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.publisher_manager import PublisherManager
+from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_housekeeper import SessionHousekeeper
 from forebay.protocols.conduit.session.session_manager import SessionManager
+from forebay.protocols.conduit.session.silence import SilenceDetector
 from forebay.protocols.conduit.subscriber_manager import SubscriberManager
 from forebay.protocols.conduit.uri.syntax import check_uri
 from forebay.protocols.conduit.wire.messages import CloseReason, SubscriptionMode
@@ -35,7 +37,6 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.listener import Listener
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.session.problems import ProblemKind
     from forebay.protocols.conduit.settings import NodeSettings
     from forebay.protocols.conduit.subscribers import Guard, Handler
     from forebay.protocols.conduit.wire.extras import Extras
@@ -64,6 +65,7 @@ class Node:
         self.reception = ReceiveManager(settings, self.declarations, self.admits, self.report)
         self._listener = listener
         self._housekeeper = SessionHousekeeper(self.sessions, self)
+        self._silence = SilenceDetector(settings.session.lease, self._owing_peers)
         self._dispatch = DatagramDispatcher(self.sessions.peers, settings.group, self.authenticator)
         self.datagram_receiver = DatagramReceiver(
             settings.number_bits,
@@ -91,7 +93,7 @@ class Node:
         """Time at which `housekeep` next has work."""
         if self._woken:
             return -inf
-        due = min(self._sessions_due, self._declarations_due, self.sessions.problems.due())
+        due = min(self._sessions_due, self._declarations_due, self.sessions.problems.due(), self._silence.due)
         return min(due, self.transmission.due(), self.reception.due())
 
     @property
@@ -113,6 +115,10 @@ class Node:
 
     def housekeep(self, now: float) -> float:
         """Do all work that is due and return the next due time. Collect the datagrams with `outgoing`."""
+        for peer in self._silence.silent(now):
+            cause = f"no answer for {self._silence.limit:g} s while acknowledgements were due"
+            self.report(peer, ProblemKind.SILENT, f"{cause}: check its power and its network")
+            peer.interrupt(cause)
         for peer in self.transmission.obstructing():
             peer.expire("the suspended session held up other subscribers", CloseReason.OK)
             self.wake()
@@ -352,6 +358,10 @@ class Node:
     def notify(self, event: PeerEvent) -> None:
         """Report a session event to the listener."""
         self._listener.peer_changed(event)
+
+    def _owing_peers(self) -> list[Peer]:
+        slots = self.transmission.owing()
+        return [peer for peer in self.sessions.peers if peer.index in slots] if slots else []
 
     def _collect(self, writer: ConduitWriter, now: float) -> None:
         self._outbox += self._dispatch.outgoing(writer.conduit.take(now), now)

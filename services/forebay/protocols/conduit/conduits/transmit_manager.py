@@ -196,6 +196,11 @@ class TransmitManager:
         for each in self.to(peer):
             each.conduit.resume()
 
+    def owing(self) -> set[int]:
+        """Return the slots of the peers that have not acknowledged everything that they were sent."""
+        with self._lock:
+            return {index for each in self.busy() for index in each.conduit.members.lagging(each.conduit.window.sent)}
+
     def obstructing(self) -> list[Peer]:
         """Return the suspended peers that hold up connected ones, although their windows have grown to the limit."""
         found: dict[Peer, None] = {}

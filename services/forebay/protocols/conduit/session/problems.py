@@ -34,6 +34,7 @@ class ProblemKind(StrEnum):
     AUTHENTICATION = "authentication"
     OPEN_TIMEOUT = "open_timeout"
     LEASE_EXPIRED = "lease_expired"
+    SILENT = "silent"
     RECONNECTED = "reconnected"
     CLOSED_BY_PEER = "closed_by_peer"
     CLOSED_BY_NODE = "closed_by_node"

@@ -127,3 +127,36 @@ def test_multicast_scouts_suppress_keepalives():
     net.run(100.0)
     assert keepalives(node) == []
     assert (header.SCOUT, GROUP) in kinds(node)
+
+
+@pytest.mark.parametrize("group", [GROUP, None])
+@pytest.mark.parametrize("lease", [0.0, 3600.0])
+def test_dead_peer_with_a_long_lease_is_named_and_does_not_block_the_others(group, lease):
+    net = SimNet(10)
+    node = net.start("node", group=group)
+    options = {"group": group, "peers": ("node",)}
+    healthy = net.start("healthy", **options)
+    for each in (healthy, net.start("dead", lease=lease, **options)):
+        each.subscribe(RID)
+    publisher = node.publish(RID)
+    net.run(5.0)
+    net.kill("dead")
+    net.run(100.0)
+    assert len(node.peers) == 2  # An idle peer keeps its lease.
+    problems = []
+    node.listener.peer_problem = lambda problem, _: problems.append((problem.kind, problem.address))
+    write = node.write(publisher, *[bytes(1000)] * 1000)
+    net.run_until(lambda: not write.pending and node.node.settled, limit=20.0)
+    assert node.peers == {healthy.peer_id}
+    assert problems[0] == ("silent", "dead")
+
+
+def test_peer_with_a_long_lease_that_answers_may_refuse_samples_for_any_time():
+    net = SimNet(11)
+    node = net.start("node")
+    net.start("full", lease=0.0, session={"scout_count": 1}).subscribe(RID, lambda _: 0)
+    publisher = node.publish(RID)
+    net.run(5.0)
+    node.write(publisher, b"waits")
+    net.run(60.0)
+    assert (node.listener.changes, node.node.settled) == (["connected"], False)
