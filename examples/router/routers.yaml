@@ -31,11 +31,11 @@ spec:
     grpc: {port: 7722}
     health: {port: 9722}
 ---
-# Stores the messages that exceed the queue limits of east-0, in order.
+# Stores the broadcasts that slow threads at east-0 cannot take yet, in order; see slow_viewer.py.
 apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata:
   name: overflow
 spec:
   managed:
-    memory: 64MiB
+    memory: 256MiB

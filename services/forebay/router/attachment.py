@@ -70,6 +70,8 @@ class Attachment:
         self._joined: set[tuple[str, str]] = set()
         """(group, thread) pairs."""
         self._registrations: list[pb.Registration] = []
+        self._is_returning = hello.returning
+        self._holds_broadcasts = switch.has_spill
         self._beat = False
         self._welcome_due = False
         self._last_sent = self.last_heard
@@ -83,6 +85,7 @@ class Attachment:
             "heartbeat_ms": self._heartbeat_confirmed,
             "next_bytes": self._announced,
             "dropped": self._dropped,
+            "hold_broadcasts": self._hold_broadcasts,
         }
         switch.outlets.add(self.outlet)
 
@@ -115,10 +118,12 @@ class Attachment:
         for name in names:
             if self.threads.pop(name, None) is not None:
                 self._switch.remove_thread(name, self.outlet)
+                self._switch.unknown_recipients.ended([name])
                 self._joined = {joined for joined in self._joined if joined[1] != name}
 
     def _leaving(self, leaving: bool) -> None:
         self.left = True
+        self._switch.unknown_recipients.ended(self.threads)
         self.close()
 
     def _heartbeat_confirmed(self, milliseconds: int) -> None:
@@ -132,6 +137,11 @@ class Attachment:
         for notice in NOTICES:
             if notice in counts:
                 self._switch.count(notice, counts[notice])
+
+    def _hold_broadcasts(self, threads: Mapping[str, bool]) -> None:
+        for name, held in threads.items():
+            if self._holds_broadcasts and name in self.threads:
+                self._switch.held_broadcasts.set_held(self.outlet, name, held=held)
 
     def _birth(self, birth: pb.Birth) -> None:
         state, problem = self._validate(birth.name, birth.incarnation)
@@ -209,6 +219,8 @@ class Attachment:
         elif is_group(group) and len(self._joined) < switch.settings.max_groups:
             switch.join(group, thread, self.outlet)
             self._joined.add((group, thread))
+            if self._is_returning and switch.groups.members_at(group, self.outlet) == 1:
+                switch.replay_broadcasts(group, self.outlet)
         else:
             comment = (
                 f"{thread}@{self._domain} cannot join {group[:MAX_NAME_LENGTH]!r}: invalid name or too many groups"
@@ -288,18 +300,23 @@ class Attachment:
             router=self._switch.settings.router,
             heartbeat_ms=round(self.terms.interval * 1000),
             missed_heartbeats=self.terms.missed,
+            holds_broadcasts=self._holds_broadcasts,
         )
 
     def beat(self, now: float, terms: HeartbeatTerms) -> None:
         """Queue a heartbeat if nothing was sent for most of an interval, or a welcome if the settings have changed."""
         if terms != self.terms:
             self.terms, self._welcome_due = terms, True
+        if self._switch.has_spill and not self._holds_broadcasts:
+            self._holds_broadcasts = self._welcome_due = True
         if self._welcome_due or now - self._last_sent >= HEARTBEAT_DUE * min(self.interval, terms.interval):
             self._beat = True
             self.outlet.wake()
 
     def take(self) -> pb.AttachResponse | None:
         """Return the next response, or None."""
+        if self.outlet in self._switch.held_broadcasts.processes:
+            self._switch.held_broadcasts.forward(self.outlet)
         if self.outlet.is_empty and not (self._registrations or self._beat):
             return None
         response = pb.AttachResponse()

@@ -57,6 +57,14 @@ class GroupRoutes:
         """Return the outlets that receive a group's messages."""
         return self._outlets.get(group, ())
 
+    def is_member(self, group: str, thread: str) -> bool:
+        """Return whether a local thread is in a group."""
+        return thread in self._threads.members(group)
+
+    def members_at(self, group: str, outlet: Outlet) -> int:
+        """Return the number of a group's members in one process."""
+        return self._outlets.get(group, {}).get(outlet, 0)
+
     def of(self, thread: str) -> list[str]:
         """Return the sorted groups of a local thread."""
         return sorted(self._threads.of(thread))

@@ -49,7 +49,7 @@ class RouterNode:
 
     async def start(self) -> str:
         """Start routing, with a grace period for unknown recipients. The result is that of `configure`."""
-        self.switch.unknown_recipients.open()
+        self.switch.unknown_recipients.start()
         self._tasks.spawn("heartbeats", self._beat)
         self._tasks.spawn("ticks", self._tick)
         self._tasks.spawn("peer probes", self.dialers.probe_loop, self.neighbors.settings.backoff)
@@ -123,6 +123,7 @@ class RouterNode:
         """Start spilling to Redis what exceeds the memory limits."""
         self.overflow_pump = OverflowPump(spill, router, self._clock)
         self.switch.overflows = self.overflow_pump.create_queue
+        self.switch.has_spill = True
         self._spilling = self._tasks.spawn("spill", self.overflow_pump.run)
         self._tasks.spawn("spill cleanup", self.overflow_pump.purge_stale)
 

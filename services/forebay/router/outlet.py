@@ -17,6 +17,11 @@ class OverflowStore(Protocol):
     outlet: "Outlet"
     """The outlet that the parcels return to."""
 
+    @property
+    def is_congested(self) -> bool:
+        """Whether parcels arrive faster than a working storage takes them."""
+        ...
+
     def put(self, parcel: pb.Parcel) -> bool:
         """Queue a parcel. Return False if it is refused."""
         ...

@@ -46,6 +46,8 @@ class ProcessTable:
             )
             self._switch.refusals.record("TOO_MANY_PROCESSES", problem, hello.process)
             raise ResourceExhaustedError(problem, reason="TOO_MANY_PROCESSES", retry_after=RETRY_SECONDS)
+        if hello.returning:
+            self._switch.unknown_recipients.process_returned()
         former = self._former(hello, principals)
         attachment = Attachment(self._switch, hello, principals)
         if former:

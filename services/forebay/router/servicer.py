@@ -75,7 +75,7 @@ class RouterServicer(GeneratedServicer):
             return
         if self._ending.is_set():
             raise stopping()
-        if not opening.HasField("start") or opening.acks:
+        if not opening.HasField("start") or opening.acks or opening.drain:
             raise invalid_field("start", "is required, and must be the only field, in the first request")
         await gateway.subscribe(opening.start, caller_of(context).names, request_iterator, context.write)
 

@@ -22,6 +22,7 @@ from forebay.protocols.router.skal import (
 )
 from forebay.router.alarm_board import AlarmBoard
 from forebay.router.group_routes import GroupRoutes
+from forebay.router.held_broadcasts import HeldBroadcasts
 from forebay.router.outlet import Outlet, OverflowStore, Waiter
 from forebay.router.queue_memory import QueueMemory
 from forebay.router.registry import ThreadRecord, ThreadRegistry
@@ -85,6 +86,8 @@ class Switch:
         """Monotonic time at which a member last missed group messages because a queue was full."""
         self.overflows: Callable[[Outlet], OverflowStore | None] = lambda _: None
         """Creates the overflow of an outlet that is at its limit, if spilling is possible."""
+        self.has_spill = False
+        self.held_broadcasts = HeldBroadcasts(self.groups, self._spill)
         self._stalls: dict[Outlet, float] = {}
         """Full outlets, with the time at which each became full."""
         self._obituaries: OrderedDict[str, None] = OrderedDict()
@@ -102,7 +105,7 @@ class Switch:
         self._limit_queues()
 
     def _limit_queues(self) -> None:
-        outlets = self.outlets | self.links
+        outlets = self.outlets | self.links | self.held_broadcasts.queues()
         limits = self.queue_memory.limits(outlets, self.settings)
         for outlet in outlets:
             if outlet.limits is not limits:
@@ -154,12 +157,29 @@ class Switch:
             if outlet := self.routes.get(domain):
                 self._send(parcel, outlet)
             else:
-                self.drop(parcel, pb.OUTCOME_NO_NETWORK, f"router {self._here()} has no route to domain {domain}")
+                self._hold_or_drop(f"@{domain}", parcel)
         elif parcel.flags & MULTICAST:
             self._fan_out(parcel, name, source)
         elif entry := self.registry.entries.get(name):
             self._send(parcel, entry.outlet)
-        elif not self.unknown_recipients.hold(name, parcel):
+        else:
+            self._hold_or_drop(name, parcel)
+
+    def _hold_or_drop(self, name: str, parcel: pb.Parcel) -> None:
+        if self.unknown_recipients.hold(name, parcel):
+            return
+        if self.unknown_recipients.awaits(name) and not parcel.flags & SENT_ONCE:
+            self.count(DROP_FULL, parcel.count)  # The sender gets no receipt, and retransmits.
+        else:
+            self._drop_unroutable(parcel)
+
+    def _drop_unroutable(self, parcel: pb.Parcel) -> None:
+        domain = split(parcel.recipient)[1]
+        if domain != self.settings.domain:
+            self.drop(parcel, pb.OUTCOME_NO_NETWORK, f"router {self._here()} has no route to domain {domain}")
+        elif parcel.flags & MULTICAST:
+            self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"group {parcel.recipient} has no members", DROP_NO_MEMBERS)
+        else:
             self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"router {self._here()} knows no thread {parcel.recipient}")
 
     def _here(self) -> str:
@@ -190,7 +210,12 @@ class Switch:
     def _spill(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
         """Put a parcel in the outlet's overflow. Return False if that is not possible now."""
         overflow = outlet.overflow or self.overflows(outlet)
-        return overflow is not None and overflow.put(parcel)
+        if overflow is None:
+            return False
+        if parcel.flags & MULTICAST and overflow.is_congested:
+            # This lasts until the sender's first ntf-xon, and so slows it to the speed of Redis.
+            self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
+        return overflow.put(parcel)
 
     def _pause(self, parcel: pb.Parcel, outlet: Outlet) -> None:
         """Send xoff to the parcel's sender if the outlet is full."""
@@ -203,22 +228,50 @@ class Switch:
     def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
         """Forward to every process with members, and to peer routers unless the parcel came from one."""
         outlets = self.groups.outlets(group)
+        is_kept = False
+        if self.unknown_recipients.is_recovering and parcel.count:
+            was_forwarded = bool(outlets) or source in self.peers
+            is_kept = self.unknown_recipients.keep_broadcast(group, parcel, was_forwarded=was_forwarded)
         if source in self.peers:
             for outlet in outlets:
                 if outlet not in self.peers:
-                    self._send(parcel, outlet)
+                    self._broadcast(parcel, group, outlet)
         elif outlets:
             accepted = False
             for outlet in outlets:
-                accepted |= self._send(parcel, outlet)
+                accepted |= self._broadcast(parcel, group, outlet)
             if accepted and parcel.flags & CONFIRM:
                 self.receipts([receipt_for(parcel, pb.OUTCOME_RECEIVED)])
-            elif not accepted and parcel.count and parcel.flags & (NOTIFY_DROP | CONFIRM):
+            elif not (accepted or is_kept) and parcel.count and parcel.flags & (NOTIFY_DROP | CONFIRM):
                 extra = f"the queues of router {self._here()} to all members of {parcel.recipient} are full"
                 self.receipts([receipt_for(parcel, pb.OUTCOME_NO_RECIPIENT, Failure(DROP_FULL, extra))])
-        elif parcel.count or not self.unknown_recipients.is_open:
+        elif not is_kept and (parcel.count or not self.unknown_recipients.is_open):
             # A probe gets no answer while members may still be attaching.
-            self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"group {parcel.recipient} has no members", DROP_NO_MEMBERS)
+            self._drop_unroutable(parcel)
+
+    def _broadcast(self, parcel: pb.Parcel, group: str, outlet: Outlet) -> bool:
+        """Queue a parcel for the members behind an outlet, and return whether there was room for any of them."""
+        if outlet not in self.held_broadcasts.processes or not parcel.count:
+            return self._send(parcel, outlet)
+        queues, shared = self.held_broadcasts.split(parcel, group, outlet)
+        accepted = shared is not None and self._send(shared, outlet)
+        for queue in queues:
+            if self.held_broadcasts.put(parcel, queue):
+                accepted = True
+                self.messages += parcel.count
+                if self.traces:
+                    self.traces.record(parcel, queue.name)
+            else:
+                self.count(DROP_FULL, parcel.count, group=True)
+        return accepted
+
+    def replay_broadcasts(self, group: str, outlet: Outlet) -> None:
+        """Send a process that has returned after a restart the broadcasts that it has missed."""
+        for recent in self.unknown_recipients.broadcasts(group):
+            if self._broadcast(recent.parcel, group, outlet) and not recent.was_forwarded:
+                recent.was_forwarded = True
+                if recent.parcel.flags & CONFIRM:
+                    self.receipts([receipt_for(recent.parcel, pb.OUTCOME_RECEIVED)])
 
     def _ttl_expired(self, parcel: pb.Parcel, source: Outlet | None) -> None:
         here = self._here()
@@ -256,11 +309,14 @@ class Switch:
     # Receipts, signals and crashes.
 
     def receipts(self, receipts: Iterable[pb.Receipt]) -> None:
-        """Forward receipts, discarding those for unknown threads."""
+        """Forward receipts, discarding those for threads that are neither known nor expected."""
         for receipt in receipts:
             if receipt.ttl and (outlet := self._next_hop(receipt.sender)):
                 receipt.ttl -= 1
                 outlet.receipt(receipt)
+            elif receipt.ttl:
+                name, domain = split(receipt.sender)
+                self.unknown_recipients.hold_receipt(name if domain == self.settings.domain else f"@{domain}", receipt)
 
     def signals(self, signals: Iterable[pb.Signal]) -> None:
         """Forward signals. Answer an ntf-xon for an unknown thread with xon, so that its sender resumes."""
@@ -268,7 +324,9 @@ class Switch:
             outlet = self._next_hop(signal.recipient)
             asks = signal.kind == pb.SIGNAL_KIND_NTF_XON
             if outlet is None:
-                if asks and not self.unknown_recipients.is_open:
+                name = split(signal.recipient)[0]
+                may_return = self.unknown_recipients.is_open and self.unknown_recipients.awaits(name)
+                if asks and (not may_return or self.groups.outlets(name)):
                     self._signal(signal.recipient, signal.sender, pb.SIGNAL_KIND_XON)
             elif asks and (outlet.full or outlet.spilling):
                 outlet.wait(signal.sender, signal.recipient)
@@ -322,11 +380,23 @@ class Switch:
     def learn_thread(self, entry: ThreadRecord) -> None:
         """Register a local or remote thread, and forward the parcels that were held for it."""
         self.registry.add(entry)
-        for parcel in self.unknown_recipients.claim(entry.name):
-            self._send(parcel, entry.outlet)
+        self._forward_held(entry.name, entry.outlet)
+
+    def set_routes(self, routes: dict[str, Outlet]) -> None:
+        """Replace the routes to other domains, and forward the parcels that were held for them."""
+        self.routes = routes
+        for domain, outlet in routes.items():
+            self._forward_held(f"@{domain}", outlet)
+
+    def _forward_held(self, name: str, outlet: Outlet) -> None:
+        held = self.unknown_recipients.claim(name)
+        for parcel in held.parcels:
+            self._send(parcel, outlet)
+        self.receipts(held.receipts)
 
     def remove_thread(self, name: str, outlet: Outlet) -> None:
         """Unregister a local thread, and announce that to peers."""
+        self.held_broadcasts.remove(outlet, name)
         for group in self.groups.drop(name, outlet):
             self._group_changed(group, here=False)
         if self.registry.remove(name, outlet):
@@ -352,7 +422,7 @@ class Switch:
         self._limit_queues()
         self._check_stalls()
         for parcel in self.unknown_recipients.expired():
-            self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, f"router {self._here()} knows no thread {parcel.recipient}")
+            self._drop_unroutable(parcel)
 
     def _check_stalls(self) -> None:
         late = self.clock.monotonic() - self.settings.outlets.stalled

@@ -224,3 +224,43 @@ async def test_idle_senders_are_removed(router, stub, monkeypatch):
     for _ in range(2):
         assert (await failure(stub.Send(pb.SendRequest(recipient="bob", messages=ONE)))).code is StatusCode.NOT_FOUND
         await eventually(lambda: not (len(router.node.processes) or len(router.switch.registry)))
+
+
+async def test_rolling_replacement_of_draining_workers_fails_no_request(stub, alice):
+    async def work(stream, writing):
+        while (response := await stream.read()) is not grpc.aio.EOF:
+            async with writing:
+                await ack(stream, *response.deliveries, reply=pb.Message(name="done"))
+
+    async def start_worker():
+        stream = await subscribe(stub, groups=["workers"], prefetch=4)
+        writing = asyncio.Lock()
+        return stream, writing, asyncio.create_task(work(stream, writing))
+
+    worker = await start_worker()
+    for _ in range(3):
+        requests = [asyncio.create_task(alice.request("workers", "job", balanced=True)) for _ in range(60)]
+        await requests[0]
+        stream, writing, working = worker
+        worker = await start_worker()
+        async with writing:
+            await stream.write(pb.SubscribeRequest(drain=True))
+        await working
+        assert await stream.code() is StatusCode.OK
+        assert {reply.name for reply in await asyncio.gather(*requests)} == {"done"}
+    await worker[0].done_writing()
+    await worker[2]
+
+
+async def test_draining_subscriber_gets_its_queued_messages_and_refuses_new_ones(router, stub, alice):
+    stream = await subscribe(stub, name="bob", groups=["workers"], prefetch=1)
+    accepted = [alice.send_confirmed("bob", "m") for _ in range(2)]
+    first = await read(stream, 1)
+    await stream.write(pb.SubscribeRequest(drain=True))
+    await eventually(lambda: not router.switch.groups.here())
+    with pytest.raises(DroppedError, match="skal-msg-drop-shutdown"):
+        await alice.send_confirmed("bob", "m")
+    await ack(stream, *first)
+    await ack(stream, *await read(stream, 1))
+    await asyncio.gather(*accepted)
+    assert await stream.read() is grpc.aio.EOF

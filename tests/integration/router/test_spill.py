@@ -320,3 +320,28 @@ async def has_one_incarnation(valkey):
 async def spilled(address):
     async with RouterClient.connect(address) as client:
         return (await client.router()).spilled_octets > 1_000_000
+
+
+@pytest.mark.parametrize(("count", "size"), [(200, 500_000), (90_000, 200)])
+async def test_slow_member_misses_no_broadcast_with_default_limits_and_delays_nobody(
+    router, attach, valkey, count, size
+):
+    router.switch.configure(replace(SETTINGS, outlets=OutletLimits()))
+    slow, fast = Inbox(stalled=True), Inbox()
+    process = await attach("two", ProcessSettings())
+    (await process.thread("slow", slow)).join("viewers")
+    (await process.thread("fast", fast)).join("viewers")
+    await eventually(lambda: router.switch.groups.of("fast"))
+    alice = await (await attach("one", ProcessSettings())).thread("alice")
+    step = count // 50
+    for first in range(0, count, step):
+        for number in range(first, first + step):
+            alice.multicast("viewers", "m", number.to_bytes(4) + bytes(size))
+        await fast.wait_for_messages(first + step)
+        await alice.drain()
+    await eventually(lambda: valkey.command("KEYS", "*:B:*"))
+    slow.open.set()
+    await slow.wait_for_messages(count)
+    assert numbers(slow) == numbers(fast) == list(range(count))
+    assert not router.switch.dropped
+    await eventually(lambda: not router.switch.held_broadcasts.queues())

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.flags import CONFIRM, MULTICAST
+from forebay.protocols.router.flags import CONFIRM, MULTICAST, Flag
 from forebay.router.settings import OutletLimits
 from unit.router.switches import attach, make_switch, parcel, receipt, signal
 
@@ -140,8 +140,9 @@ def test_grace_period_buffer_is_limited_in_bytes():
     switch = make_switch(grace=2.0, grace_bytes=15)
     one = attach(switch, "a")
     switch.unknown_recipients.open()
-    switch.parcels([parcel(), parcel(first=2)], one)
-    assert outcomes(one) == [(pb.OUTCOME_NO_RECIPIENT, 2, 1, 4)]
+    switch.parcels([parcel(), parcel(first=2), parcel(first=3, flags=Flag.DROP_OK)], one)
+    # The second gets no receipt, so that its sender retransmits it.
+    assert outcomes(one) == [(pb.OUTCOME_NO_RECIPIENT, 3, 1, Flag.DROP_OK)]
     two = attach(switch, "b")
     assert len(two.take().parcels) == 1
     switch.parcels([parcel("c@x", messages=b"x" * 15)], one)

@@ -106,6 +106,7 @@ class RouterStream:
         self.cut()
         self._call = call
         hello.process, hello.incarnation = self._process.name, self._process.incarnation
+        hello.returning = self.attachments > 0
         await call.write(pb.AttachRequest(hello=hello))
         response = await call.read()
         if not isinstance(response, pb.AttachResponse):

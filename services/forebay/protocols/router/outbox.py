@@ -1,7 +1,7 @@
 """The send window from one thread to one recipient: numbers, batches and retransmits messages until acknowledged."""
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import takewhile
 from math import ceil
@@ -86,6 +86,8 @@ class Outbox:
         """Size of those messages."""
         self.full = False
         """Whether the sender must pause."""
+        self.on_reopened: Callable[[Outbox], None] = lambda _: None
+        """Called when sending has freed a full window, which no receipt will announce."""
         self.queued = False
         """Set by the caller while this outbox is in its ready queue."""
         self.transmitted = 1
@@ -211,7 +213,10 @@ class Outbox:
         chunk.sent = now
         flags, end = chunk.flags, chunk.first + chunk.count
         if flags & SENT_ONCE:
+            was_full = self.full
             self._release(chunk)
+            if was_full and not self.full:
+                self.on_reopened(self)
         if end > self.transmitted:
             self.transmitted = end
         else:

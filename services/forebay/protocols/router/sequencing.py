@@ -94,9 +94,9 @@ class SequenceTracker:
     def __len__(self) -> int:
         return len(self._sources)
 
-    def check(self, parcel: pb.Parcel) -> Decision:
-        """Classify a parcel, and record it if it is accepted."""
-        key = (parcel.sender, parcel.incarnation, parcel.recipient)
+    def check(self, parcel: pb.Parcel, member: str = "") -> Decision:
+        """Classify a parcel, and record it if it is accepted. Broadcasts for one `member` are tracked separately."""
+        key = (parcel.sender, parcel.incarnation, member or parcel.recipient)
         first, floor = parcel.first, parcel.floor
         if source := self._sources.get(key):
             self._sources.move_to_end(key)

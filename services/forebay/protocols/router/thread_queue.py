@@ -8,6 +8,12 @@ from typing import Generic, TypeVar
 I = TypeVar("I")  # noqa: E741
 M = TypeVar("M")
 
+HOLD_BYTES = 8 << 20
+"""Size of the queued group messages at which a router with a Spill is asked to hold further ones."""
+IN_FLIGHT_MESSAGES = 500_000
+IN_FLIGHT_BYTES = 64 << 20
+"""What a queue accepts beyond its limits, because it was on its way before that request arrived."""
+
 
 @dataclass(frozen=True)
 class QueueLimits:
@@ -95,6 +101,13 @@ class ThreadQueue(Generic[I, M]):
         length = len(self._urgent) + len(self._regular)
         return length < self._low and 2 * self._direct.size(length) < self._limits.high_bytes
 
+    @property
+    def broadcast_fill(self) -> float:
+        """The queue's contents as a fraction of the amount at which group messages should wait elsewhere."""
+        length = len(self)
+        by_count = length / min(self._high, self._limits.group_messages)
+        return max(by_count, self._groups.size(length) / min(HOLD_BYTES, self._limits.group_bytes))
+
     def put_internal(self, item: I) -> None:
         """Add an event."""
         self.internal.append(item)
@@ -110,10 +123,12 @@ class ThreadQueue(Generic[I, M]):
             self._direct.add(len(messages), nbytes)
         (self._urgent if urgent else self._regular).extend(messages)
 
-    def offer(self, messages: Sequence[M], nbytes: int, *, urgent: bool) -> int:
+    def offer(self, messages: Sequence[M], nbytes: int, *, urgent: bool, router_holds: bool = False) -> int:
         """Add group messages of about `nbytes` as far as the limits allow, and return the number that did not fit."""
         length = len(self)
-        capacity = self._limits.group_messages - length if self._groups.size(length) < self._limits.group_bytes else 0
+        max_messages = self._limits.group_messages + (IN_FLIGHT_MESSAGES if router_holds else 0)
+        max_bytes = self._limits.group_bytes + (IN_FLIGHT_BYTES if router_holds else 0)
+        capacity = max_messages - length if self._groups.size(length) < max_bytes else 0
         if accepted := messages[: max(0, capacity)]:
             self.extend(accepted, urgent=urgent)
             self._groups.add(len(accepted), nbytes)

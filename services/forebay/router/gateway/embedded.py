@@ -65,5 +65,5 @@ class EmbeddedTransport:
     async def close(self) -> None:
         """Detach the process."""
         self.attached.clear()
-        self._attachment.close()
+        self._attachment.handle(pb.AttachRequest(leaving=True))
         self._processes.detach(self._attachment)

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import suppress
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
@@ -20,6 +21,8 @@ from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit, split
 MAX_PREFETCH = 10_000
 MAX_UNACKNOWLEDGED_BYTES = 64 << 20
 """Size of the unacknowledged deliveries at which a subscriber gets no more, whatever its prefetch."""
+DRAIN_POLL_SECONDS = 0.05
+"""Interval at which a draining subscriber is checked. Requests also leave its queue by expiring."""
 _ENDED = Failure(DROP_SHUTDOWN, "the subscriber disconnected before it got this message")
 
 
@@ -40,6 +43,7 @@ class Subscriber:
     def __init__(self, start: pb.Subscription, outgoing: RequestBuffer) -> None:
         self._prefetch = start.prefetch or DEFAULT_PREFETCH
         self._max_bytes = receive_limit(start.max_response_bytes) - ENVELOPE_BYTES
+        self._groups = tuple(start.groups)
         self._outgoing = outgoing
         self._last_id = 0
         self._unacknowledged: dict[int, tuple[Message, int]] = {}
@@ -96,7 +100,7 @@ class Subscriber:
         requests: AsyncIterator[pb.SubscribeRequest],
         write: Callable[[pb.SubscribeResponse], Awaitable[None]],
     ) -> None:
-        """Serve the stream until the caller closes it, and stop the thread. Raises `ServiceError`."""
+        """Serve the stream until the caller closes or has drained it, and stop the thread. Raises `ServiceError`."""
         reading = asyncio.ensure_future(self._read(thread, requests))
         reading.add_done_callback(lambda _: self._wakeup.set())
         thread.ended.add_done_callback(lambda _: self._wakeup.set())
@@ -109,8 +113,13 @@ class Subscriber:
                     self._capacity.set()
                     for part in split(pb.SubscribeResponse(deliveries=deliveries)):
                         await write(part)
-                else:
+                elif not thread.draining:
                     await self._wakeup.wait()
+                elif thread.load or self._unacknowledged:
+                    with suppress(TimeoutError):
+                        await asyncio.wait_for(self._wakeup.wait(), DRAIN_POLL_SECONDS)
+                else:
+                    return
             if not reading.done():
                 problem = (
                     "the router is shutting down"
@@ -131,8 +140,16 @@ class Subscriber:
         async for request in requests:
             if request.HasField("start"):
                 raise invalid_field("start", "is allowed only in the first request")
+            if request.drain:
+                self._start_draining(thread)
             await self._acknowledge(thread, request.acks)
             self._capacity.set()
+
+    def _start_draining(self, thread: Thread) -> None:
+        thread.draining = True
+        for group in self._groups:
+            thread.leave(group)
+        self._wakeup.set()
 
     async def _acknowledge(self, thread: Thread, acks: Iterable[pb.Ack]) -> None:
         for index, ack in enumerate(acks):

@@ -18,6 +18,7 @@ from forebay.router.links.settings import LinksSettings
 from forebay.router.links.window import LinkProtocolError, ReceiveWindow, RetrySettings, SendWindow
 from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
+from forebay.router.unknown_recipient_buffer import RESTART_FACTOR
 from forebay.runtime.errors import AlreadyExistsError, FieldViolation, InvalidArgumentError, PermissionDeniedError
 
 ITSELF = "ITSELF"
@@ -458,6 +459,7 @@ class NeighborTable:
         switch.groups.remove_all(neighbor.outlet)
         for entry in switch.registry.at(neighbor.outlet):
             switch.registry.remove(entry.name, neighbor.outlet)
+            switch.unknown_recipients.expect([entry.name], RESTART_FACTOR)
         self._table.remove(neighbor)
         self._select_routes()
         if neighbor.inside:
@@ -527,7 +529,7 @@ class NeighborTable:
         best = self._table.best(each for each in self._known.values() if each.state is LinkState.UP)
         changed = best != self._best
         self._best = best
-        self._switch.routes = {domain: route.link.outlet for domain, route in best.items()}
+        self._switch.set_routes({domain: route.link.outlet for domain, route in best.items()})
         for neighbor in self._known.values():
             if neighbor.state is LinkState.UP and (changed or neighbor is newcomer):
                 neighbor.send_routes(advertised_routes(best, neighbor.domain, inside=neighbor.inside))

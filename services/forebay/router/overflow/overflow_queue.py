@@ -8,6 +8,7 @@ import structlog
 from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.flags import MULTICAST
 from forebay.router.outlet import Outlet
 from forebay.spill import Kind, Spool
 from forebay.spill.errors import SpillFullError
@@ -18,10 +19,10 @@ if TYPE_CHECKING:
 from enum import Enum
 
 MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
-"""Size of the write buffer at which parcels are refused."""
+"""Size of the write buffer at which broadcasts are slowed down, and other parcels are refused."""
 BATCH_PARCELS = 256
 """Maximum parcels per read or write."""
-BATCH_BYTES = 1024 * 1024
+BATCH_BYTES = 4 * 1024 * 1024
 """Maximum bytes per write."""
 MAX_PAIRS = 65_536
 """Maximum sender and recipient pairs to track."""
@@ -105,12 +106,24 @@ class OverflowQueue:
         """Whether no parcel is queued."""
         return not (self._unwritten or self._stored or self._read)
 
+    @property
+    def is_congested(self) -> bool:
+        """Whether parcels arrive faster than a working Redis takes them."""
+        return self.usable and self._unwritten_bytes >= MAX_UNWRITTEN_BYTES
+
+    def _has_room(self, parcel: pb.Parcel) -> bool:
+        if self.usable and self._unwritten_bytes < MAX_UNWRITTEN_BYTES:
+            return True
+        # Nobody would send a broadcast again, so it may also use the memory that the outlet has left.
+        is_within_limit = self._unwritten_bytes + self.outlet.nbytes < self.outlet.limits.limit
+        return bool(parcel.flags & MULTICAST) and self.outlet.spilling and is_within_limit
+
     def put(self, parcel: pb.Parcel) -> bool:
         """Queue a parcel. Return False if it is refused."""
         position = self._sequences.position(parcel)
         if position is Position.DUPLICATE:
             return True
-        if position is Position.EARLY or not self.usable or self.closed or self._unwritten_bytes >= MAX_UNWRITTEN_BYTES:
+        if position is Position.EARLY or self.closed or not self._has_room(parcel):
             return False
         self._sequences.add(parcel)
         self._unwritten.append(parcel)
@@ -137,8 +150,10 @@ class OverflowQueue:
             await self._fetch()
             self._refill()
             await self._acknowledge()
-        while self._unwritten:
+        if self._unwritten:
             await self._store()
+        if self._unwritten:
+            self.wake()  # Other queues and the reader get their turns, however fast parcels arrive.
         self._finish_if_empty()
 
     async def purge(self) -> int:

@@ -188,12 +188,14 @@ class RequestResponse(_message.Message):
     def __init__(self, message: _Optional[_Union[Message, _Mapping]] = ..., sender: _Optional[str] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
-    __slots__ = ("start", "acks")
+    __slots__ = ("start", "acks", "drain")
     START_FIELD_NUMBER: _ClassVar[int]
     ACKS_FIELD_NUMBER: _ClassVar[int]
+    DRAIN_FIELD_NUMBER: _ClassVar[int]
     start: Subscription
     acks: _containers.RepeatedCompositeFieldContainer[Ack]
-    def __init__(self, start: _Optional[_Union[Subscription, _Mapping]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ...) -> None: ...
+    drain: bool
+    def __init__(self, start: _Optional[_Union[Subscription, _Mapping]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: _Optional[bool] = ...) -> None: ...
 
 class Subscription(_message.Message):
     __slots__ = ("name", "groups", "prefetch", "max_response_bytes")
@@ -240,7 +242,7 @@ class Delivery(_message.Message):
     def __init__(self, id: _Optional[int] = ..., sender: _Optional[str] = ..., recipient: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., wants_reply: _Optional[bool] = ...) -> None: ...
 
 class Parcel(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms", "held_for", "except_threads")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -254,6 +256,8 @@ class Parcel(_message.Message):
     PROBE_NAME_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     QUEUED_MS_FIELD_NUMBER: _ClassVar[int]
+    HELD_FOR_FIELD_NUMBER: _ClassVar[int]
+    EXCEPT_THREADS_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     incarnation: int
@@ -267,7 +271,9 @@ class Parcel(_message.Message):
     probe_name: str
     timeout_ms: int
     queued_ms: int
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ...) -> None: ...
+    held_for: str
+    except_threads: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Signal(_message.Message):
     __slots__ = ("sender", "recipient", "kind", "ttl")
@@ -336,7 +342,7 @@ class Freight(_message.Message):
     def __init__(self, parcels: _Optional[_Iterable[_Union[Parcel, _Mapping]]] = ..., signals: _Optional[_Iterable[_Union[Signal, _Mapping]]] = ..., receipts: _Optional[_Iterable[_Union[Receipt, _Mapping]]] = ..., obituaries: _Optional[_Iterable[_Union[Obituary, _Mapping]]] = ...) -> None: ...
 
 class AttachRequest(_message.Message):
-    __slots__ = ("hello", "births", "memberships", "freight", "alarms", "deaths", "leaving", "heartbeat_ms", "next_bytes", "dropped")
+    __slots__ = ("hello", "births", "memberships", "freight", "alarms", "deaths", "leaving", "heartbeat_ms", "next_bytes", "dropped", "hold_broadcasts")
     class DroppedEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -344,6 +350,13 @@ class AttachRequest(_message.Message):
         key: str
         value: int
         def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    class HoldBroadcastsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bool
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bool] = ...) -> None: ...
     HELLO_FIELD_NUMBER: _ClassVar[int]
     BIRTHS_FIELD_NUMBER: _ClassVar[int]
     MEMBERSHIPS_FIELD_NUMBER: _ClassVar[int]
@@ -354,6 +367,7 @@ class AttachRequest(_message.Message):
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     NEXT_BYTES_FIELD_NUMBER: _ClassVar[int]
     DROPPED_FIELD_NUMBER: _ClassVar[int]
+    HOLD_BROADCASTS_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     births: _containers.RepeatedCompositeFieldContainer[Birth]
     memberships: _containers.RepeatedCompositeFieldContainer[Membership]
@@ -364,19 +378,22 @@ class AttachRequest(_message.Message):
     heartbeat_ms: int
     next_bytes: int
     dropped: _containers.ScalarMap[str, int]
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    hold_broadcasts: _containers.ScalarMap[str, bool]
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ..., hold_broadcasts: _Optional[_Mapping[str, bool]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("process", "incarnation", "wants_socket", "socket_id")
+    __slots__ = ("process", "incarnation", "wants_socket", "socket_id", "returning")
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     WANTS_SOCKET_FIELD_NUMBER: _ClassVar[int]
     SOCKET_ID_FIELD_NUMBER: _ClassVar[int]
+    RETURNING_FIELD_NUMBER: _ClassVar[int]
     process: str
     incarnation: int
     wants_socket: bool
     socket_id: bytes
-    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ..., wants_socket: _Optional[bool] = ..., socket_id: _Optional[bytes] = ...) -> None: ...
+    returning: bool
+    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ..., wants_socket: _Optional[bool] = ..., socket_id: _Optional[bytes] = ..., returning: _Optional[bool] = ...) -> None: ...
 
 class SocketOffer(_message.Message):
     __slots__ = ("id", "grpc_port", "unix", "tcp_port")
@@ -423,16 +440,18 @@ class AttachResponse(_message.Message):
     def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., registrations: _Optional[_Iterable[_Union[Registration, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., next_bytes: _Optional[int] = ..., sockets: _Optional[_Union[SocketOffer, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("domain", "router", "heartbeat_ms", "missed_heartbeats")
+    __slots__ = ("domain", "router", "heartbeat_ms", "missed_heartbeats", "holds_broadcasts")
     DOMAIN_FIELD_NUMBER: _ClassVar[int]
     ROUTER_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     MISSED_HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    HOLDS_BROADCASTS_FIELD_NUMBER: _ClassVar[int]
     domain: str
     router: str
     heartbeat_ms: int
     missed_heartbeats: int
-    def __init__(self, domain: _Optional[str] = ..., router: _Optional[str] = ..., heartbeat_ms: _Optional[int] = ..., missed_heartbeats: _Optional[int] = ...) -> None: ...
+    holds_broadcasts: bool
+    def __init__(self, domain: _Optional[str] = ..., router: _Optional[str] = ..., heartbeat_ms: _Optional[int] = ..., missed_heartbeats: _Optional[int] = ..., holds_broadcasts: _Optional[bool] = ...) -> None: ...
 
 class Registration(_message.Message):
     __slots__ = ("name", "incarnation", "state", "problem")

@@ -10,6 +10,7 @@ the same idle member at once, so a member that was taken for idle may decline th
 import asyncio
 import random
 from collections import OrderedDict
+from collections.abc import Container
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
@@ -115,6 +116,8 @@ class Balancer:
         self.used = now
         """Approximate time at which there last were messages."""
         self.on_progress: Callable[[], None] = lambda: None
+        self.on_request_handled: Callable[[int, str], None] = lambda *_: None
+        """Called with a request's correlation number and its member, which may reply later."""
         self._probe = probe
         self._name = probe.probe_name
         self._pool = pool
@@ -236,6 +239,13 @@ class Balancer:
             self.drop_backlog(self.next, Failure(DROP_NO_MEMBERS, extra))
         self._dispatch()
 
+    def crashed(self, threads: Container[str]) -> None:
+        """Give no more messages to the members among these threads, unless they answer another probe."""
+        for address, member in self._members.items():
+            if address in threads:
+                member.active = False
+                member.allowance = 1
+
     def reconnected(self, now: float) -> None:
         """Start the wait for members again, because none could answer while the process had no router."""
         self._last_served, self._reached = now, False
@@ -310,6 +320,8 @@ class Balancer:
             job = job._replace(declines=job.declines + 1)
         elif failure is None:
             member.allowance = min(member.allowance + 1, self._settings.prefetch)
+            if job.correlation:
+                self.on_request_handled(job.correlation, member.outbox.recipient)
         elif failure.notice in (*_TRY_ANOTHER, OUTCOME_UNKNOWN):
             member.active, member.allowance = False, 1
         if declined or (failure and failure.notice in _TRY_ANOTHER):

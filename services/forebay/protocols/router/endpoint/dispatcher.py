@@ -8,6 +8,7 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
+from forebay.protocols.router.endpoint.broadcast_flow import BroadcastFlow
 from forebay.protocols.router.endpoint.thread import Thread, ThreadHost
 from forebay.protocols.router.events import Crashed, Failure
 from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, URGENT
@@ -44,6 +45,7 @@ class InboundDispatcher:
     """Delivers incoming parcels, signals, receipts and crash notices to threads, and queues the receipts."""
 
     def __init__(self, process: DispatchHost) -> None:
+        self.broadcasts = BroadcastFlow(process.outgoing)
         self._process = process
         self._sequences = SequenceTracker()
         self._overflowing: set[Thread] = set()
@@ -90,7 +92,7 @@ class InboundDispatcher:
         if thread is None:
             self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {process.name}")
             return
-        if thread.ending and not flags & REPLY:
+        if (thread.ending or thread.draining) and not flags & REPLY:
             self._refuse(parcel, pb.OUTCOME_SHUTDOWN, DROP_SHUTDOWN, f"in process {process.name}")
             return
         if parcel.group and not process.filters.is_member(parcel.group, thread.name):
@@ -161,20 +163,25 @@ class InboundDispatcher:
             for name in process.filters.matching_threads(group, parcel.probe_name):
                 self._answer_as_member(parcel, process.threads[name])
             return
-        disposition, skip, _ = self._sequences.check(parcel)
+        held_for = parcel.held_for
+        disposition, skip, _ = self._sequences.check(parcel, held_for and f"{held_for}@{process.domain}")
         if disposition is not Disposition.TAKE:
             return
         shares: defaultdict[str, list[Message]] = defaultdict(list)
         for message in messages[skip:]:
             for name in process.filters.matching_threads(group, message.name):
                 shares[name].append(message)
+        for name in parcel.except_threads:
+            shares.pop(name, None)
         nbytes = len(parcel.messages)
+        urgent = parcel.flags & URGENT != 0
         for name, share in shares.items():
             thread = process.threads[name]
-            if thread.ending:
+            if thread.ending or (held_for and name != held_for):
                 continue
-            if refused := thread.queue.offer(share, nbytes, urgent=parcel.flags & URGENT != 0):
+            if refused := thread.queue.offer(share, nbytes, urgent=urgent, router_holds=self.broadcasts.router_holds):
                 self._overflow(thread, parcel.recipient, refused)
+            self.broadcasts.received(thread)
             thread.gate.wake()
 
     def _answer_as_member(self, probe: pb.Parcel, thread: Thread) -> None:
@@ -256,12 +263,15 @@ class InboundDispatcher:
         """
         names = frozenset(obituary.threads)
         failure = Failure(DROP_NO_RECIPIENT, f"process {obituary.process} has crashed: {obituary.reason}")
+        for balancer, _ in self._process.outboxes.balancers.values():
+            balancer.crashed(names)
         for outbox, thread in self._process.outboxes.to(names):
             thread.abandon(outbox, failure)
         event = Crashed(obituary.process, tuple(obituary.threads), obituary.reason)
         for thread in self._process.threads.values():
             for name in names.intersection(thread.gate.blockers):
                 thread.gate.xon(name)
+            thread.abandon_requests(names, failure.extra)
             thread.notify(event)
 
     def forget(self, address: str) -> None:

@@ -248,7 +248,11 @@ async def _take_turn(thread: Thread, handler: Handler) -> None:
         if message.head.deadline and thread.is_expired(message):
             thread.drop_expired(message)
         else:
-            await handler(thread, message)
+            try:
+                await handler(thread, message)
+            except BaseException:
+                thread.interrupted = message
+                raise
             if unsettled:
                 thread.ack(message)
         if monotonic() > end:
@@ -283,7 +287,11 @@ def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: Blockin
         if message.head.deadline and thread.is_expired(message):
             facade.drop_expired(message)
         else:
-            handler(facade, message)
+            try:
+                handler(facade, message)
+            except BaseException:
+                thread.interrupted = message
+                raise
             if message in thread.settlements.open and not thread.settlements.manual:
                 facade.ack(message)
         # The handler's sends may pause the thread, so apply them before taking the next message.

@@ -9,6 +9,7 @@ from typing import Any, Protocol, Self, cast
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import DEFAULT_DOMAIN, check_name, split
+from forebay.protocols.router.endpoint.broadcast_flow import ROUTER
 from forebay.protocols.router.endpoint.dispatcher import InboundDispatcher
 from forebay.protocols.router.endpoint.errors import RegistrationError, ThreadEndedError
 from forebay.protocols.router.endpoint.handlers import BlockingHandler, Handler, OnEvent, run, run_blocking
@@ -16,7 +17,7 @@ from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import ProcessSettings
 from forebay.protocols.router.endpoint.thread import MAX_INCARNATIONS, OutboxRegistry, Thread
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import MULTICAST
+from forebay.protocols.router.flags import MULTICAST, REQUEST
 from forebay.protocols.router.groups import GroupFilters
 from forebay.protocols.router.message import Message
 from forebay.protocols.router.skal import ALARM_THREAD_CRASHED, DROP_SHUTDOWN, OUTCOME_UNKNOWN
@@ -246,6 +247,7 @@ class BaseProcess:
         """Register all threads and groups with a new router, and retransmit. Internal."""
         self.domain = welcome.domain
         self.outgoing.restart()
+        self.incoming.broadcasts.restart(router_holds=welcome.holds_broadcasts)
         for thread in self.threads.values():
             self.outgoing.birth(thread.name, thread.incarnation)
         for name, group in self.filters.memberships():
@@ -258,6 +260,8 @@ class BaseProcess:
         for part, value in response.ListFields():
             if part.name == "freight":
                 self.incoming.freight(value)
+            elif part.name == "welcome":
+                self.incoming.broadcasts.router_holds = value.holds_broadcasts
             elif part.name == "registrations":
                 for registration in value:
                     self._registered(registration)
@@ -278,8 +282,9 @@ class BaseProcess:
 
     def send_xon(self, thread: Thread, sender: str) -> None:
         """Notify a waiting sender that a thread has capacity again. Internal."""
-        local = self.local(sender)
-        if local:
+        if sender == ROUTER:
+            self.incoming.broadcasts.release(thread)
+        elif local := self.local(sender):
             local.gate.xon(thread.address)
         else:
             self.outgoing.signal(thread.address, sender, pb.SIGNAL_KIND_XON)
@@ -421,7 +426,9 @@ class ThreadSupervisor:
         del self._tasks[thread]
         thread.ending = True
         for message in thread.queue.clear():
-            self._drop(message, thread)
+            self._drop(message, thread, _UNHANDLED)
+        if thread.interrupted and thread.interrupted.head.flags & REQUEST:
+            self._drop(thread.interrupted, thread, _INTERRUPTED)
         for message in list(thread.settlements.open):
             thread.settlements.settle(message, _INTERRUPTED)
         self._process.incoming.clear_overflows()
@@ -430,14 +437,14 @@ class ThreadSupervisor:
         self._process.epoch += 1
         self._process.spawn(self._unregister(thread))
 
-    def _drop(self, message: Message, thread: Thread) -> None:
+    def _drop(self, message: Message, thread: Thread, failure: Failure) -> None:
         head = message.head
-        if head.flags & MULTICAST or thread.settlements.settle(message, _UNHANDLED):
+        if head.flags & MULTICAST or thread.settlements.settle(message, failure):
             return
         if sender := self._process.local(head.sender):
-            sender.settled_locally(message, _UNHANDLED)
+            sender.settled_locally(message, failure)
         else:
-            self._process.outgoing.settled(message, _UNHANDLED)
+            self._process.outgoing.settled(message, failure)
 
     async def _unregister(self, thread: Thread) -> None:
         """Free the thread's name once all its messages have receipts."""

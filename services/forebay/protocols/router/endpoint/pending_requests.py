@@ -1,6 +1,7 @@
 """Tracks a thread's requests until they are answered, fail or expire."""
 
 import asyncio
+from collections.abc import Container
 
 from forebay.protocols.router.endpoint.errors import ThreadEndedError, delivery_error
 from forebay.protocols.router.events import Undelivered
@@ -21,6 +22,8 @@ class PendingRequests:
         self._last = 0
         self._open: dict[int, tuple[Reply, MessageId, asyncio.TimerHandle]] = {}
         self._by_id: dict[MessageId, int] = {}
+        self._recipients: dict[int, str] = {}
+        """The thread from which each reply is expected, if that is known."""
 
     def begin(self, message_id: MessageId, timeout: float) -> tuple[int, Reply]:
         """Register a request, and return its correlation number and a future for the reply.
@@ -34,10 +37,20 @@ class PendingRequests:
         self._by_id[message_id] = number
         return number, reply
 
+    def expect(self, number: int, recipient: str) -> None:
+        """Record the thread that owes the reply to a request, unless the request has ended."""
+        if number in self._open:
+            self._recipients[number] = recipient
+
+    def owed_by(self, recipients: Container[str]) -> list[tuple[MessageId, str]]:
+        """Return the requests that one of these threads has yet to answer, each with that thread."""
+        return [(self._open[number][1], name) for number, name in self._recipients.items() if name in recipients]
+
     def end(self, number: int) -> None:
         """Forget a request."""
         _, message_id, timer = self._open.pop(number)
         timer.cancel()
+        self._recipients.pop(number, None)
         self._by_id.pop(message_id, None)
 
     def complete(self, message: Message) -> None:

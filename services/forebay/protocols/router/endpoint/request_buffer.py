@@ -66,6 +66,7 @@ class RequestBuffer:
         self._alarms: list[pb.Alarm] = []
         self._deaths: list[str] = []
         self._dropped: Counter[str] = Counter()
+        self._holds: dict[str, bool] = {}
         self._heartbeat_ms = 0
 
     @property
@@ -93,6 +94,11 @@ class RequestBuffer:
     def membership(self, thread: str, group: str, *, leave: bool = False) -> None:
         """Queue a change of group membership."""
         self._memberships.append(pb.Membership(thread=thread, group=group, leave=leave))
+        self.wake()
+
+    def hold_broadcasts(self, thread: str, *, hold: bool) -> None:
+        """Queue the request to keep a thread's broadcasts at the router, or to send them."""
+        self._holds[thread] = hold
         self.wake()
 
     def probe(self, parcel: pb.Parcel) -> None:
@@ -176,7 +182,7 @@ class RequestBuffer:
     def take(self, now: float) -> pb.AttachRequest | None:
         """Return the next request, or None if there is nothing to send."""
         control = self._births or self._memberships or self._alarms or self._deaths or self._dropped
-        has_control = bool(control or self._heartbeat_ms)
+        has_control = bool(control or self._holds or self._heartbeat_ms)
         if not (has_control or self._ready or self._signals or self._flush_requested or self._probes or self._large):
             return None
         request, self.parcel_bytes = pb.AttachRequest(), 0
@@ -207,6 +213,8 @@ class RequestBuffer:
         request.alarms.extend(_take_some(self._alarms))
         request.dropped.update(self._dropped)
         self._dropped.clear()
+        for thread in list(self._holds)[:MAX_ITEMS]:
+            request.hold_broadcasts[thread] = self._holds.pop(thread)
         request.heartbeat_ms, self._heartbeat_ms = self._heartbeat_ms, 0
         return self._large is not None and request.ByteSize() > 0
 
@@ -253,6 +261,7 @@ class RequestBuffer:
     def restart(self) -> None:
         """Discard registrations, signals and probes, which are stale after a reconnect."""
         self._births, self._memberships, self._signals, self._deaths, self._probes = [], [], [], [], []
+        self._holds.clear()
 
 
 def _take_some(items: list[T]) -> list[T]:

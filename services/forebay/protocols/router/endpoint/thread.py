@@ -120,11 +120,15 @@ class Thread:
         """Messages whose senders wait until they are handled."""
         self.ending = False
         """Whether the thread has stopped accepting messages."""
+        self.draining = False
+        """Whether the thread refuses new messages from other processes, but still handles those that it has."""
+        self.interrupted: Message | None = None
+        """The message whose handler raised an exception or was cancelled."""
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Completes when the thread has ended, with the handler's exception if it raised one."""
         self._process = process
-        self._recipients = RecipientTable(self, process)
         self._requests = PendingRequests()
+        self._recipients = RecipientTable(self, process, self._requests)
 
     def __repr__(self) -> str:
         return f"<Thread {self.address}>"
@@ -294,7 +298,8 @@ class Thread:
         if balancer:
             message_id = balancer.incarnation, balancer.next
         else:
-            message_id = self._recipients.next_message_id(self._recipients.find(recipient))
+            to = self._recipients.find(recipient)
+            message_id = self._recipients.next_message_id(to)
         # Register before sending, because a local recipient can drop the message synchronously.
         number, reply = self._requests.begin(message_id, seconds)
         flags = NOTIFY_DROP | REQUEST | (URGENT if urgent else 0)
@@ -303,6 +308,7 @@ class Thread:
             if balancer:
                 self._balance(balancer, body, fields, flags, ttl, number, deadline=deadline)
             else:
+                self._requests.expect(number, to.address)
                 self._emit(recipient, name, body, fields, flags, ttl, number, deadline)
             return await reply
         except TimeoutError:
@@ -611,6 +617,13 @@ class Thread:
             self._process.outgoing.count(notice, sum(chunk.count for chunk in unsent))
         self.gate.received(outbox)
 
+    def abandon_requests(self, crashed: Container[str], extra: str) -> None:
+        """Stop waiting for replies from threads that had received the requests before they crashed. Internal."""
+        for message_id, recipient in self._requests.owed_by(crashed):
+            if self._process.local(recipient) is None:
+                marker = Marker(self.address, *message_id)
+                self._requests.dropped(undelivered(Failure(OUTCOME_UNKNOWN, extra), marker, recipient))
+
     def notify(self, event: Event) -> None:
         """Queue an event for `on_event`. Internal."""
         if not self.ending:
@@ -687,7 +700,8 @@ class Recipient:
 class RecipientTable:
     """The recipients of one thread, by the addresses that it has used."""
 
-    def __init__(self, thread: Thread, process: ThreadHost) -> None:
+    def __init__(self, thread: Thread, process: ThreadHost, requests: PendingRequests) -> None:
+        self._requests = requests
         self.known: dict[str, Recipient] = {}
         """An entry is current if its `epoch` equals that of the process."""
         self._thread = thread
@@ -742,6 +756,7 @@ class RecipientTable:
             )
             balancer = Balancer(probe, self, process.outgoing, process.settings, process.now)
             balancer.on_progress = partial(thread.gate.received, balancer)
+            balancer.on_request_handled = self._requests.expect
             self._balancers[address, name] = balancer
             process.outboxes.balancers[balancer.incarnation] = balancer, thread
         return balancer
@@ -768,6 +783,7 @@ class RecipientTable:
         """Create and register an outbox."""
         settings = self._process.settings.outbox
         outbox = Outbox(self._thread.address, recipient, self._next_incarnation(), settings, group)
+        outbox.on_reopened = self._thread.gate.received
         self._process.outboxes.add(outbox, self._thread)
         return outbox
 

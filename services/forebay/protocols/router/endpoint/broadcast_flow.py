@@ -1,0 +1,37 @@
+"""Asks a router that has a Spill to keep the broadcasts for threads that have fallen behind."""
+
+from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
+from forebay.protocols.router.endpoint.thread import Thread
+
+ROUTER = ""
+"""Stands for the router among the senders that wait for a thread's xon."""
+
+
+class BroadcastFlow:
+    """The threads of one process whose broadcasts the router has been asked to hold."""
+
+    def __init__(self, outgoing: RequestBuffer) -> None:
+        self.router_holds = False
+        """Whether the router honors such requests."""
+        self._outgoing = outgoing
+        self._held: set[Thread] = set()
+
+    def restart(self, *, router_holds: bool) -> None:
+        """Begin a new attachment, for which nothing is held yet."""
+        self.router_holds = router_holds
+        self._held.clear()
+
+    def received(self, thread: Thread) -> None:
+        """Have further broadcasts held if a thread now has enough."""
+        if self.router_holds and thread not in self._held and thread.queue.broadcast_fill >= 1:
+            self._held.add(thread)
+            self._outgoing.hold_broadcasts(thread.name, hold=True)
+            thread.gate.waiters.add(ROUTER)
+
+    def release(self, thread: Thread) -> None:
+        """Ask for a thread's broadcasts again if it has caught up, or else go on waiting."""
+        if thread.queue.broadcast_fill > 1 / 2:
+            thread.gate.waiters.add(ROUTER)
+        elif thread in self._held:
+            self._held.remove(thread)
+            self._outgoing.hold_broadcasts(thread.name, hold=False)

@@ -1,0 +1,67 @@
+"""A router that has been restarted holds everything for the processes that have yet to return."""
+
+import pytest
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.flags import MULTICAST
+from forebay.router.processes import ProcessTable
+from forebay.router.settings import RouterSettings
+from unit.router.switches import make_switch, parcel, receipt
+
+SLOWEST_RECONNECT = 5.6
+
+
+@pytest.fixture
+def switch():
+    switch = make_switch(grace=RouterSettings().grace)
+    switch.unknown_recipients.start()
+    return switch
+
+
+def attach(switch, thread, *groups, returning=True):
+    attachment = ProcessTable(switch).attach(pb.Hello(process=thread, returning=returning), ())
+    memberships = [pb.Membership(thread=thread, group=group) for group in groups]
+    attachment.handle(pb.AttachRequest(births=[pb.Birth(name=thread)], memberships=memberships))
+    return attachment
+
+
+def wait(switch, seconds):
+    switch.clock.advance(seconds)
+    switch.tick()
+
+
+@pytest.mark.parametrize(("unreachable", "returning"), [(0, False), (30, True)])
+def test_messages_and_receipts_wait_for_the_slowest_client(switch, unreachable, returning):
+    wait(switch, unreachable)
+    switch.parcels([parcel()], attach(switch, "a", returning=returning).outlet)
+    switch.receipts([receipt(sender="b@x")])
+    wait(switch, SLOWEST_RECONNECT)
+    freight = attach(switch, "b", returning=returning).take().freight
+    assert (len(freight.parcels), len(freight.receipts), switch.dropped) == (1, 1, {})
+
+
+def test_broadcast_reaches_members_that_return_later_but_no_new_ones(switch):
+    switch.parcels([parcel("news@x", flags=MULTICAST)], attach(switch, "a").outlet)
+    members = [attach(switch, "b", "news"), attach(switch, "c", "news"), attach(switch, "d", "news", returning=False)]
+    wait(switch, 60)
+    assert ([len(each.take().freight.parcels) for each in members], switch.dropped) == ([1, 1, 0], {})
+
+
+def test_message_to_another_domain_waits_for_the_link(switch):
+    switch.parcels([parcel("b@y")], attach(switch, "a").outlet)
+    link = switch.outlet("link")
+    switch.set_routes({"y": link})
+    assert len(link.take().parcels) == 1
+
+
+def test_whatever_nobody_returns_for_is_dropped_with_its_notice(switch):
+    switch.parcels([parcel(), parcel("b@y"), parcel("news@x", flags=MULTICAST)], attach(switch, "a").outlet)
+    wait(switch, 60)
+    assert switch.dropped == {"skal-drop-no-recipient": 1, "skal-drop-no-network": 1, "skal-drop-no-members": 1}
+
+
+def test_nothing_waits_for_a_process_that_has_left(switch):
+    attach(switch, "b").handle(pb.AttachRequest(leaving=True))
+    wait(switch, 0.1)
+    switch.parcels([parcel()], None)
+    assert switch.dropped == {"skal-drop-no-recipient": 1}
