@@ -1,7 +1,6 @@
 """The replicas of a workload's Store, each a process with a tmpfs, and the faults that can happen to them."""
 
 import asyncio
-import ctypes
 import os
 import re
 import resource
@@ -20,12 +19,11 @@ from forebay.runtime import HostSettings, Service
 from forebay.store.replication.primary import disk_monitor
 from support.common import processes
 from support.common.harness import Factory
-from support.common.processes import LIBC
+from support.common.mounts import enter_mount_namespace, small_volume
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 from support.store.workload.plan import DEAD, FAN_OUT, IDLE, MIB, Plan
 
-CLONE_NEWNS, MS_REC, MS_PRIVATE, MNT_DETACH = 0x20000, 0x4000, 0x40000, 2
 SAMPLE_SECONDS = 0.01
 LEASE_SECONDS = 15.0
 RSS_ANON = re.compile(rb"RssAnon:\s+(\d+) kB")
@@ -33,17 +31,11 @@ RSS_ANON = re.compile(rb"RssAnon:\s+(\d+) kB")
 
 def isolate() -> None:
     """Enter a private mount namespace, and prepare this process for workloads. Call it before any thread starts."""
-    _check(LIBC.unshare(CLONE_NEWNS), "creating a mount namespace, which needs root")
-    _check(LIBC.mount(None, b"/", None, MS_REC | MS_PRIVATE, None), "making the mounts private")
+    enter_mount_namespace()
     _, limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     # The modules of the other services would count as a Store's memory.
     processes.PRELOADED[:] = [__name__]
-
-
-def _check(result: int, action: str) -> None:
-    if result:
-        raise OSError(ctypes.get_errno(), f"{action}: {os.strerror(ctypes.get_errno())}")
 
 
 class Replica(StoreServer):
@@ -136,10 +128,7 @@ class WorkloadCluster:
     async def running(self) -> AsyncIterator[None]:
         async with AsyncExitStack() as stack:
             for replica in self.replicas:
-                replica.volume.mkdir()
-                path, options = bytes(replica.volume), b"size=%d" % self._plan.volume
-                _check(LIBC.mount(b"none", path, b"tmpfs", 0, options), "mounting a tmpfs")
-                stack.callback(LIBC.umount2, path, MNT_DETACH)
+                stack.enter_context(small_volume(replica.volume, self._plan.volume))
             stopped = threading.Event()
             stack.callback(stopped.set)
             threading.Thread(target=self._sample, args=[stopped], daemon=True).start()

@@ -1,0 +1,148 @@
+"""A ConduitNode that sends commands to devices, some of which lose power, and stores what short-lived devices send."""
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+
+from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
+from support.common.processes import Forked
+from support.conduit.server import FAST, ConduitProcess
+from support.workload.base import RESTARTS, Workload, number_of, numbered, until
+
+COMMANDS = "/commands/all"
+READINGS = "/readings/all"
+PROBE = 2**32 - 1
+BATCH_BYTES = 200_000
+
+
+def _device(locator, **options):
+    return Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", peers=(locator,), **options))
+
+
+def _run_device(locator, ready, options):
+    async def main():
+        async with _device(locator, **options) as node:
+            async for _ in node.subscribe(COMMANDS):
+                ready.touch()
+
+    asyncio.run(main())
+
+
+class ConduitWorkload(Workload):
+    bursts = ((10, 10), (10_000, 20), (1000, 1000), (4, 500_000))
+    faults = ("power_off", "power_off_without_lease", "close_session")
+    lasting = frozenset({"SamplesLost", "PeerSilent", "SpillDataLost"})
+
+    async def start(self):
+        enter = self.stack.enter_async_context
+        self.server = ConduitProcess(self.directory, "hub", self.redis.url)
+        for setting in FAST:
+            del self.server.spec[setting]
+        self.stack.push_async_callback(self.server.close)
+        await self.server.start()
+        self.sent = 0
+        self.commands = []
+        self.readings = set()
+        self.client = await enter(self.server.client())
+        self.publisher = await (await enter(self.client.attach())).publisher(COMMANDS)
+        self.healthy = await enter(_device(self.server.locator))
+        await self.client.create_subscription("archive", READINGS)
+        for reader in (self._receive(self.healthy.subscribe(COMMANDS)), self._consume()):
+            self.stack.push_async_callback(_end, asyncio.create_task(reader))
+        await self._wait_until_settled()
+
+    async def _receive(self, subscription):
+        async for delivery in subscription:
+            self.commands += map(number_of, delivery.payloads)
+
+    async def _consume(self):
+        async with self.client.consume("archive") as consumer:
+            while deliveries := await consumer.read():
+                self.readings.update(number_of(sample) for delivery in deliveries for sample in delivery.samples)
+                await consumer.ack(deliveries[-1])
+
+    async def _probe(self, has_arrived):
+        await self.publisher.publish([numbered(PROBE, 4)])
+        assert has_arrived(), "a connected device gets no commands"
+
+    async def _wait_until_settled(self):
+        self.commands.clear()
+        await until(partial(self._probe, lambda: PROBE in self.commands))
+        with suppress(SamplesLostError):
+            await self.publisher.drained()
+
+    async def burst(self, step):
+        samples = [numbered(self.sent + index, step.size) for index in range(step.count)]
+        self.sent += step.count
+        length = max(1, BATCH_BYTES // step.size)
+        batches = [samples[first : first + length] for first in range(0, len(samples), length)]
+        # The durable subscription rightly blocks its senders while Redis fails.
+        self.uploading = asyncio.create_task(self._upload(batches))
+        self.stack.callback(self.uploading.cancel)
+        unmatched = self.publisher.unmatched
+        for batch in batches:
+            await self.publisher.publish(batch)
+        try:
+            await self.publisher.drained()
+            self.publisher_was_told = self.publisher.unmatched > unmatched
+        except SamplesLostError:
+            self.publisher_was_told = True
+
+    async def _upload(self, batches):
+        """Write from a device that closes at once, and return the number of samples that it knows to have failed."""
+        async with _device(self.server.locator) as device:
+            publisher = device.publisher(READINGS)
+            for batch in batches:
+                await publisher.write(batch)
+        return device.lost_samples + publisher.unmatched
+
+    async def check_round(self, step):
+        await until(partial(self._assert_delivered, step, await self.uploading))
+        await self._wait_until_settled()
+
+    async def _assert_delivered(self, step, failed_uploads):
+        numbers = range(self.sent - step.count, self.sent)
+        commands = [number for number in self.commands if number != PROBE]
+        if step.fault in (*RESTARTS, "close_session"):
+            missing = set(numbers).difference(commands)
+            assert self.publisher_was_told or not missing, f"{len(missing)} commands are missing without a report"
+        else:
+            assert commands == list(numbers), f"the healthy device got {len(commands)} of {step.count} commands"
+        missing = set(numbers) - self.readings
+        if len(missing) > failed_uploads:
+            assert step.fault == "flush_redis", f"{len(missing)} readings are missing, and {failed_uploads} reported"
+            await self.assert_reported("SpillDataLost")
+
+        # After a flush, the node has to notice and store its subscription again before it is restarted.
+        assert await self.redis.command("KEYS", "*:V"), "the durable subscription is not in Redis"
+
+    async def check_end(self):
+        await until(self.assert_redis_is_empty)
+        return f"{self.sent} commands, {len(self.readings)} readings"
+
+    async def close_session(self):
+        await self.client.close_session(peer_id=self.healthy.peer_id)
+
+    async def power_off(self, **options):
+        """Let another device subscribe and die, and then send more than any window holds."""
+        ready = self.directory / f"ready{self.sent}"
+        main = partial(_run_device, self.server.locator, ready, options)
+        device = await asyncio.to_thread(Forked, main, self.directory / "devices")
+        self.stack.callback(device.kill)
+        await until(partial(self._probe, ready.exists))
+        device.kill()
+        for _ in range(12):
+            await self.publisher.publish([numbered(PROBE, 500_000)])
+        await until(partial(self.assert_reported, "SamplesLost"))
+
+    async def power_off_without_lease(self):
+        """The device has an endless lease and cannot resume, like zhe's configuration for NB-IoT."""
+        await self.power_off(lease=0, resume_period=0)
+        await until(partial(self.assert_reported, "PeerSilent"))
+
+
+async def _end(task):
+    """Cancel a task, or raise the error that has ended it."""
+    task.cancel()
+    with suppress(asyncio.CancelledError):
+        await task
