@@ -170,7 +170,7 @@ class PeerManager:
             return
         stats = storage.store.stats
         # Detached peers' articles cannot be dropped, so they count like other files on the volume.
-        droppable = min(stats.live_bytes, sum(feed.droppable_bytes for feed in feeds))
+        droppable = min(stats.live_bytes, sum(feed.kept_bytes for feed in feeds))
         size = self._pacer.poll(storage.disk_free, droppable, stats.garbage_bytes)
         # While deletion is held, dropping would free nothing.
         if not size or stats.holds:

@@ -328,8 +328,8 @@ def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
         found.append(Degradation("FeedLogFull", f"new articles are refused: {remedy}"))
     if components.masterfeed.disk_full:
         remedy = "free disk space or enlarge the volume"
-        largest = max(components.peers, key=lambda peer: peer.feed.droppable_bytes, default=None)
-        if largest and (size := largest.feed.droppable_bytes):
+        largest = max(components.peers, key=lambda peer: peer.feed.kept_bytes, default=None)
+        if largest and (size := largest.feed.kept_bytes):
             remedy += f", or set spec.backlog.maxArticleBytes of {largest.options.name}, which keeps {size} bytes"
         found.append(Degradation("DiskFull", f"new articles are refused: {remedy}"))
     if components.masterfeed.write_seconds >= STALLED_SECONDS:

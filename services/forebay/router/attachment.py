@@ -185,6 +185,7 @@ class Attachment:
     def revoke_names(self) -> None:
         """Remove the threads whose names the rules no longer allow."""
         revoked = {name for name in self.threads if not self._switch.settings.may_use(self.principals, name)}
+        self._switch.unknown_recipients.ended(revoked)
         for name in revoked:
             self._switch.remove_thread(name, self.outlet)
             self.register(name, self.threads.pop(name), pb.REGISTRATION_STATE_DENIED, self._denied(name))

@@ -16,9 +16,22 @@ from forebay_spark.compaction.rewriter import (
     concatenate,
     read_entries,
 )
+from forebay_spark.compaction.spill_location import SpillLocation
 from forebay_spark.compaction.stats import CompactionStats
 from forebay_spark.compaction.tokens import append_times
 from forebay_spark.errors import AbortedError
+
+
+def seal_owners(location: SpillLocation) -> dict[str, int]:
+    """Separate the present backlogs from later arrivals, and return the size of each that is not empty."""
+    sizes = {}
+    with location.connect() as compactor:
+        for owner in compactor.owners():
+            compactor.seal(owner)
+            state = compactor.state(owner)
+            if state.segments or state.dead.entries:
+                sizes[owner] = state.total.bytes
+    return sizes
 
 
 def compact_owners(task: CompactionTask, owners: Iterable[str]) -> Iterator[CompactionStats]:

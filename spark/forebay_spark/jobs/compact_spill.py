@@ -15,7 +15,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from forebay_spark.compaction.compaction import CompactionLimits
-from forebay_spark.compaction.owners import compact_owners
+from forebay_spark.compaction.owners import compact_owners, seal_owners
 from forebay_spark.compaction.rewriter import CompactionTask
 from forebay_spark.compaction.spill_location import SpillLocation, add_location_arguments, parse_locations
 from forebay_spark.compaction.split import compact_split
@@ -81,7 +81,7 @@ def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
 def _compact(spark: "SparkSession", task: CompactionTask) -> CompactionStats:
     if task.location.service not in ARTICLE_SERVICES:
         return _skip(task.location)
-    sizes = _seal(task.location)
+    sizes = seal_owners(task.location)
     small = {owner: total for owner, total in sizes.items() if total <= task.task_bytes}
     large = sorted(sizes.keys() - small.keys())
     return _compact_small(spark, small, task) + _compact_large(spark, large, task)
@@ -95,18 +95,6 @@ def _skip(location: SpillLocation) -> CompactionStats:
     with location.connect() as compactor:
         entries = sum(compactor.state(owner).total.entries for owner in compactor.owners())
     return CompactionStats(skipped=Counter({"not-an-outfeed": entries}))
-
-
-def _seal(location: SpillLocation) -> dict[str, int]:
-    """Separate the present backlogs from later arrivals, and return the size of each that is not empty."""
-    sizes = {}
-    with location.connect() as compactor:
-        for owner in compactor.owners():
-            compactor.seal(owner)
-            state = compactor.state(owner)
-            if state.segments or state.dead.entries:
-                sizes[owner] = state.total.bytes
-    return sizes
 
 
 def _compact_small(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:

@@ -1,19 +1,21 @@
 """Nothing waits for an event that can no longer come."""
 
 import asyncio
-from contextlib import suppress
 from dataclasses import replace
 
 import pytest
 
-from forebay.client.router import Crashed, Flag, OutcomeUnknownError, Process
+from forebay.client.router import Crashed, Flag, OutcomeUnknownError
 from support.common.eventually import eventually
 from support.router.routers import NO_GRACE
 from support.router.threads import Inbox
 
 
-class CrashError(Exception):
-    """Ends a process without a goodbye."""
+def crash(router, process):
+    """Have the router lose a process, which then cannot return."""
+    (attachment,) = [each for each in router.node.processes if each.process == process.name]
+    router.switch.configure(replace(router.switch.settings, max_processes=0))
+    attachment.lost("link closed")
 
 
 @pytest.mark.parametrize("broadcast", [True, False])
@@ -31,24 +33,23 @@ async def test_request_fails_when_the_process_that_has_received_it_crashes(route
     process = await attach()
     alice = await process.thread("alice")
     inbox = Inbox()
-    with suppress(CrashError):
-        async with Process.connect(router.address, "two") as two:
-            (await two.thread("bob", inbox)).join("bob")
-            await eventually(router.switch.groups.here)
-            request = asyncio.create_task(alice.request("bob", "m", timeout=60, balanced=balanced))
-            await inbox.wait_for_messages(1)
-            await process.flush()
-            raise CrashError
+    two = await attach("two")
+    (await two.thread("bob", inbox)).join("bob")
+    await eventually(router.switch.groups.here)
+    request = asyncio.create_task(alice.request("bob", "m", timeout=30, balanced=balanced))
+    await inbox.wait_for_messages(1)
+    await process.flush()
+    crash(router, two)
     with pytest.raises(OutcomeUnknownError, match="has crashed"):
         await request
 
 
 async def fail(thread, message):
-    raise CrashError
+    raise ValueError("a bug")
 
 
 def fail_blocking(thread, message):
-    raise CrashError
+    raise ValueError("a bug")
 
 
 @pytest.mark.parametrize("handler", [fail, fail_blocking])
@@ -64,13 +65,13 @@ async def test_idle_member_that_has_crashed_is_given_no_more_work(router, attach
     router.switch.configure(replace(NO_GRACE, grace=600))
     events = Inbox()
     alice = await (await attach("one")).thread("alice", on_event=events.on_event)
-    with suppress(CrashError):
-        async with Process.connect(router.address, "two") as two:
-            (await two.thread("bob", Inbox())).join("workers")
-            await eventually(router.switch.groups.here)
-            await alice.send_confirmed("workers", "job", balanced=True)
-            raise CrashError
+    two = await attach("two")
+    carol = await (await attach("three")).thread("carol", Inbox())
+    (await two.thread("bob", Inbox())).join("workers")
+    await eventually(router.switch.groups.here)
+    await alice.send_confirmed("workers", "job", balanced=True)
+    crash(router, two)
     await events.wait_for_events(Crashed)
-    (await (await attach("three")).thread("carol", Inbox())).join("workers")
+    carol.join("workers")
     await eventually(router.switch.groups.here)
     await asyncio.wait_for(alice.send_confirmed("workers", "job", balanced=True), 60)

@@ -12,6 +12,8 @@ LIMITS = OutletLimits(high=20, low=10, limit=30, response=100)
 class MemoryOverflow:
     """An overflow in memory."""
 
+    is_congested = False
+
     def __init__(self, outlet):
         self.outlet = outlet
         self.parcels = []

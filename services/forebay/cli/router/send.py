@@ -27,6 +27,8 @@ from forebay.client.router import (
 
 CONNECT_TIMEOUT = 5.0
 """Seconds to wait for the router."""
+RECEIPT_TIMEOUT = 30.0
+"""Seconds to wait for a receipt. A router that has just started waits for an unknown recipient before it answers."""
 SETTINGS = ProcessSettings(retry_timeout=CONNECT_TIMEOUT)
 
 
@@ -121,7 +123,7 @@ async def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[
     if options.group:
         thread.multicast(options.recipient, options.name, body, fields, flags=urgent, ttl=options.ttl)
         return
-    async with asyncio.timeout(SETTINGS.shutdown_timeout if options.handled is None else options.handled):
+    async with asyncio.timeout(RECEIPT_TIMEOUT if options.handled is None else options.handled):
         await thread.send_confirmed(
             options.recipient,
             options.name,

@@ -334,6 +334,13 @@ class Backlog:
         self._dead_letters.extend(PendingDeadLetter(token, reason) for token in tokens)
         self.wake()
 
+    def take_unwritten(self, kind: Kind, choose: Callable[[Iterable[Token]], int]) -> list[Token]:
+        """Remove as many of the first dead letters or deferrals that wait for Redis as `choose` returns."""
+        if kind is Kind.DEFERRED:
+            return pop(self._deferred, choose(self._deferred))
+        count = choose(pending.token for pending in self._dead_letters)
+        return [pending.token for pending in pop(self._dead_letters, count)]
+
     def holds(self, seq: int) -> bool:
         """Return whether a token from the resend stream is in memory or in flight."""
         return self._resend_index.holds(seq)

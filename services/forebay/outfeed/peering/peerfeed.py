@@ -97,15 +97,15 @@ class Peerfeed:
         return max(0, self._log.owed_bytes(self.number) - (self.counters.dead_bytes or 0))
 
     @property
-    def droppable_bytes(self) -> int:
-        """Size of all articles that are kept for the peer, except for dead letters on their way to Redis."""
-        return self._log.owed_bytes(self.number) - self.backlog.pending_dead_bytes
+    def kept_bytes(self) -> int:
+        """Size of all articles that are kept for the peer, including its dead letters."""
+        return self._log.owed_bytes(self.number)
 
     @property
     def excess_bytes(self) -> int:
         """Amount by which those articles exceed their size limit."""
         limit = self._flow.max_article_bytes
-        return 0 if limit is None else self.droppable_bytes - limit
+        return 0 if limit is None else self.kept_bytes - limit
 
     @property
     def earliest_arrival(self) -> int:
@@ -377,22 +377,22 @@ class Peerfeed:
             self.counters.answers[reply[:3]] += len(tokens)
         self._context.outcomes.add(self.name, outcome.value, reply, tokens)
 
-    def discard(self, tokens: list[Token], reason: str) -> None:
-        """Drop articles that were taken from the memory queue, or that wait only in the feed log."""
-        self._count_dropped(tokens, reason)
+    def discard(self, tokens: list[Token], reason: str, kind: Kind = Kind.BACKLOG) -> None:
+        """Drop articles that were taken from memory, or that wait only in the feed log. `kind` gives their state."""
+        self._count_dropped(kind, tokens, reason)
         self._finish(tokens)
 
     def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
         """Drop articles whose entries are or were in a stream of this kind."""
         foreign = foreign_seqs(self._log, self.number, tokens)
         if tokens := self._log.release(self.number, [token for token in tokens if token.seq not in foreign]):
-            if kind is Kind.DEFERRED:
-                self.counters.recall(len(tokens))
-            elif kind is Kind.DEAD:
-                self.counters.replay(len(tokens), _total_size(tokens))
-            self._count_dropped(tokens, reason)
+            self._count_dropped(kind, tokens, reason)
 
-    def _count_dropped(self, tokens: list[Token], reason: str) -> None:
+    def _count_dropped(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+        if kind is Kind.DEFERRED:
+            self.counters.recall(len(tokens))
+        elif kind is Kind.DEAD:
+            self.counters.replay(len(tokens), _total_size(tokens))
         if reason == EXPIRED:
             self.counters.expire(len(tokens))
         else:

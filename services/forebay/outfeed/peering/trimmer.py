@@ -27,8 +27,8 @@ class TrimmedFeed(DeadLetterOwner, Protocol):
     def undispatched(self, limit: int) -> list[Token]:
         """Return up to `limit` of the first articles that wait only in the feed log."""
 
-    def discard(self, tokens: list[Token], reason: str) -> None:
-        """Drop articles that were taken from the memory queue, or that wait only in the feed log."""
+    def discard(self, tokens: list[Token], reason: str, kind: Kind = Kind.BACKLOG) -> None:
+        """Drop articles that were taken from memory, or that wait only in the feed log."""
 
 
 class BacklogTrimmer:
@@ -46,6 +46,7 @@ class BacklogTrimmer:
         await self.dead_letters.trim(cutoff)
         if not self._is_due:
             return
+        self._trim_unwritten(Kind.DEAD)
         self._trim_queue(feed.queue.resent)
         count = FIRST_BATCH
         while self._is_due and (dropped := await feed.backlog.spool.trim(self._count_entries, count)):
@@ -61,6 +62,7 @@ class BacklogTrimmer:
         feed = self._feed
         if not self._is_due:
             return
+        self._trim_unwritten(Kind.DEAD)
         self._trim_queue(feed.queue.resent)
         for _ in range(MAX_LOG_BATCHES):
             tokens = feed.spilled(MAX_BATCH)
@@ -77,6 +79,7 @@ class BacklogTrimmer:
         feed = self._feed
         if not self._is_due:
             return True
+        self._trim_unwritten(Kind.DEFERRED)
         for queue in (feed.queue.resent, feed.queue.spilling, feed.queue.fresh):
             self._trim_queue(queue)
         for _ in range(MAX_LOG_BATCHES):
@@ -93,6 +96,10 @@ class BacklogTrimmer:
     @property
     def _reason(self) -> str:
         return DISK_FULL if self.cutoff else OVER_LIMIT
+
+    def _trim_unwritten(self, kind: Kind) -> None:
+        if tokens := self._feed.backlog.take_unwritten(kind, self._count):
+            self._feed.discard(tokens, self._reason, kind)
 
     def _trim_queue(self, queue: deque[Token]) -> None:
         if count := self._count(queue):

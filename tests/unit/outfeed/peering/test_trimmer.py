@@ -168,6 +168,18 @@ async def test_entry_limit_covers_dead_letters(failed):
     assert_kept(failed, [0, 2, 3, 4, 5], dead=2)
 
 
+@pytest.mark.parametrize("outcome", [Outcome.FAILED, Outcome.DEFERRED])
+async def test_size_limit_covers_failed_articles_that_cannot_be_written_to_redis(peer, outcome):
+    peer.feed.poison.limits = replace(peer.limits, failures=1)
+    peer.redis.unavailable = True
+    await in_memory(peer)
+    peer.take(4)
+    peer.settle(outcome, reply="500 no")
+    await peer.run_until_idle()
+    await configure(peer, max_article_bytes=2500)
+    assert_kept(peer, [4, 5], dead=0)
+
+
 async def test_dead_letters_expire(failed):
     await configure(failed, max_age=2)
     assert_kept(failed, [0, 1, 2, 3, 4, 5], dead=3)
