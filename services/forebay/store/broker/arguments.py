@@ -7,7 +7,7 @@ from typing import Any
 from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, Settings, complete, from_arguments
 from forebay.api.setting_values import ArgumentError, Name, SettingValue
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError
+from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, invalid_field
 from forebay.store.queueing.publishing.topology import MATCH_MODES, TYPES, Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
@@ -26,7 +26,7 @@ def invalid(field: str, value: object, expected: str) -> InvalidArgumentError:
 
 
 def _refusal(error: ArgumentError) -> InvalidArgumentError:
-    return InvalidArgumentError(str(error), violations=[FieldViolation(error.name, error.problem)])
+    return invalid_field(error.name, error.problem)
 
 
 def checked(name: str, value: Any, kind: SettingValue) -> Any:

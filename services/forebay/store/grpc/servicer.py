@@ -11,7 +11,7 @@ import grpc
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as GeneratedServicer
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
+from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.response_size import M, batches
 from forebay.store.access.principal import Principal
@@ -325,11 +325,6 @@ def check_start(first_request: pb.ConsumeRequest) -> None:
     check_name("start.consumer", first_request.start.consumer)
     if first_request.start.prefetch > MAX_PREFETCH:
         raise invalid_field("start.prefetch", f"{first_request.start.prefetch} exceeds the maximum of {MAX_PREFETCH}")
-
-
-def invalid_field(field: str, problem: str) -> InvalidArgumentError:
-    """Return the error for an invalid request field."""
-    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
 
 
 def peer_name(context: Context) -> str:

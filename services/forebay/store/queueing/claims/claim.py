@@ -10,7 +10,7 @@ import structlog
 
 from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError
+from forebay.runtime.errors import FailedPreconditionError, invalid_field
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.store.backing.positions import get_levels, merged, remove_before
@@ -199,7 +199,7 @@ class QueueClaim:
         self._check_incarnation(request.incarnation)
         priority, _ = self._locate("range.start", start)
         if end < start or end >> RANK != start >> RANK:
-            raise _invalid("range.end", f"{end} is not a position from {start} on in the same priority level")
+            raise invalid_field("range.end", f"{end} is not a position from {start} on in the same priority level")
         max_bytes = min(request.max_bytes or BATCH_BYTES, BATCH_BYTES)
         level = self._levels[priority]
         # Messages are loaded from disk by count, before their sizes are known.
@@ -244,7 +244,7 @@ class QueueClaim:
         """Return the priority and sequence number of a position."""
         rank, seq = divmod(position, 1 << RANK)
         if rank >= len(self._levels):
-            raise _invalid(field, f"{position} is in no priority level of the queue: see GetPositions")
+            raise invalid_field(field, f"{position} is in no priority level of the queue: see GetPositions")
         return len(self._levels) - 1 - rank, seq
 
     def _check_incarnation(self, incarnation: str) -> None:
@@ -280,7 +280,3 @@ class QueueClaim:
 
 def _to_proto(ranges: Iterable[range]) -> list[pb.PositionRange]:
     return [pb.PositionRange(start=each.start, end=each.stop) for each in ranges]
-
-
-def _invalid(field: str, problem: str) -> InvalidArgumentError:
-    return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])

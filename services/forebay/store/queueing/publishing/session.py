@@ -4,7 +4,7 @@ from collections.abc import Callable
 from operator import lt
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
+from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError, invalid_field
 from forebay.store.minimum_replicas import MinimumReplicas
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
@@ -94,12 +94,12 @@ class HubPublisher:
 
     def _check(self, first: int, count: int) -> None:
         if self._next is not None and first != self._next:
-            raise _invalid(
+            raise invalid_field(
                 "first",
                 f"{first} is not the next number: expected {self._next}, as a stream's numbers must be consecutive",
             )
         if first + count - 1 > MAX_SEQUENCE_NUMBER:
-            raise _invalid(
+            raise invalid_field(
                 "first", f"{first} is too high: the last number of a batch must not exceed {MAX_SEQUENCE_NUMBER}"
             )
 
@@ -134,13 +134,11 @@ def _confirm(run: OutcomeRange) -> pb.Confirm:
 
 def _check_origin(origin: pb.Origin, count: int) -> None:
     if not 0 < len(origin.publisher) <= MAX_PUBLISHER_LENGTH:
-        raise _invalid("origin.publisher", f"has {len(origin.publisher)} characters: use 1 to {MAX_PUBLISHER_LENGTH}")
+        raise invalid_field(
+            "origin.publisher", f"has {len(origin.publisher)} characters: use 1 to {MAX_PUBLISHER_LENGTH}"
+        )
     numbers = list(origin.numbers)
     if len(numbers) != count:
-        raise _invalid("origin.numbers", f"has {len(numbers)} numbers for {count} messages: send one for each")
+        raise invalid_field("origin.numbers", f"has {len(numbers)} numbers for {count} messages: send one for each")
     if not all(map(lt, numbers, numbers[1:])):
-        raise _invalid("origin.numbers", "is not strictly ascending: start a new request where the numbers fall")
-
-
-def _invalid(field: str, problem: str) -> InvalidArgumentError:
-    return InvalidArgumentError(f"{field}: {problem}", violations=[FieldViolation(field, problem)])
+        raise invalid_field("origin.numbers", "is not strictly ascending: start a new request where the numbers fall")
