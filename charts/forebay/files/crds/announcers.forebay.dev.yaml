@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5e85f04ecbdf72a228049cced940ff99e799984c31cceef06d74dd9043e28d1f
+    forebay.dev/checksum: sha256:bd708cda9e1ff7e5038483f1e4f60b19aa6d463518212b116518c4e1cef1f829
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1469,6 +1469,21 @@ spec:
                   trustedProxies:
                     description: Networks of proxies whose `X-Forwarded-For` header is trusted for the client address. If
                       empty, the header is ignored.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 49
+                      x-kubernetes-validations:
+                      - rule: self.matches("^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}(/([0-2]?[0-9]|3[0-2]))?|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*(/(0?[0-9]?[0-9]|1[01][0-9]|12[0-8]))?)$")
+                          && !(self.matches(":.*:") && (!self.matches("(?i)^(([0-9a-f]{1,4}:){6}([0-9a-f]{1,4}:[0-9a-f]{1,4}|(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})|([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*|([0-9a-f]{1,4}:)*(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})?)(/|$)")
+                          || self.contains('::') && self.matches("([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")))
+                        message: expected an address or a network, e.g. 10.0.0.0/8 or fd00::/8
+                    maxItems: 100
+                    x-kubernetes-list-type: atomic
+                  trustedClients:
+                    description: Networks of clients that may state their address, with `ip=` or in the address field of a
+                      UDP announce. Use it for a seeder on the tracker's host or behind the same NAT. Other clients' stated
+                      addresses are ignored.
                     type: array
                     items:
                       type: string

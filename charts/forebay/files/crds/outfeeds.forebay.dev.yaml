@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:329ce2f09d8265073596e666b97b2ee79b1bb82c21a67c59366236c722b2036f
+    forebay.dev/checksum: sha256:65c19d2f878c0754454714f3f6af30689261d9306eb078bec1c9883ac06b1074
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1610,6 +1610,14 @@ spec:
                 default:
                   maxSize: 1MB
                   maxHeaderSize: 64KiB
+              pathIdentity:
+                description: Name to add to the front of every article's Path header, as a relaying agent must. Set it unless
+                  a news server in front of the Outfeed adds the site's name. If omitted, articles are not modified.
+                type: string
+                maxLength: 253
+                x-kubernetes-validations:
+                - rule: self.matches("^[0-9A-Za-z][0-9A-Za-z._-]*$")
+                  message: expected a site name, e.g. news.example.com
               defaults:
                 description: Defaults for all Peerfeeds of this Outfeed. Accepts the fields of a Peerfeed spec except `outfeedRef`,
                   `hosts`, `target`, `pathIdentity`, `hashfeed` and `pause`. A Peerfeed overrides objects field by field and
@@ -2057,8 +2065,9 @@ spec:
                             && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
                           message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                       maxArticleBytes:
-                        description: Maximum total size of the articles that are kept on disk for the peer, not counting dead
-                          letters. The oldest articles beyond it are dropped, except for those in flight. No limit if omitted.
+                        description: Maximum total size of the articles that are kept on disk for the peer, including dead
+                          letters. Beyond it, dead letters and then the oldest articles are dropped, except for those in flight.
+                          No limit if omitted.
                         anyOf:
                         - type: integer
                         - type: string

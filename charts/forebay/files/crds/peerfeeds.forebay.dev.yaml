@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a2615e627614220a56cf773026fed8a8d0e227fb1f1134bbeee4232a478e1789
+    forebay.dev/checksum: sha256:221ea49fca488f835d3d8d0d2933ca37f702a2ff585cc6a3b1e02b5ee025cdae
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -102,7 +102,7 @@ spec:
                 required:
                 - name
               pathIdentity:
-                description: Names that the peer adds to the Path header. Articles that already contain one are not sent.
+                description: Names that the peer adds to the Path header. Articles that it has already relayed are not sent.
                 type: array
                 items:
                   type: string
@@ -648,8 +648,9 @@ spec:
                         && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
                       message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                   maxArticleBytes:
-                    description: Maximum total size of the articles that are kept on disk for the peer, not counting dead
-                      letters. The oldest articles beyond it are dropped, except for those in flight. No limit if omitted.
+                    description: Maximum total size of the articles that are kept on disk for the peer, including dead letters.
+                      Beyond it, dead letters and then the oldest articles are dropped, except for those in flight. No limit
+                      if omitted.
                     anyOf:
                     - type: integer
                     - type: string
