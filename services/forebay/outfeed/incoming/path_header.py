@@ -8,7 +8,7 @@ _PATH_TABLE = re.sub(rb"[^0-9a-z._:-]", b"!", bytes(range(256)).lower())
 _SPACE, _TAB = b" \t"
 """As numbers, which `in` finds several times faster than one-byte strings."""
 _BLANKS_BEFORE_SITE = re.compile(rb"(?<![0-9A-Za-z._-])[ \t]+")
-_VALUE = re.compile(rb"(?i)(?:\A|\r\n)(\.?path:)(?:[ \t]|\r\n[ \t])++([^\r]++)")
+_VALUE = re.compile(rb"(?i)(?:\A|\r\n)(\.?path:)(?:[ \t]|\r\n[ \t])+([^\r \t][^\r]*)")
 
 
 def sites(path: bytes) -> list[bytes]:
