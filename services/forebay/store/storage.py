@@ -126,7 +126,8 @@ class Storage:
         else:
             await in_thread(lambda: shutil.rmtree(path / INDEXES, ignore_errors=True))
             storage = await cls.open_on(RealDisk(path), clock, reserve=reserve)
-        await in_thread(lambda: storage._finish_restore(RealDisk(directory)))
+        async with closed_on_error(storage):
+            await in_thread(lambda: storage._finish_restore(RealDisk(directory)))
         return storage
 
     def _finish_restore(self, directory: Disk) -> None:
@@ -167,9 +168,14 @@ class Storage:
         if not spare.size:
             await in_thread(lambda: spare.adjust(persistent.size_bytes))
         usage = IndexUsage()
-        wal = await in_thread(lambda: WriteAheadLog(disk, persistent.deferred, spare))
-        logged = LoggedIndexes(disk, wal, persistent, usage, spare)
-        preloaded: dict[str, QueueIndex] = {**await in_thread(logged.recover)}
+        try:
+            wal = await in_thread(lambda: WriteAheadLog(disk, persistent.deferred, spare))
+            logged = LoggedIndexes(disk, wal, persistent, usage, spare)
+            preloaded: dict[str, QueueIndex] = {**await in_thread(logged.recover)}
+        except Exception:
+            persistent.hold(UNCOUNTED)
+            await asyncio.gather(in_thread(persistent.close), in_thread(transient.close))
+            raise
         await in_thread(spare.resume)
 
         def open_index(_: Disk, directory: str) -> QueueIndex:
@@ -289,3 +295,13 @@ class Storage:
                 self.preloaded.popitem()[1].close()
             except MessageStoreError as error:
                 log.warning("a queue index could not be closed", problem=str(error))
+
+
+@asynccontextmanager
+async def closed_on_error(storage: Storage) -> AsyncIterator[None]:
+    """Close a storage if the block fails. Its background work must not go on beside that of the next one."""
+    try:
+        yield
+    except Exception:
+        await storage.close()
+        raise

@@ -1,5 +1,7 @@
 """The write-ahead log with its indexes and bodies, under power loss, damage and a full disk."""
 
+import asyncio
+import errno
 import random
 from contextlib import asynccontextmanager, suppress
 from copy import deepcopy
@@ -7,13 +9,16 @@ from itertools import count
 
 import pytest
 
+from forebay.api.v1alpha1 import IndexStorage
 from forebay.msgstore import FormatError, MessageStoreError, Put, QueueEntry
 from forebay.msgstore.bodies import slab_index
 from forebay.msgstore.queue_index import segment
 from forebay.msgstore.record import FILE_HEAD_SIZE, FileHead, decode_file_head, encode_file_head
 from forebay.msgstore.wal import young_entries
 from forebay.msgstore.wal.files import GUARD, MANIFEST, log_name
+from forebay.store.replication.mirror.replica import Replica
 from forebay.store.storage import Storage
+from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
 
@@ -282,3 +287,69 @@ async def test_messages_that_are_acknowledged_soon_reach_neither_a_segment_nor_a
         assert queues.storage.persistent.stats.writes == 0
         assert [index.stats.segment_writes for index in queues.indexes.values()] == [0, 0]
         assert [file.size for file in queues.storage.wal.files] == [FILE_HEAD_SIZE]
+
+
+@pytest.mark.parametrize("fault", ["emptied", "deleted with its manifest"])
+async def test_loss_of_the_whole_log_is_reported(fault):
+    disk = await killed_after(b"first")
+    if fault == "emptied":
+        disk.contents(log_name(1)).clear()
+    else:
+        disk.unlink(log_name(1))
+        disk.unlink(MANIFEST)
+    async with opened(disk) as queues:
+        assert queues.storage.persistent.stats.damaged == 1
+
+
+async def test_damage_to_one_queue_keeps_the_marks_of_another():
+    async with opened(PowerLossDisk()) as queues:
+        for name, body in zip(NAMES, (b"damaged", b"intact"), strict=True):
+            queues.publish(name, body=body)
+            queues.commit()
+        disk = queues.storage.disk.after_power_loss()
+    content = disk.contents(log_name(1))
+    content[content.index(b"damaged")] ^= 1
+    async with opened(disk) as queues:
+        assert queues.indexes["queues/b"].marks() == {b"mark": 2}
+
+
+@pytest.mark.parametrize("operation", range(1, 10))
+async def test_power_loss_while_an_index_is_recreated_revives_nothing(operation):
+    disk = PowerLossDisk()
+    with pytest.raises((MessageStoreError, OSError)):  # noqa: PT012 - any of the steps may meet the power loss
+        async with opened(disk) as queues:
+            queues.publish("queues/a")
+            queues.commit()
+            queues.indexes["queues/a"].erase()
+            disk.sync_folder("queues")
+            disk.crash_at = disk.operations + operation
+            queues.open("queues/a")
+    async with opened(disk.after_power_loss()) as queues:
+        assert await queues.bodies("queues/a") == []
+
+
+async def test_failed_index_does_not_stop_the_rotation_of_the_log():
+    async with opened(PowerLossDisk()) as queues:
+        storage = queues.storage
+        queues.publish("queues/a")
+        queues.commit()
+        storage.wal.rotate()
+        storage.disk.sync_errors = 1
+        await storage.trimmer.trim(rotate=False)
+        storage.indexes.memory_budget = 1000
+        storage.trimmer.update_limit()
+        queues.publish("queues/b", body=bytes(1200))
+        queues.commit()
+        storage.trimmer.check()
+        await eventually(lambda: [file.number for file in storage.wal.files] == [1, 3])
+
+
+async def test_replica_that_fails_to_open_leaves_no_background_work(tmp_path, monkeypatch):
+    def fail(replica):
+        raise OSError(errno.ENOSPC, "no space")
+
+    monkeypatch.setattr(Replica, "_open_indexes", fail)
+    before = asyncio.all_tasks()
+    with pytest.raises(OSError, match="no space"):
+        await Replica.open(tmp_path, FakeClock(), IndexStorage.MEMORY)
+    assert asyncio.all_tasks() == before

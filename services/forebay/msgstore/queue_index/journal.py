@@ -219,7 +219,7 @@ class Journal:
         file = self._files.create(Kind.JOURNAL, number)
         self._numbers.append(number)
         try:
-            if start:
+            if number:  # It replaces another.
                 file.append([start])
                 self._health.sync(file)
             self._files.disk.sync_folder(self._files.directory)

@@ -86,9 +86,18 @@ class LogDirectory:
         self._disk = disk
         self.numbers = log_numbers(disk.names(DIRECTORY))
         """The files that exist."""
-        self.missing = sorted(set(self._listed()).difference(self.numbers))
-        """The files that the manifest listed at the start, but that did not exist."""
-        self._highest = max([0, *self.numbers, *self.missing])
+        listed = self._listed()
+        self.missing = [log_name(number) for number in listed if not self._has_header(number)]
+        """The files that should have existed at the start."""
+        if disk.exists(GUARD) and not (disk.exists(MANIFEST) or self.numbers):
+            self.missing.append(MANIFEST)
+        self._highest = max([0, *self.numbers, *listed])
+
+    def _has_header(self, number: int) -> bool:
+        if number not in self.numbers:
+            return False
+        with closing(self._disk.open(log_name(number))) as file:
+            return file.size() >= FILE_HEAD_SIZE
 
     def _listed(self) -> list[int]:
         if not self._disk.exists(MANIFEST):
@@ -100,6 +109,7 @@ class LogDirectory:
         """Create the next file durably, and return it with its number."""
         self._disk.make_folder(DIRECTORY)
         if not self._disk.exists(GUARD):
+            self._list([])
             replace(self._disk, GUARD, encode_file_head(FileHead(GUARD_NUMBER, marker), version=GUARD_VERSION))
         number = self._highest + 1
         with suppress(FileNotFoundError):  # left by a failed attempt
@@ -109,7 +119,8 @@ class LogDirectory:
             file.append([encode_file_head(FileHead(number, marker), MAGIC)])
             file.datasync()
             self._disk.sync_folder(DIRECTORY)
-            self._list([*self.numbers, number])
+            self._list([*filter(self._has_header, self.numbers), number])
+            self.numbers.append(number)
         except OSError:
             file.close()
             raise
@@ -118,16 +129,18 @@ class LogDirectory:
 
     def delete(self, numbers: list[int]) -> None:
         """Delete files. The manifest and the guard go with the last one."""
-        self._list([number for number in self.numbers if number not in numbers])
+        remaining = [number for number in self.numbers if number not in numbers]
+        self._list([*filter(self._has_header, remaining)])
+        self.numbers = remaining
         for number in numbers:
             with suppress(FileNotFoundError):
                 self._disk.unlink(log_name(number))
         self._disk.sync_folder(DIRECTORY)
         if not self.numbers:
-            for name in filter(self._disk.exists, (MANIFEST, GUARD)):
-                self._disk.unlink(name)
+            with suppress(FileNotFoundError):
+                self._disk.unlink(GUARD)
             self._disk.sync_folder(PERSISTENT)
+            self._disk.unlink(MANIFEST)
 
     def _list(self, numbers: list[int]) -> None:
         replace(self._disk, MANIFEST, json.dumps({"files": numbers}).encode())
-        self.numbers = numbers

@@ -19,7 +19,7 @@ from forebay.msgstore.reserve import NO_SPACE, Reserve
 from forebay.msgstore.scan import Damage
 from forebay.msgstore.stats import QueueIndexStats
 from forebay.msgstore.wal.files import DIRECTORY, LogDirectory, LogReader, log_name
-from forebay.msgstore.wal.records import Change, Commit, Section, encode_commit
+from forebay.msgstore.wal.records import ERASURE, Change, Commit, Section, encode_commit
 
 ITEM_WEIGHT = 100
 """Bytes that each item of a record counts beyond its size, for the memory and the time to replay it."""
@@ -89,8 +89,9 @@ class WriteAheadLog:
     # Reading
     def recover(self) -> Iterator[Commit]:
         """Yield the stored commits. Also report damage, truncate a torn tail and sync the files."""
-        self.report.add([Damage(log_name(number), 0, 0, "", torn=False) for number in self._directory.missing])
+        self.report.add([Damage(name, 0, 0, "", torn=False) for name in self._directory.missing])
         for number in self._directory.numbers:
+            self.has_gap |= any(name < log_name(number) for name in self._directory.missing)
             with closing(self._disk.open(log_name(number))) as file:
                 yield from self._recover_file(file, LogFile(number))
 
@@ -186,6 +187,17 @@ class WriteAheadLog:
         self.unsynced = True
         self.current.size += HEAD_SIZE + size
         self.current.weight += size + ITEM_WEIGHT * len(items)
+
+    def append_erasure(self, directory: str) -> None:
+        """Record durably that the sections of a directory so far belong to an index that has been deleted."""
+        if self._file is None:
+            self.rotate()
+        with self._append_lock:
+            self._health.check()
+            number = self.last_section(directory) + 1
+            self._write((), [(directory, number, [ERASURE])], urgent=True)
+            self._sync()
+            self.current.sections[directory] = number
 
     def sync(self) -> None:
         """Make all records durable."""

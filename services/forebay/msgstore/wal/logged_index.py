@@ -71,6 +71,7 @@ class LoggedIndex(QueueIndex):
         self._young_from = 0
         """No lower sequence number has been young since the last checkpoint of all changes."""
         self._segments_changed = False
+        self._has_gap = False
         self._marks_section = 0
         """The last section with a mark."""
         self._levels: list[LoggedIndex] = []
@@ -89,16 +90,19 @@ class LoggedIndex(QueueIndex):
             self._journal.sync()
         super()._finish_recovery(recovery)
 
-    def replay(self, section: Section, *, behind_gap: bool) -> None:
-        """Apply a section of the log, unless the files include it. A mark `behind_gap` would hide lost messages."""
+    def replay(self, section: Section, *, log_has_gap: bool) -> None:
+        """Apply a section of the log, unless the files include it."""
         if section.number <= self.section:
             return
         if section.number > self.section + 1:
             log.error("changes of a queue are missing from the write-ahead log", directory=self.directory)
             self.report.damaged += 1
+            self._has_gap = True
         changes = section.changes
-        if behind_gap:
+        # A mark behind a gap would hide the lost messages. With priorities, the gap may be in another level.
+        if self._has_gap or (log_has_gap and self.generation):
             changes = [change for change in changes if change[0] != MARK or change[3].startswith(PINNED)]
+        if self._has_gap or log_has_gap:
             self._unmarked += (change[3].seqs for change in changes if change[0] == PUBLISH)
         for kind, number, length, value in changes:
             if kind == PUBLISH:

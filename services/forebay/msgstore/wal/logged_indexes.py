@@ -11,6 +11,7 @@ from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.wal.log import WriteAheadLog
 from forebay.msgstore.wal.logged_index import LoggedIndex
+from forebay.msgstore.wal.records import ERASURE, Section
 from forebay.runtime.python_gc import collection_paused
 from forebay.util.library_log import LibraryLogger
 
@@ -42,16 +43,17 @@ class LoggedIndexes:
 
     def recover(self) -> dict[str, LoggedIndex]:
         """Replay the log, and return the indexes that this has opened, by directory. Blocks."""
-        found: dict[str, LoggedIndex | None] = {}
+        seen: set[str] = set()
         with collection_paused():
             for bodies, sections in self._wal.recover():
                 if bodies:
                     self._bodies.recover_deferred(bodies)
                 for section in sections:
-                    if section.directory not in found:
-                        found[section.directory] = self._open_stored(section.directory)
-                    if (index := found[section.directory]) is not None:
-                        index.replay(section, behind_gap=self._wal.has_gap)
+                    if section.directory not in seen:
+                        seen.add(section.directory)
+                        self._open_stored(section.directory)
+                    if (index := self.find(section.directory)) is not None:
+                        self._open[section.directory] = self._replay(index, section)
         for index in self._open.values():
             index.finish_replay()
         self._bodies.count_damage(self._wal.report.damaged)
@@ -59,33 +61,43 @@ class LoggedIndexes:
             self._wal.rotate()
         return dict(self._open)
 
-    def _open_stored(self, directory: str) -> LoggedIndex | None:
+    def _open_stored(self, directory: str) -> None:
         """Open an index unless it is deleted or unreadable. The log keeps the changes of an unreadable one."""
         if self._disk.exists(directory):
             try:
                 self._open[directory] = self._create(directory)
             except (MessageStoreError, OSError) as error:
                 log.error("cannot apply the write-ahead log to a queue", directory=directory, error=str(error))
-        return self.find(directory)
+
+    def _replay(self, index: LoggedIndex, section: Section) -> LoggedIndex:
+        """Apply a section, and return the index to continue with."""
+        if section.changes == [ERASURE] and section.number > index.section:
+            index.abandon()
+            index = self._create(section.directory)
+            index.section = section.number
+        index.replay(section, log_has_gap=self._wal.has_gap)
+        return index
 
     def open(self, directory: str) -> LoggedIndex:
         """Open or create an index. Blocks, and raises like the constructor of `QueueIndex`."""
         if (former := self.find(directory)) is not None:
             former.abandon()
         existed = self._disk.exists(directory)
+        if not existed and self._wal.last_section(directory):
+            self._wal.append_erasure(directory)
         index = self._create(directory)
         try:
             if existed:
                 for section in self._wal.sections_of(directory, index.saved_section):
-                    index.replay(section, behind_gap=self._wal.has_gap)
+                    index = self._replay(index, section)
             last = self._wal.last_section(directory)
-            if last > index.section:  # Those of a deleted index must never be replayed into this one.
+            if last > index.section:
                 index.report.damaged += existed
                 index.section = last
                 index.save_logged()
             index.finish_replay()
         except BaseException:
-            (index.abandon if existed else index.erase)()
+            index.abandon()
             raise
         with self._lock:
             self._open[directory] = index

@@ -12,6 +12,7 @@ for each index with the changes of that index. Every item starts with `kind 1 | 
     acknowledge  first sequence    entries      0
     mark         value             of the name  0               name
     horizon      next sequence     0            0
+    erasure      0                 0            0
 """
 
 from array import array
@@ -26,6 +27,7 @@ from forebay.msgstore.record import ID_SIZE
 
 BODY = 16
 SECTION = 17
+ERASED = 18
 """The other kinds are those of a queue index."""
 
 _ITEM = Struct(">BQII")
@@ -33,6 +35,8 @@ _NOT_EMBEDDED = -1
 
 Change = tuple[int, int, int, Any]
 """Kind, number, length, and then the `EntryBatch` of a publish, the name of a mark, or the argument."""
+ERASURE: Change = (ERASED, 0, 0, 0)
+"""The only change of its section. It voids the earlier sections of that directory."""
 
 
 class Section(NamedTuple):

@@ -101,7 +101,8 @@ class LogTrimmer:
         self._last_record = self._wal.records
         size = self._wal.current.size
         idle = self._idle_rounds >= index_usage.IDLE_ROUNDS and size >= index_usage.IDLE_GARBAGE_BYTES
-        rotate = idle or (low_space and size >= index_usage.MIN_GARBAGE_BYTES)
+        full = self._wal.current.weight >= self._limit
+        rotate = full or idle or (low_space and size >= index_usage.MIN_GARBAGE_BYTES)
         if rotate or self._former_files():
             self._start(rotate=rotate)
 
@@ -133,6 +134,7 @@ class LogTrimmer:
                     await self._rotate()
                 await self._empty(self._former_files())
             except (MessageStoreError, OSError) as error:
+                self._may_start = False
                 self._report(DIRECTORY, error)
             else:
                 self._problems.pop(DIRECTORY, None)
@@ -190,7 +192,6 @@ class LogTrimmer:
         return self._existing_parent(parent) if parent and not self._disk.exists(parent) else parent
 
     def _report(self, directory: str, error: Exception) -> None:
-        self._may_start = False
         if self._problems.get(directory) != type(error).__name__:
             self._problems[directory] = type(error).__name__
             log.warning("cannot shorten the write-ahead log; retrying", directory=directory, error=str(error))

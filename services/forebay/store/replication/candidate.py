@@ -14,6 +14,7 @@ from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.election import Decision
 from forebay.store.replication.lease import LeaseState
 from forebay.store.replication.mirror.role import Mirror
+from forebay.store.replication.primary.in_sync import LEASE_SAFE_FRACTION
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -94,7 +95,10 @@ class Candidate:
     def _vacant(self) -> bool:
         """Whether there is no sign of a primary. One that has lost the API server still sends heartbeats."""
         released = self._lease.record.epoch and not self._lease.record.holder
-        return bool(released) or (self._lease.free and not self._mirror.heard_within(self._lease.duration))
+        duration = self._lease.duration
+        # A primary relies on an answered heartbeat for this long; see `InSyncSet.leads`.
+        vouched = self._mirror.silent_seconds < duration * LEASE_SAFE_FRACTION
+        return bool(released) or (self._lease.free and not (vouched or self._mirror.heard_within(duration)))
 
     def _report(self, problem: str) -> None:
         if problem and problem != self.problem:

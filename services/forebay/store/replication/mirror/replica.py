@@ -26,7 +26,7 @@ from forebay.store.ranges import chunks, held_by
 from forebay.store.replication.primary.catch_up import find_index, message_id
 from forebay.store.replication.primary.changes import EMBEDDED_ID, marks_digest
 from forebay.store.replication.steps import ReceivedStep
-from forebay.store.storage import Storage
+from forebay.store.storage import Storage, closed_on_error
 
 ID_BYTES = len(EMBEDDED_ID)
 READ_MESSAGES = 1024
@@ -52,9 +52,10 @@ class Replica:
     async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage) -> "Replica":
         """Recover everything in a data directory."""
         replica = cls(directory, await Storage.open(directory, clock, index_location))
-        await in_thread(replica._open_indexes)
-        if replica.storage.recount_needed:
-            await replica.storage.recount(list(replica.storage.preloaded.values()), [])
+        async with closed_on_error(replica.storage):
+            await in_thread(replica._open_indexes)
+            if replica.storage.recount_needed:
+                await replica.storage.recount(list(replica.storage.preloaded.values()), [])
         return replica
 
     def _open_indexes(self) -> None:

@@ -87,6 +87,11 @@ class Mirror:
         """Return whether a primary is connected and has sent something recently."""
         return bool(self.following) and self._clock.monotonic() - self._heard_at < seconds
 
+    @property
+    def silent_seconds(self) -> float:
+        """The time since any primary last sent something, even if its stream has ended."""
+        return self._clock.monotonic() - self._heard_at
+
     def observe(self, *, renewed: bool) -> None:
         """Learn from the Lease, which has just been read."""
         lease = self._lease

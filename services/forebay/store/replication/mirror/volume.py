@@ -22,6 +22,7 @@ from forebay.store.backing.queue_directory import DATA, QUEUES, in_thread
 from forebay.store.replication.mirror import state_file
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary.disk_monitor import DiskMonitor
+from forebay.store.storage import closed_on_error
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -74,6 +75,13 @@ class Volume:
         await in_thread(lambda: _finish_swap(self.directory, state))
         self.replica = await Replica.open(self.directory, self._clock, self.index_location)
         self.replica.storage.configure(self._spec)
+        async with closed_on_error(self.replica.storage):
+            await self._record_losses(suspect=suspect)
+        self.is_open = True
+        self.verified = False
+
+    async def _record_losses(self, *, suspect: bool) -> None:
+        state = self.state
         catalog = await in_thread(lambda: catalog_file.read(self.directory, self._service))
         lacks_queue = any(
             entry.expected and len(self.replica.queues.get(entry.id, ())) <= entry.immutable.get("maxPriority", 0)
@@ -83,7 +91,6 @@ class Volume:
         if damaged:
             log.error("this replica is damaged, and will be replaced by a copy from the primary")
         await self.save(suspect=suspect or self.replica.was_cut_off(), damaged=damaged, unsynced_boot="")
-        self.is_open, self.verified = True, False
 
     async def save(self, **changes: Any) -> None:
         """Change fields of the state at once, and return when it is durable."""
