@@ -1,5 +1,5 @@
 # Moves the queue `orders` of ../store to a Delta Lake table in a bucket, with a commit every 30 seconds.
-# It needs a Spark image built with S3=true, and a Secret `lake` with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+# It needs the Spark image, and a Secret `lake` with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
 # and AWS_ENDPOINT_URL or AWS_REGION.
 apiVersion: forebay.dev/v1alpha1
 kind: Compaction

@@ -19,6 +19,7 @@ from forebay_spark.errors import OptionError
 from forebay_spark.runtime.arguments import local_path, spark_property
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult, format_result, publish_result
+from forebay_spark.runtime.s3_libraries import cache_directory, is_installed
 from forebay_spark.runtime.session import spark_session
 
 if TYPE_CHECKING:
@@ -106,12 +107,19 @@ def run(options: argparse.Namespace) -> JobResult:
     if hasattr(job, "needs_spark") and not job.needs_spark(options):
         return job.run(options, None)
     s3 = any(isinstance(value, Location) and value.bucket for value in vars(options).values())
+    # Settings of the cluster can make any job use the libraries, so they are added whenever they are installed.
+    s3 = s3 and (_reads_with_spark(options) or is_installed(cache_directory()))
     with spark_session(options.job, options.cores, master=options.master, conf=dict(options.conf), s3=s3) as spark:
         started = time.monotonic()
         result = job.run(options, spark)
         ended = time.monotonic()
     seconds = {"seconds": round(ended - started, 3), "startSeconds": round(started - began, 3)}
     return replace(result, values={**result.values, **seconds})
+
+
+def _reads_with_spark(options: argparse.Namespace) -> bool:
+    """Return whether a job always needs Hadoop's file systems. The others use Arrow, deltalake and obstore."""
+    return options.job in ("compact-outcomes", "feed-report") or getattr(options, "where", None) is not None
 
 
 if __name__ == "__main__":

@@ -234,5 +234,6 @@ async def test_archive_job_continues_its_delta_table_with_the_remembered_schema(
     table = tmp_path / "table"
     rows = [(number, number, date(2026, 3, number + 1), body) for number, body in enumerate(SALES)]
     assert table_rows(table, "position", "id", "date", "body") == rows[: broker.ARCHIVED]
-    await asyncio.to_thread(run_archive, "--store", upgraded.address, "--queue", "sales", "--output", table)
+    source = "--store", upgraded.address, "--queue", "sales"
+    await asyncio.to_thread(run_archive, *source, "--output", table, "--max-event-age", "36500d")
     assert table_rows(table, "position", "id", "date", "body") == rows

@@ -31,13 +31,15 @@ while not os.path.exists("weed"):
 os.execv("weed", ["weed", "server", *sys.argv[2:]])
 """
 CREATE_BUCKET = f"""
-import io, json, os, sys
-from forebay.runtime.s3.access import S3Access
-from forebay.runtime.s3.client import Request, S3Client
-os.environ["SSL_CERT_FILE"] = "/tmp/ca.crt"
-client = S3Client(S3Access.from_environment(json.load(sys.stdin)), "{BUCKET}", retries=4)
-client.send(Request("PUT", ""), "create the bucket")
-client.call(Request("PUT", "probe", body=io.BytesIO(bytes(4096))), "store an object")
+import contextlib, json, sys
+from botocore.exceptions import ClientError
+from botocore.session import Session
+settings = {{name.lower(): value for name, value in json.load(sys.stdin).items()}}
+endpoint = settings.pop("aws_endpoint_url")
+client = Session().create_client("s3", "us-east-1", endpoint_url=endpoint, verify="/tmp/ca.crt", **settings)
+with contextlib.suppress(ClientError):  # an earlier attempt may have created it
+    client.create_bucket(Bucket="{BUCKET}")
+client.put_object(Bucket="{BUCKET}", Key="probe", Body=bytes(4096))
 """
 
 

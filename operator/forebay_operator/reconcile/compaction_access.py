@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from forebay.api.v1alpha1 import Compaction, Outfeed, Store
+from forebay.runtime.s3.access import unset_keys
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 from forebay_operator.body import Body, name_of, referenced_name
 from forebay_operator.compactions.needs import called_methods, location_problem, uses_s3
@@ -15,8 +16,6 @@ from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.secret_store import secret_data
 from forebay_operator.resources import CompactionNames
 from forebay_operator.resources.spark_run import ROLE
-
-S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 
 async def check_storage(context: ReconcileContext, compaction: Compaction) -> None:
@@ -33,7 +32,7 @@ async def check_storage(context: ReconcileContext, compaction: Compaction) -> No
     found = await context.secrets.find(compaction.metadata.namespace, spec.object_storage.secret_ref.name)
     if found is None:
         raise MissingError("SecretMissing", f"{where} does not exist; create it")
-    if needs_keys and (absent := [key for key in S3_KEYS if not secret_data(found).get(key)]):
+    if needs_keys and (absent := unset_keys(secret_data(found))):
         raise MissingError("SecretMissing", f"{where} has no value for {' and '.join(absent)}; add it")
 
 

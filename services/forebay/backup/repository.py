@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import timedelta
-from io import BytesIO
+from functools import partial
 from typing import BinaryIO
 
 from forebay.api.v1alpha1.scheduledbackup import BACKUP_NAME, LOCATION
@@ -17,7 +17,8 @@ from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.retention import StoredBackup, backup_name, expired, source_of
 from forebay.runtime.s3.access import S3Access, unset_keys
-from forebay.runtime.s3.client import Request, S3Client
+from forebay.runtime.s3.client import confirm_empty_listing, open_bucket
+from forebay.runtime.s3.errors import converted
 from forebay.runtime.s3.transfer import Upload, open_object, part_size
 
 RETRIES = 5
@@ -41,15 +42,17 @@ class BackupRepository:
             raise LocationError(str(error)) from None
         self.location = location.rstrip("/")
         bucket, _, self._prefix = f"{self.location}/".partition("://")[2].partition("/")
-        self._client = S3Client(access, bucket, RETRIES)
+        self._open_bucket = partial(open_bucket, access, bucket, RETRIES)
+        self._store = self._open_bucket()
 
     def backups(self) -> list[StoredBackup]:
         """List the archives, oldest first."""
-        sizes = {
-            entry.findtext("{*}Key", "").removeprefix(self._prefix): int(entry.findtext("{*}Size", ""))
-            for page in self._client.pages({"prefix": self._prefix, "delimiter": "/"}, f"list {self.location}")
-            for entry in page.iterfind("{*}Contents")
-        }
+        action = f"list {self.location}"
+        with converted(action):
+            objects = self._store.list_with_delimiter(self._prefix)["objects"]
+        if not objects:
+            confirm_empty_listing(self._store, self._prefix, action)
+        sizes = {entry["path"].removeprefix(self._prefix): entry["size"] for entry in objects}
         names = (key.removesuffix(".tar") for key in sizes if re.fullmatch(rf"{BACKUP_NAME}\.tar", key))
         return sorted(StoredBackup(name, sizes[f"{name}.tar"], f"{name}.json" in sizes) for name in names)
 
@@ -63,7 +66,7 @@ class BackupRepository:
 
     def open(self, backup: StoredBackup) -> BinaryIO:
         """Return an archive as a file."""
-        return open_object(self._client, f"{self._prefix}{backup.name}.tar", backup.size)
+        return open_object(self._store, f"{self._prefix}{backup.name}.tar", backup.size)
 
     def begin(self, info: BackupInfo) -> Upload:
         """Start to upload an archive. Raises `LocationError` if the location has the backups of other data."""
@@ -78,7 +81,8 @@ class BackupRepository:
                 )
             if other.name >= name:
                 raise BackupError(f"{other.name} is not older than {name}: run it again, or correct the clock")
-        return Upload(self._client, f"{self._prefix}{name}.tar", part_size(info.storage_size))
+        part_bytes = part_size(info.storage_size)
+        return Upload(self._open_bucket(part_bytes), f"{self._prefix}{name}.tar", part_bytes)
 
     def commit(self, info: BackupInfo, upload: Upload) -> StoredBackup:
         """Complete an upload, read it back with all checksums, and only then mark it as verified."""
@@ -92,7 +96,8 @@ class BackupRepository:
                 self._delete(backup)
             raise BackupError(f"{backup.name} did not read back from {self.location}: {error}") from error
         key = f"{self._prefix}{backup.name}.json"
-        self._client.call(Request("PUT", key, body=BytesIO(info.model_dump_json().encode())), f"write {key}")
+        with converted(f"write {key}"):
+            self._store.put(key, info.model_dump_json().encode())
         return backup
 
     def prune(self, new: StoredBackup, keep_last: int, keep_for: timedelta, keep: str = "") -> list[StoredBackup]:
@@ -105,5 +110,5 @@ class BackupRepository:
     def _delete(self, backup: StoredBackup) -> None:
         # In this order, the next backup finishes an interrupted deletion.
         for key in (f"{self._prefix}{backup.name}.{suffix}" for suffix in ("json", "tar")):
-            with suppress(FileNotFoundError):
-                self._client.call(Request("DELETE", key), f"delete {key}")
+            with suppress(FileNotFoundError), converted(f"delete {key}"):
+                self._store.delete(key)

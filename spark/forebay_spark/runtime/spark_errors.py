@@ -8,6 +8,7 @@ from py4j.protocol import Py4JJavaError  # type: ignore[import-untyped]
 from pyspark.errors import PySparkException
 
 from forebay_spark.runtime.locations import missing_file_problem
+from forebay_spark.runtime.s3_libraries import INSTALL_REMEDY
 
 SPARK_FAILURES = (PySparkException, Py4JJavaError)
 """Exceptions raised on the driver when a task or Spark itself fails."""
@@ -25,6 +26,8 @@ def root_cause(error: Exception) -> str:
     if missing := _MISSING_FILE.search(text):
         uri = urlsplit(missing[1])
         return missing_file_problem(missing[1], on_driver=uri.scheme == "file" and Path(unquote(uri.path)).exists())
+    if "S3AFileSystem not found" in text:
+        return f"Spark needs hadoop-aws to read S3: {INSTALL_REMEDY}"
     if found := _PYTHON_ERROR.findall(text):
         return str(found[-1])
     java, causes = _JAVA_ERROR.search(text), _JAVA_CAUSE.findall(text)

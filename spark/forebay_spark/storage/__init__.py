@@ -35,6 +35,8 @@ def open_storage(spark: "SparkSession | None", location: Location) -> Storage:
         return LocalStorage()
     if spark is None:
         return S3Storage(s3_access(location, None), location)
-    if location.bucket and (settings := S3aSettings(spark, location)).has_fixed_keys and not settings.s3a_only:
-        return S3Storage(settings.access(), location)
+    if location.bucket:
+        settings = S3aSettings(spark, location)
+        if (settings.has_fixed_keys or settings.role) and not settings.s3a_only:
+            return S3Storage(settings.access(), location)
     return HadoopStorage(spark, location)

@@ -9,7 +9,7 @@ from forebay.runtime.s3.access import KEYS, S3Access
 from forebay.runtime.s3.client import RETRY_DELAYS, TIMEOUT
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.runtime.s3 import access_from_settings, check_keys, s3_settings
+from forebay_spark.runtime.s3 import access_from_environment, check_keys
 from forebay_spark.storage.s3a_settings import S3aSettings
 
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ def arrow_files(location: Location, spark: "SparkSession | None" = None, *, last
         return ArrowFiles()
     if lasting and spark and location.bucket and not S3aSettings(spark, location).has_fixed_keys:
         raise OptionError(f"the credentials for {location} can expire during a task: set {' and '.join(KEYS)}")
-    return ArrowFiles(s3_access(location, spark), location.bucket)
+    return ArrowFiles(s3_access(location, spark).current(), location.bucket)
 
 
 def delta_location(location: Location, spark: "SparkSession | None" = None) -> tuple[str, dict[str, str]]:
@@ -71,7 +71,7 @@ def delta_location(location: Location, spark: "SparkSession | None" = None) -> t
     """
     if location.is_local:
         return f"file://{quote(str(location.path))}", {}
-    access, bucket = s3_access(location, spark), location.bucket
+    access, bucket = s3_access(location, spark).current(), location.bucket
     virtual = access.is_virtual_host(bucket)
     options = {
         "AWS_ENDPOINT_URL": access.endpoint and (access.bucket_url(bucket) if virtual else access.endpoint),
@@ -96,5 +96,5 @@ def s3_access(location: Location, spark: "SparkSession | None") -> S3Access:
         )
     if spark is None:
         check_keys(os.environ)
-        return access_from_settings(s3_settings(os.environ))
+        return access_from_environment(os.environ)
     return S3aSettings(spark, location).access()

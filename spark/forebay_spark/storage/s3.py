@@ -1,21 +1,29 @@
 """The objects of an S3 bucket, without a JVM."""
 
-import io
+import hashlib
+import mmap
 import tempfile
-from collections.abc import Callable, Iterator, Mapping
+import time
+from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
-from datetime import datetime
+from functools import partial
 from http import HTTPStatus
 from pathlib import PurePosixPath
-from typing import IO
-from urllib.parse import quote
-from xml.etree import ElementTree as ET
+from typing import TYPE_CHECKING
 
 from forebay.runtime.s3.access import S3Access
-from forebay.runtime.s3.client import Request, S3Client, sha256_of
+from forebay.runtime.s3.client import RETRY_DELAYS, confirm_empty_listing, open_bucket
+from forebay.runtime.s3.errors import StorageError, converted
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import lease
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
+
+if TYPE_CHECKING:
+    from obstore import ObjectMeta, PutMode
+
+RETRYABLE = (0, 409, 429, 500, 502, 503, 504)
+"""0 stands for no answer. S3 answers 409 while another conditional write of the same object is in progress."""
+SMALL_BYTES = 1 << 20
 
 
 class S3Storage(Storage):
@@ -23,10 +31,13 @@ class S3Storage(Storage):
 
     def __init__(self, access: S3Access, location: Location) -> None:
         """Check the endpoint, the credentials and the bucket. Raises `StorageError`."""
+        self._open_bucket = partial(open_bucket, access, location.bucket)
         # With the retries that suit a running job, a wrong endpoint would take minutes to report.
-        self._client = S3Client(access, location.bucket, retries=1)
-        self.is_directory(location)
-        self._client = S3Client(access, location.bucket)
+        self._store = self._open_bucket(retries=1)
+        if not self._has_objects(location):
+            confirm_empty_listing(self._store, f"{_key(location)}/", f"list {location}")
+        self._store = self._open_bucket(request_bytes=SMALL_BYTES)
+        self._without_retries = self._open_bucket(retries=0, request_bytes=SMALL_BYTES)
 
     def exists(self, location: Location) -> bool:
         """Return whether there is an object with this key or prefix."""
@@ -34,25 +45,24 @@ class S3Storage(Storage):
 
     def is_directory(self, location: Location) -> bool:
         """Return whether there is an object with this prefix."""
-        page = next(self._pages(location, {"max-keys": "1"}))
-        return not _key(location) or page.find("{*}Contents") is not None
+        return not _key(location) or self._has_objects(location)
 
     def files(self, directory: Location) -> list[FileInfo]:
         """List the objects with this prefix, except the markers that other clients create for directories."""
+        with converted(f"list {directory}"):
+            entries = self._store.list(_key(directory)).collect()
+        bucket = Location(PurePosixPath("/"), directory.bucket)
+        found = [FileInfo(bucket / each["path"], each["size"], each["last_modified"].timestamp()) for each in entries]
+        parents = {directory, *(file.location.parent for file in found)}
+        # obstore drops the slash that ends a marker's key, so there is no object with the key that it lists.
         return sorted(
-            FileInfo(
-                Location(PurePosixPath("/", key), directory.bucket),
-                int(entry.findtext("{*}Size", "")),
-                datetime.fromisoformat(entry.findtext("{*}LastModified", "")).timestamp(),
-            )
-            for key, entry in self._objects(directory)
-            if not key.endswith("/")
+            file for file in found if file.size or (file.location not in parents and self._head(file.location))
         )
 
     def directories(self, directory: Location) -> list[str]:
         """List the common prefixes."""
-        pages = self._pages(directory, {"delimiter": "/"})
-        prefixes = (entry.text or "" for page in pages for entry in page.iterfind("{*}CommonPrefixes/{*}Prefix"))
+        with converted(f"list {directory}"):
+            prefixes = self._store.list_with_delimiter(_key(directory))["common_prefixes"]
         return sorted({PurePosixPath(prefix).name for prefix in prefixes})
 
     def read(self, file: Location) -> bytes:
@@ -61,79 +71,107 @@ class S3Storage(Storage):
 
     def write(self, file: Location, data: bytes) -> None:
         """Upload the object, which becomes visible when it is complete."""
-        self._client.call(Request("PUT", _key(file), body=io.BytesIO(data)), f"write {file}")
+        with converted(f"write {file}"):
+            self._store.put(_key(file), data)
 
     def version(self, file: Location) -> str | None:
         """Return the object's ETag, which is empty if the server sends none."""
-        try:
-            return self._client.call(Request("HEAD", _key(file)), f"access {file}").headers.get("etag", "")
-        except FileNotFoundError:
-            return None
+        return (found["e_tag"] or "") if (found := self._head(file)) else None
 
     def read_versioned(self, file: Location) -> tuple[bytes, str]:
         """Download the object."""
-        response = self._client.call(Request("GET", _key(file)), f"read {file}")
-        return response.body, response.headers.get("etag", "")
+        with converted(f"read {file}"):
+            response = self._store.get(_key(file))
+            version = response.meta["e_tag"] or ""
+            return bytes(response.bytes()), version
 
     def replace(self, file: Location, data: bytes, version: str | None) -> str:
         """Upload the object with `If-Match` or `If-None-Match`."""
-        return self._put_if(file, io.BytesIO(data), version)
+        return self._put_if(file, memoryview(data), version)
 
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
         """Download and upload the object, because few servers apply a condition to the target of a copy."""
-        with tempfile.TemporaryFile() as contents:
-            self._client.call(Request("GET", _key(source), sink=contents), f"read {source}")
-            self._put_if(target, contents, version)
-        self._delete_object(_key(source), source)
+        with tempfile.TemporaryFile() as file:
+            with converted(f"read {source}"):
+                file.writelines(self._store.get(_key(source)))
+            file.flush()
+            contents = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) if file.tell() else b""
+            self._put_if(target, memoryview(contents), version)
+        self._delete_object(source)
 
     def move(self, source: Location, target: Location) -> None:
-        """Copy the object and delete the source."""
+        """Copy the object, verify that, and delete the source."""
         action = f"move {source} to {target}"
-        headers = {"x-amz-copy-source": quote(f"/{source.bucket}{source.path}")}
-        response = self._client.call(Request("PUT", _key(target), headers=headers), action)
-        if b"CopyObjectResult" not in response.body:  # a copy can fail after its status was sent
-            raise response.error(action)
-        self._delete_object(_key(source), source)
+        original = self._head(source)
+        with converted(action):
+            self._store.copy(_key(source), _key(target))
+        # A copy can fail after its status was sent, which obstore notices only for some errors.
+        copy = self._head(target)
+        if not (
+            original
+            and copy
+            and copy["size"] == original["size"]
+            and copy["last_modified"] >= original["last_modified"]
+        ):
+            raise StorageError(f"cannot {action}: the server has not made the copy, so run the job again")
+        self._delete_object(source)
 
     def delete(self, location: Location) -> None:
-        """Delete the objects with this prefix, or else the one with this key."""
-        keys = sorted((key for key, _ in self._objects(location)), reverse=True)
-        for key in filter(None, keys or [_key(location)]):
-            self._delete_object(key, location)
+        """Delete the objects with this prefix, or else the one with this key. Markers of directories remain."""
+        for file in [each.location for each in self.files(location)] or [location]:
+            self._delete_object(file)
 
     def lock(self, directory: Location) -> AbstractContextManager[Callable[[], None]]:
         """Hold a lease."""
         return lease.hold_lease(self, directory, lease.DURATION)
 
-    def _put_if(self, file: Location, contents: IO[bytes], version: str | None) -> str:
-        condition = {"if-none-match": "*"} if version is None else {"if-match": version}
-        response = self._client.send(Request("PUT", _key(file), headers=condition, body=contents), f"write {file}")
-        if response.status == HTTPStatus.OK:
-            return response.headers.get("etag", "")
-        if response.status == HTTPStatus.NOT_IMPLEMENTED:
-            raise UnfencedError(f"the server of {file} has no conditional writes: upgrade the server")
-        refused = response.status == HTTPStatus.PRECONDITION_FAILED
-        # If the answer to an attempt was lost, the next one conflicts with it.
-        if refused and response.repeated and (written := self._version_if_equal(file, contents)):
-            return written
-        raise ConflictError.at(file) if refused or response.code == "NoSuchKey" else response.error(f"write {file}")
+    def _put_if(self, file: Location, contents: memoryview, version: str | None) -> str:
+        """Repeat a conditional write here, because obstore would not tell that a conflict followed a lost answer."""
+        mode: PutMode = "create" if version is None else {"e_tag": version}
+        store = self._without_retries if len(contents) <= SMALL_BYTES else self._open_bucket(0, len(contents))
+        attempt = 0
+        while True:
+            try:
+                with converted(f"write {file}"):
+                    return store.put(_key(file), contents, mode=mode)["e_tag"] or ""
+            except FileNotFoundError:
+                raise ConflictError.at(file) from None
+            except StorageError as error:
+                if error.status == HTTPStatus.NOT_IMPLEMENTED:
+                    raise UnfencedError(f"the server of {file} has no conditional writes: upgrade the server") from None
+                if error.status == HTTPStatus.PRECONDITION_FAILED:
+                    if attempt and (written := self._version_if_equal(file, contents)):
+                        return written
+                    raise ConflictError.at(file) from None
+                if error.status not in RETRYABLE or attempt == len(RETRY_DELAYS):
+                    raise
+            time.sleep(RETRY_DELAYS[attempt])
+            attempt += 1
 
-    def _version_if_equal(self, file: Location, contents: IO[bytes]) -> str | None:
-        with tempfile.TemporaryFile() as stored:
-            response = self._client.send(Request("GET", _key(file), sink=stored), f"read {file}")
-            equal = response.status == HTTPStatus.OK and sha256_of(stored) == sha256_of(contents)
-        return response.headers["etag"] if equal else None
+    def _version_if_equal(self, file: Location, contents: memoryview) -> str | None:
+        with suppress(FileNotFoundError), converted(f"read {file}"):
+            response = self._store.get(_key(file))
+            version = response.meta["e_tag"]
+            stored = hashlib.sha256()
+            for chunk in response:
+                stored.update(chunk)
+            if stored.digest() == hashlib.sha256(contents).digest():
+                return version
+        return None
 
-    def _delete_object(self, key: str, location: Location) -> None:
-        with suppress(FileNotFoundError):
-            self._client.call(Request("DELETE", key), f"delete {location}")
+    def _head(self, file: Location) -> "ObjectMeta | None":
+        with suppress(FileNotFoundError), converted(f"access {file}"):
+            return self._store.head(_key(file))
+        return None
 
-    def _objects(self, directory: Location) -> Iterator[tuple[str, ET.Element]]:
-        for page in self._pages(directory, {}):
-            yield from ((entry.findtext("{*}Key", ""), entry) for entry in page.iterfind("{*}Contents"))
+    def _delete_object(self, file: Location) -> None:
+        if key := _key(file):  # without one, the request would delete the bucket
+            with suppress(FileNotFoundError), converted(f"delete {file}"):
+                self._store.delete(key)
 
-    def _pages(self, directory: Location, options: Mapping[str, str]) -> Iterator[ET.Element]:
-        return self._client.pages({"prefix": f"{_key(directory)}/".lstrip("/"), **options}, f"list {directory}")
+    def _has_objects(self, directory: Location) -> bool:
+        with converted(f"list {directory}"):
+            return any(self._store.list(_key(directory), chunk_size=1))
 
 
 def _key(location: Location) -> str:

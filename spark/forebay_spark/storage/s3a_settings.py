@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from forebay.runtime.s3.access import S3Access
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.runtime.s3 import PROVIDER, access_from_settings, check_keys, s3_settings
+from forebay_spark.runtime.s3 import PROVIDER, access_from_environment, access_from_settings, check_keys, s3_settings
 from forebay_spark.storage.hadoop import converted
 
 if TYPE_CHECKING:
@@ -46,6 +46,9 @@ class S3aSettings:
             if not self._is_set(key):
                 self._configuration.set(key, value, _ENVIRONMENT)
         self._values = self._with_prefix("fs.s3a.") | self._with_prefix(scope)
+        has_own_provider = self._values[PROVIDER] != s3_settings(os.environ)[PROVIDER]
+        self.role = () if has_own_provider else access_from_environment(os.environ).role
+        """The role whose credentials are renewed without Hadoop."""
 
     @property
     def s3a_only(self) -> list[str]:
@@ -65,6 +68,8 @@ class S3aSettings:
                 "unset it, and configure the bucket instead"
             )
         access = access_from_settings(self._values)
+        if self.role:
+            return replace(access, role=self.role)
         if self.has_fixed_keys:
             return access if "Temporary" in self._values[PROVIDER] else replace(access, session_token="")
         with converted(f"get credentials for {self._location}"):

@@ -13,14 +13,14 @@ from forebay.backup.reader import ArchiveReader
 from forebay.backup.repository import BackupRepository
 from forebay.cli.backup.bootstrap import restore_stored
 from forebay.runtime.config.document import ConfigDocument, encode
-from forebay.runtime.s3 import client as s3_client
-from forebay.runtime.s3.client import Request, S3Client, StorageError
+from forebay.runtime.s3.errors import StorageError
 from forebay.runtime.s3.transfer import MIN_PART_BYTES
 from integration.backup.test_round_trip import take_all
 from support.common.commands import run_command
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.peers import seaweedfs
+from support.peers.s3_proxy import Request, send, serving
 from support.store.server import IDENTITY
 from unit.backup.test_restore import INFO, archive
 
@@ -61,22 +61,21 @@ def put(s3, repository, name, data=b"other"):
         stream.write(data)
 
 
-def test_archive_of_several_parts_survives_lost_responses(s3, repository, tmp_path, monkeypatch):
-    attempt, seen = S3Client._attempt, set()
-
-    def lose_each_first_response(client, request):
-        response = attempt(client, request)
-        if (part := request.query.get("partNumber") or request.headers.get("range")) and part not in seen:
+def test_archive_of_several_parts_survives_lost_responses(s3, repository, tmp_path):
+    def lose_each_first_response(request):
+        response = send(s3, request)
+        part = request.path.partition("partNumber=")[2].partition("&")[0] or request.headers.get("range")
+        if part and part not in seen:
             seen.add(part)
-            raise ConnectionResetError
+            return None
         return response
 
-    monkeypatch.setattr(S3Client, "_attempt", lose_each_first_response)
-    monkeypatch.setattr(s3_client, "RETRY_DELAYS", (0, *s3_client.RETRY_DELAYS))
-    repository = BackupRepository(repository.location, s3.environment)
+    seen = set()
     content = random.Random(1).randbytes(2 * MIN_PART_BYTES)
-    upload(repository, of_day(1, content))
-    restore_stored(repository, "", "Store", tmp_path / "main", allow_empty=False)
+    with serving(lose_each_first_response) as proxy:
+        repository = BackupRepository(repository.location, s3.environment | {"AWS_ENDPOINT_URL": proxy})
+        upload(repository, of_day(1, content))
+        restore_stored(repository, "", "Store", tmp_path / "main", allow_empty=False)
     assert (tmp_path / "main" / "file").read_bytes() == content
     assert seen > {"1", "2", "3"}
 
@@ -185,7 +184,7 @@ async def test_store_that_lost_its_volume_backs_up_again_only_once_restored(s3, 
 
 async def test_upload_from_a_store_that_dies_leaves_no_parts(s3, repository, make_store):
     def is_uploading():
-        return b"<Upload>" in repository._client.call(Request("GET", "", {"uploads": ""}), "list uploads").body
+        return b"<Upload>" in send(s3, Request("GET", "/readiness?uploads=", {})).body
 
     store = make_store()
     await store.start()

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator
+from contextlib import ExitStack
 
 import pytest
 from pyspark.sql import SparkSession
@@ -11,6 +12,7 @@ from forebay_spark.runtime import s3_libraries
 from forebay_spark.runtime.session import spark_session
 from support.common.prerequisites import missing
 from support.peers import seaweedfs
+from support.peers.s3_proxy import serving
 from support.peers.valkey import Valkey, run_valkey
 from support.spark.jobs import QUICK_START
 from support.spark.queues import BlockingStore, blocking_store
@@ -93,3 +95,10 @@ def bucket(s3_server: seaweedfs.S3Server, monkeypatch: pytest.MonkeyPatch) -> st
     for name, value in s3_server.environment.items():
         monkeypatch.setenv(name, value)
     return s3_server.new_bucket()
+
+
+@pytest.fixture
+def intercept(bucket: str, monkeypatch: pytest.MonkeyPatch):
+    """Makes the S3 clients that are opened afterwards send their requests to a function."""
+    with ExitStack() as servers:
+        yield lambda answer: monkeypatch.setenv("AWS_ENDPOINT_URL", servers.enter_context(serving(answer)))

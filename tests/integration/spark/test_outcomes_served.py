@@ -1,7 +1,6 @@
 """The outcome log of a running Outfeed reaches Spark over gRPC, and is stored on a real S3 server."""
 
 import asyncio
-import io
 
 import grpc
 import pytest
@@ -9,7 +8,7 @@ from cryptography import x509
 from pyarrow.parquet import read_table
 
 from forebay.outfeed.log.outcome_servicer import OutcomeLogServicer
-from forebay.runtime.s3.client import Response, S3Client
+from forebay.runtime.s3.access import S3Access
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import server_credentials
 from forebay_spark.errors import JobError, StorageError
@@ -21,6 +20,7 @@ from forebay_spark.storage import open_storage
 from support.common.certificate_authority import CertificateAuthority
 from support.common.ports import free_port
 from support.outfeed.server import OutfeedServer
+from support.peers.s3_proxy import Response, send, serving
 from support.spark.jobs import run_job
 from support.spark.outcome_logs import outcome, write
 
@@ -78,37 +78,35 @@ async def test_served_outcome_log_is_compacted_into_s3_and_a_report_is_written(
 
 
 def test_a_delayed_write_of_a_killed_run_cannot_undo_a_later_run(spark, s3_server, bucket, tmp_path, monkeypatch):
-    delayed, send = [], S3Client.send
+    def delay_first_result(request):
+        if request.method == "PUT" and request.path.endswith("rows.parquet") and not delayed:
+            delayed.append(request)
+            return Response(400, {})  # ends the run
+        return send(s3_server, request)
 
-    def delay_first_result(client, request, action):
-        if request.method == "PUT" and request.key.endswith("rows.parquet") and not delayed:
-            request.body.seek(0)
-            delayed.extend((client, request._replace(body=io.BytesIO(request.body.read())), action))
-            raise KeyboardInterrupt
-        return send(client, request, action)
-
-    monkeypatch.setattr(S3Client, "send", delay_first_result)
+    delayed = []
     job = ("compact-outcomes", "--outcomes", tmp_path, "--to", f"{bucket}/lake")
     write(tmp_path, "1.jsonl", outcome(1))
-    with pytest.raises(KeyboardInterrupt):
-        run_job(spark, *job)
+    with serving(delay_first_result) as proxy, monkeypatch.context() as patches:
+        patches.setattr(S3Access, "bucket_url", lambda access, name: f"{proxy}/{name}")  # Hadoop bypasses the proxy
+        with pytest.raises(StorageError, match="HTTP 400"):
+            run_job(spark, *job)
     write(tmp_path, "2.jsonl", outcome(2))
     run_job(spark, *job)
 
-    assert send(*delayed).status == 412
+    assert send(s3_server, *delayed).status == 412
     [key] = s3_server.keys(bucket)
     assert len(read_table(f"{bucket.removeprefix('s3a://')}/{key}", filesystem=s3_server.files, partitioning=None)) == 2
 
 
-def test_a_server_without_conditional_writes_gets_a_warning_and_plain_writes(bucket, monkeypatch, capsys):
-    root, send = Location.parse(f"{bucket}/lake"), S3Client.send
-    storage, store = open_storage(None, root), OutcomeStore(None, root)
-
-    def refuse_conditions(client, request, action):
+def test_a_server_without_conditional_writes_gets_a_warning_and_plain_writes(s3_server, bucket, intercept, capsys):
+    def refuse_conditions(request):
         conditional = any(name.startswith("if-") for name in request.headers)
-        return Response(501, {}, b"") if conditional else send(client, request, action)
+        return Response(501, {}) if conditional else send(s3_server, request)
 
-    monkeypatch.setattr(S3Client, "send", refuse_conditions)
+    intercept(refuse_conditions)
+    root = Location.parse(f"{bucket}/lake")
+    storage, store = open_storage(None, root), OutcomeStore(None, root)
     with store.locked() as check_lock:
         storage.write(root / "staged", b"rows")
         store.put(StagedMerge({root / "final": root / "staged"}, {root / "final": None}, 0, 0, 0), check_lock)

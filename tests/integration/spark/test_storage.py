@@ -9,13 +9,13 @@ import pyarrow as pa
 import pytest
 from deltalake import DeltaTable, write_deltalake
 
-from forebay.runtime.s3.client import S3Client
 from forebay_spark.errors import BusyError, OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.s3 import PROVIDER
 from forebay_spark.storage import ConflictError, UnfencedError, arrow_files, delta_location, lease, open_storage
 from forebay_spark.storage.hadoop import HadoopStorage
 from support.common.ports import free_port
+from support.peers.s3_proxy import Response, send
 from support.peers.seaweedfs import ACCESS_KEY, SECRET_KEY
 
 
@@ -101,50 +101,61 @@ def test_concurrent_conditional_writes_lose_no_update(root):
         assert sum(pool.map(append, range(40))) == len(storage.read(file)) > 0
 
 
-def test_a_conditional_write_succeeds_when_its_first_response_is_lost(s3_root, monkeypatch):
-    storage, attempt, lost = open_storage(None, s3_root), S3Client._attempt, []
+def test_a_conditional_write_succeeds_when_its_first_response_is_lost(s3_server, s3_root, intercept):
+    def lose_first_response(request):
+        response = send(s3_server, request)
+        if request.method == "PUT":
+            statuses.append(response.status)
+        return None if statuses == [200] else response
 
-    def lose_first_response(client, request):
-        response = attempt(client, request)
-        if not lost:
-            lost.append(response)
-            raise ConnectionResetError
-        return response
-
-    monkeypatch.setattr(S3Client, "_attempt", lose_first_response)
+    statuses = []
+    intercept(lose_first_response)
+    storage = open_storage(None, s3_root)
     assert storage.replace(s3_root / "record", b"1", None) == storage.version(s3_root / "record")
+    assert statuses == [200, 412]
 
 
-def test_a_server_that_ignores_conditions_is_detected(s3_root, monkeypatch):
-    storage, attempt = open_storage(None, s3_root), S3Client._attempt
-    monkeypatch.setattr(S3Client, "_attempt", lambda client, request: attempt(client, request._replace(headers={})))
+def test_a_server_that_ignores_conditions_is_detected(s3_server, s3_root, intercept):
+    intercept(lambda request: send(s3_server, request._replace(headers={})))
+    storage = open_storage(None, s3_root)
     with pytest.raises(UnfencedError, match="ignores conditional writes"):
         storage.check_fencing(s3_root)
     assert storage.files(s3_root) == []
 
 
-def test_an_object_without_an_etag_is_not_taken_for_a_missing_one(s3_root, monkeypatch):
-    storage, attempt = open_storage(None, s3_root), S3Client._attempt
-    storage.write(s3_root / "rows", b"1")
-
-    def without_etag(client, request):
-        response = attempt(client, request)
-        del response.headers["etag"]
+def test_an_object_without_an_etag_is_not_taken_for_a_missing_one(s3_server, s3_root, intercept):
+    def without_etag(request):
+        response = send(s3_server, request)
+        response.headers.pop("etag", None)
         return response
 
-    monkeypatch.setattr(S3Client, "_attempt", without_etag)
-    assert storage.version(s3_root / "rows") is not None
+    open_storage(None, s3_root).write(s3_root / "rows", b"1")
+    intercept(without_etag)
+    assert open_storage(None, s3_root).version(s3_root / "rows") is not None
 
 
-def test_a_listing_continues_after_its_first_page(s3_root, monkeypatch):
-    storage, attempt = open_storage(None, s3_root), S3Client._attempt
+def test_a_copy_that_fails_after_its_status_keeps_the_source(s3_server, s3_root, intercept):
+    failure = Response(200, {}, b"<Error><Code>ServiceUnavailable</Code></Error>")
+    intercept(lambda request: failure if "x-amz-copy-source" in request.headers else send(s3_server, request))
+    storage = open_storage(None, s3_root)
+    storage.write(s3_root / "source", b"1")
+    with pytest.raises(StorageError):
+        storage.move(s3_root / "source", s3_root / "target")
+    assert storage.read(s3_root / "source") == b"1"
+
+
+def test_markers_of_directories_are_not_files(s3_server, s3_root):
+    storage = open_storage(None, s3_root)
+    s3_server.files.create_dir(f"{s3_root.bucket}{s3_root.path}/a/empty")
+    storage.write(s3_root / "a/file", b"")
+    assert [file.location for file in storage.files(s3_root)] == [s3_root / "a/file"]
+
+
+def test_a_listing_continues_after_its_first_page(s3_server, s3_root, intercept):
+    intercept(lambda request: send(s3_server, request._replace(path=request.path.replace("?", "?max-keys=2&"))))
+    storage = open_storage(None, s3_root)
     for name in "abcde":
         storage.write(s3_root / name / "file", b"")
-
-    def with_small_pages(client, request):
-        return attempt(client, request._replace(query={**request.query, "max-keys": "2"}))
-
-    monkeypatch.setattr(S3Client, "_attempt", with_small_pages)
     assert [file.location.parent.name for file in storage.files(s3_root)] == storage.directories(s3_root) == [*"abcde"]
 
 

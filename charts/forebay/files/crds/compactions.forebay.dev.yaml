@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8bd7ffc2a43338f30de839b25f50448af367757562fb69b2508a6294e6476655
+    forebay.dev/checksum: sha256:b148afea348bf6c72ee6d79a881be20c74e43f8fd4b301936326fb88e0480d05
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -508,7 +508,8 @@ spec:
                 properties:
                   secretRef:
                     description: 'Secret whose keys become environment variables of the job: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
-                      and optionally `AWS_ENDPOINT_URL`, `AWS_REGION` and `AWS_SESSION_TOKEN`.'
+                      and optionally `AWS_ENDPOINT_URL`, `AWS_REGION` and `AWS_SESSION_TOKEN`. `FOREBAY_S3_CREDENTIALS` selects
+                      a role in place of the keys.'
                     type: object
                     properties:
                       name:

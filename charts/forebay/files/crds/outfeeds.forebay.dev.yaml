@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:65c19d2f878c0754454714f3f6af30689261d9306eb078bec1c9883ac06b1074
+    forebay.dev/checksum: sha256:fe2986d54047cf48d6ee9a10f31f89777ffabc2c699268bc65240601cc8f531a
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1513,7 +1513,8 @@ spec:
                     properties:
                       secretRef:
                         description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally
-                          `AWS_ENDPOINT_URL`, `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`.
+                          `AWS_ENDPOINT_URL`, `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`. `FOREBAY_S3_CREDENTIALS` selects
+                          a role in place of the keys.
                         type: object
                         properties:
                           name:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:6bdac310db27fe2f958b6f2a36baa212696aa88f5c9ae0be560e835676c5abb3
+    forebay.dev/checksum: sha256:0cae67cb97c27932b6de379e16ec3dfc8285521dc1c007133c2b437c8b0ee606
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -127,7 +127,8 @@ spec:
                 properties:
                   secretRef:
                     description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally `AWS_ENDPOINT_URL`,
-                      `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`.
+                      `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`. `FOREBAY_S3_CREDENTIALS` selects a role in place of
+                      the keys.
                     type: object
                     properties:
                       name:

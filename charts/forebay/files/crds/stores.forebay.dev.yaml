@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7b337bd855194a981d0d41b3bcc3d903058567dd34f9999e33277b8557f19403
+    forebay.dev/checksum: sha256:45615049c3be81bd84a0acae2556e1ce522915e4fde65dd930b6004af9ad107e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1691,7 +1691,8 @@ spec:
                     properties:
                       secretRef:
                         description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally
-                          `AWS_ENDPOINT_URL`, `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`.
+                          `AWS_ENDPOINT_URL`, `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`. `FOREBAY_S3_CREDENTIALS` selects
+                          a role in place of the keys.
                         type: object
                         properties:
                           name:

@@ -30,7 +30,7 @@ class BackupStorage(Model):
 
     secret_ref: NamedSecret
     """Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally `AWS_ENDPOINT_URL`,
-    `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`.
+    `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`. `FOREBAY_S3_CREDENTIALS` selects a role in place of the keys.
     """
 
 

@@ -83,8 +83,9 @@ def spark() -> None:
     Requires the spark extra and Java 17 or later. The extra bundles a Java runtime, which is used if none is installed.
     On Kubernetes, the same jobs run as Compaction resources.
 
-    A URI is a path, `file:///PATH`, `s3://BUCKET/PATH` or `s3a://BUCKET/PATH`. For S3, run `install-s3` once, and set
-    `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, and `AWS_ENDPOINT_URL` or `AWS_REGION`.
+    A URI is a path, `file:///PATH`, `s3://BUCKET/PATH` or `s3a://BUCKET/PATH`. For S3, set
+    `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, and `AWS_ENDPOINT_URL` or `AWS_REGION`. `outcomes`, `report` and
+    `replay --where` also need `install-s3`.
     """
 
 

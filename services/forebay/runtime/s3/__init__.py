@@ -1,1 +1,1 @@
-"""A small S3 client. It uses only the keys that it is given, and never asks a cloud's metadata service."""
+"""Access to S3 through obstore. Credentials are always explicit, so nothing asks a cloud's metadata service."""

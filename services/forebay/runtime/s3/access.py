@@ -1,15 +1,17 @@
 """The endpoint and credentials of an S3 server, from the standard AWS environment variables."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Self
 from urllib.parse import urlsplit
+
+from forebay.runtime.s3 import roles
 
 KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 _CREDENTIALS = (*KEYS, "AWS_SESSION_TOKEN")
 _ENDPOINT = ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
 _REGION = ("AWS_REGION", "AWS_DEFAULT_REGION")
-VARIABLES = (*_CREDENTIALS, *_ENDPOINT, *_REGION)
+VARIABLES = (*_CREDENTIALS, *_ENDPOINT, *_REGION, roles.SOURCE)
 DEFAULT_REGION = "us-east-1"
 
 
@@ -24,15 +26,25 @@ class S3Access:
     access_key: str = field(repr=False)
     secret_key: str = field(repr=False)
     session_token: str = field(default="", repr=False)
+    role: roles.Role = field(default=(), repr=False)
+    """If set, the keys come from `current`."""
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str]) -> Self:
-        """Read `VARIABLES`. Raises `ValueError` for an invalid endpoint."""
+        """Read `VARIABLES`. Raises `ValueError` for an invalid endpoint or role."""
         if endpoint := _first(environment, *_ENDPOINT):
             _check_endpoint(endpoint)
         region = _first(environment, *_REGION) or DEFAULT_REGION
+        key, secret, token = (_first(environment, name) for name in _CREDENTIALS)
         # Servers other than AWS rarely have a DNS name for each bucket.
-        return cls(endpoint.rstrip("/"), region, bool(endpoint), *(_first(environment, name) for name in _CREDENTIALS))
+        return cls(endpoint.rstrip("/"), region, bool(endpoint), key, secret, token, _role(environment))
+
+    def current(self) -> Self:
+        """Return the access with keys that are valid now, for clients that cannot renew. Raises `StorageError`."""
+        if not self.role:
+            return self
+        key, secret, token = roles.role_keys(self.role, self.region)
+        return replace(self, access_key=key, secret_key=secret, session_token=token, role=())
 
     def bucket_url(self, bucket: str) -> str:
         """Return the URL to which a slash and an object's key are appended."""
@@ -48,8 +60,16 @@ class S3Access:
 
 
 def unset_keys(environment: Mapping[str, str]) -> list[str]:
-    """Return the required variables that have no value."""
-    return [name for name in KEYS if not _first(environment, name)]
+    """Return the required variables that have no value. A role needs none of them."""
+    return [name for name in KEYS if not _first(environment, name, roles.SOURCE)]
+
+
+def _role(environment: Mapping[str, str]) -> roles.Role:
+    if not _first(environment, roles.SOURCE):
+        return ()
+    role = tuple((name, value) for name in roles.VARIABLES if (value := _first(environment, name)))
+    roles.check_role(role)
+    return role
 
 
 def _first(environment: Mapping[str, str], *names: str) -> str:

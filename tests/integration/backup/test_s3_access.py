@@ -1,0 +1,113 @@
+"""Role credentials and misbehaving servers. The token service and the S3 servers here are fakes on loopback."""
+
+import json
+import re
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from forebay.backup.errors import LocationError
+from forebay.backup.repository import BackupRepository
+from forebay.backup.retention import StoredBackup
+from forebay.runtime.s3.errors import StorageError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import arrow_files, delta_location
+from support.peers.s3_proxy import Response, serving
+
+KEYS = {"AWS_ACCESS_KEY_ID": "fixed", "AWS_SECRET_ACCESS_KEY": "b"}
+LOCATION = "s3://backups/main"
+LISTING = b"<ListBucketResult></ListBucketResult>"
+
+
+class FakeCloud:
+    """Issues numbered keys, and records the key and token of each request to S3."""
+
+    def __init__(self):
+        self.lifetime = timedelta(minutes=5)
+        self.refuses = False
+        self.asked = []
+        self.used = []
+
+    def __call__(self, request):
+        if request.path.startswith("/backups"):
+            key = re.search(r"Credential=(\w+)", request.headers["authorization"])[1]
+            self.used.append((key, request.headers.get("x-amz-security-token")))
+            return Response(200, {}, LISTING) if request.method == "GET" else Response(404, {})
+        if self.refuses:
+            return Response(403, {}, b"<R><Error><Code>AccessDenied</Code><Message>identity-1</Message></Error></R>")
+        self.asked.append(request.headers.get("authorization") or request.body.decode())
+        number = len(self.asked)
+        keys = {"AccessKeyId": f"key{number}", "SecretAccessKey": "secret"}
+        keys["Expiration"] = (datetime.now(UTC) + self.lifetime).isoformat()
+        if request.method == "GET":
+            return Response(200, {}, json.dumps({**keys, "Token": f"token{number}"}).encode())
+        text = "".join(
+            f"<{name}>{value}</{name}>" for name, value in {**keys, "SessionToken": f"token{number}"}.items()
+        )
+        for element in ("Credentials", "AssumeRoleWithWebIdentityResult", "Response"):
+            text = f"<{element}>{text}</{element}>"
+        return Response(200, {}, text.encode())
+
+
+@pytest.fixture
+def cloud():
+    return FakeCloud()
+
+
+@pytest.fixture
+def environment(cloud, tmp_path, monkeypatch):
+    """The variables of both kinds of role, without the one that chooses between them."""
+    (tmp_path / "token").write_text("identity-1")
+    with serving(cloud) as url:
+        addresses = "ENDPOINT_URL", "ENDPOINT_URL_S3", "ENDPOINT_URL_STS", "CONTAINER_CREDENTIALS_FULL_URI"
+        variables = {f"AWS_{name}": url for name in (*addresses, "EC2_METADATA_SERVICE_ENDPOINT", "METADATA_ENDPOINT")}
+        variables["AWS_ROLE_ARN"] = "arn:aws:iam::123456789012:role/lake"
+        for name in ("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"):
+            variables[name] = str(tmp_path / "token")
+        for name, value in variables.items():
+            monkeypatch.setenv(name, value)
+        yield variables
+
+
+@pytest.mark.parametrize("source", ["web-identity", "container"])
+def test_role_credentials_are_renewed_only_when_they_near_their_end(cloud, environment, tmp_path, source):
+    repository = BackupRepository(LOCATION, environment | {"FOREBAY_S3_CREDENTIALS": source})
+    repository.backups()
+    renewal = len(cloud.asked) + 1
+    cloud.used.clear()
+    cloud.lifetime = timedelta(hours=1)
+    (tmp_path / "token").write_text("identity-2")
+    for _ in range(2):
+        repository.backups()
+    assert set(cloud.used) == {(f"key{renewal}", f"token{renewal}")}
+    assert "identity-2" in cloud.asked[-1]
+
+
+def test_tasks_and_delta_commits_get_the_current_keys_of_the_role(cloud, environment, monkeypatch):
+    monkeypatch.setenv("FOREBAY_S3_CREDENTIALS", "container")
+    assert arrow_files(Location.parse(LOCATION)).access.access_key == f"key{len(cloud.asked)}"
+    assert delta_location(Location.parse(LOCATION))[1]["AWS_SESSION_TOKEN"] == f"token{len(cloud.asked)}"
+
+
+def test_no_role_is_used_unless_it_is_chosen(cloud, environment):
+    with pytest.raises(LocationError, match="set AWS_ACCESS_KEY_ID"):
+        BackupRepository(LOCATION, environment)
+    with pytest.raises(LocationError, match="use web-identity or container"):
+        BackupRepository(LOCATION, environment | {"FOREBAY_S3_CREDENTIALS": "auto"})
+    BackupRepository(LOCATION, environment | KEYS).backups()
+    assert (cloud.asked, set(cloud.used)) == ([], {("fixed", None)})
+
+
+def test_a_refused_role_is_reported_without_its_token(cloud, environment):
+    cloud.refuses = True
+    with pytest.raises(StorageError, match=r"check AWS_ROLE_ARN.*\(AccessDenied\)$"):
+        BackupRepository(LOCATION, environment | {"FOREBAY_S3_CREDENTIALS": "web-identity"})
+
+
+def test_a_web_page_is_taken_neither_for_an_empty_location_nor_for_a_range():
+    with serving(lambda request: Response(200, {}, b"<html></html>")) as url:
+        repository = BackupRepository(LOCATION, KEYS | {"AWS_ENDPOINT_URL": url})
+        with pytest.raises(StorageError, match="not S3"):
+            repository.backups()
+        with repository.open(StoredBackup("name", 9, True)) as file, pytest.raises(StorageError, match="Range header"):
+            file.read()
