@@ -8,6 +8,7 @@ from integration.store_oracle.brokers import Broker, RabbitMqBroker, StoreBroker
 from support.common.prerequisites import missing
 from support.peers import rabbitmq
 from support.peers.rabbitmq import RabbitMq
+from support.store.server import StoreServer
 
 
 @pytest.fixture(scope="package")
@@ -32,3 +33,12 @@ async def broker(make_broker: Callable[[], Broker]) -> AsyncIterator[Broker]:
     instance = make_broker()
     yield instance
     await instance.close()
+
+
+@pytest.fixture
+async def store(tmp_path):
+    server = StoreServer(tmp_path)
+    server.enable_amqp()
+    await server.start()
+    yield server
+    await server.close()

@@ -8,20 +8,10 @@ import pytest
 from integration.store_oracle.amqp_operations import Client, Scenario
 from support.common.environment import SEED, examples
 from support.common.eventually import eventually
-from support.store.server import StoreServer
 
 pytestmark = pytest.mark.external
 
 OPERATIONS = 400
-
-
-@pytest.fixture
-async def store(tmp_path):
-    server = StoreServer(tmp_path)
-    server.enable_amqp()
-    await server.start()
-    yield server
-    await server.close()
 
 
 def without_position(message: dict) -> str:

@@ -116,8 +116,8 @@ class FakeTransport(asyncio.Transport):
 class BrokerHarness(HubHarness):
     """A hub with its broker and MQTT server, which restart with it."""
 
-    def __init__(self):
-        super().__init__(PowerLossDisk())
+    def __init__(self, clock=None):
+        super().__init__(PowerLossDisk(), clock)
         self.lifecycle = FakeLifecycle()
 
     async def open(self, *specs):

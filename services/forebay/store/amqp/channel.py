@@ -256,11 +256,12 @@ class Channel:
         return (Method.TX_SELECT_OK,)
 
     async def _tx_commit(self) -> Reply:
-        """Store the messages before the settlements, so that a crash between them loses nothing."""
+        """Store the messages before the settlements, which a full disk would otherwise commit without them."""
         transaction = self._end_transaction()
         self.publishing.refusal = None
         for envelope, body in transaction.messages:
             self.publishing.publish(envelope, [body])
+        self._broker.publisher.flush()  # All enter their queues in this callback, and so share one commit.
         await self.publishing.drain()
         if self.publishing.refusal is not None:
             raise AmqpError(Code.PRECONDITION_FAILED, f"the commit is incomplete: {self.publishing.refusal}")

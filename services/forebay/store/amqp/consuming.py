@@ -12,7 +12,8 @@ from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.subscription import UNLIMITED, Subscription, SubscriptionFactory
 from forebay.store.listeners.output import CHUNK_BYTES
-from forebay.store.queueing.delivery.consumers import Consumer, SharedPrefetch
+from forebay.store.queueing.delivery.consumers import Consumer
+from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 from forebay.store.queueing.queue_process import QueueProcess
 
 MAX_CONSUMERS = 1000
@@ -56,14 +57,19 @@ class Consuming:
         """Start a consumer. Its deliveries begin in the next iteration of the event loop."""
         peer = self._link.client.peer
         prefetch = (not no_ack and self.prefetch) or UNLIMITED
-        consumer = Consumer(tag, peer, prefetch=prefetch, exclusive=exclusive, no_ack=no_ack, priority=priority)
+        consumer = Consumer(
+            tag,
+            peer,
+            prefetch=prefetch,
+            exclusive=exclusive,
+            no_ack=no_ack,
+            priority=priority,
+            shared=None if no_ack else self._shared,
+        )
         subscription = self._subscribe(queue, consumer, self)
         subscription.start()
         self.consumers[tag] = subscription
         self._encoders[subscription] = DeliveryEncoder(self._channel, self._link.frame_max, tag)
-        if not no_ack:
-            consumer.shared = self._shared
-            self._shared.consumers[consumer] = None
 
     async def get(self, queue: QueueProcess, *, no_ack: bool) -> bool:
         """Send the first message of a queue, and return whether it had one."""
@@ -82,6 +88,7 @@ class Consuming:
         """Stop a consumer, if it exists."""
         if subscription := self.consumers.pop(tag, None):
             subscription.cancel()
+            self._shared.waiting.pop(tag, None)
             self._holders[subscription] = None
             self._close_if_done(subscription)
 
@@ -92,7 +99,7 @@ class Consuming:
         if consuming:
             del self.consumers[tag]
         self._close(subscription)
-        self.wake()
+        self._shared.take_turns(self._request)
         if not isinstance(error, NotFoundError):
             self._fail(AmqpError.of(error))
         elif consuming and "consumer_cancel_notify" in self._link.capabilities:
@@ -101,7 +108,11 @@ class Consuming:
     def limit_channel(self, prefetch: int) -> None:
         """Limit the unacknowledged deliveries of all consumers together."""
         self._shared.limit = prefetch
-        self.wake()
+        self._shared.take_turns(self._request)
+
+    def _request(self, tag: str) -> None:
+        if subscription := self.consumers.get(tag):
+            subscription.request()
 
     def wake(self) -> None:
         """Let every consumer ask for more."""
@@ -129,7 +140,6 @@ class Consuming:
         subscription.close()
         self._encoders.pop(subscription, None)
         self._holders.pop(subscription, None)
-        self._shared.consumers.pop(subscription.consumer, None)
         if self._getters.get(subscription.queue) is subscription:
             del self._getters[subscription.queue]
 
@@ -186,5 +196,5 @@ class Consuming:
             subscription.settle([(range(start, stop), disposition, 0) for start, stop in own])
             if not subscription.started:
                 self._close_if_done(subscription)
-        if self._shared.limit:
-            self.wake()
+        if self._shared.waiting:
+            self._shared.take_turns(self._request)

@@ -47,6 +47,8 @@ class Envelope:
 class Publishing:
     """A `Sender`. Methods raise `AmqpError` or `ServiceError`."""
 
+    independent = True
+
     def __init__(self, link: Link, broker: Broker, routes: Routes, channel: int) -> None:
         self.expected = frames.METHOD
         """The type of the channel's next frame."""

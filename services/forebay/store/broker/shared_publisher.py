@@ -3,15 +3,17 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from functools import cached_property
-from itertools import groupby
+from dataclasses import dataclass
+from functools import cached_property, partial
+from itertools import chain, groupby
+from operator import itemgetter
 from typing import NamedTuple, Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from forebay.store.broker.loop_pass import INPUT, LoopPass
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 from forebay.store.queueing.publishing.session import HubPublisher
 
 MAX_BATCH_BYTES = 1 << 20
@@ -19,6 +21,11 @@ MAX_BATCH_BYTES = 1 << 20
 
 class Sender(Protocol):
     """Receives the outcomes of its messages, in publish order."""
+
+    @property
+    def independent(self) -> bool:
+        """Whether only its own messages are ordered. All other senders share one order."""
+        ...
 
     def confirm(self, count: int, refusal: str | None) -> None:
         """Handle the outcome of the next messages: None if every target has stored them, or else the reason."""
@@ -37,6 +44,7 @@ class OnConfirm:
     """The `Sender` of a single message."""
 
     __slots__ = ("_done",)
+    independent = False
 
     def __init__(self, done: Callable[[str | None], None]) -> None:
         self._done = done
@@ -46,6 +54,22 @@ class OnConfirm:
         self._done(refusal)
 
 
+@dataclass(slots=True)
+class _Share:
+    """Consecutive messages of one sender in a batch."""
+
+    sender: Sender
+    order: Sender | None
+    """The sender, if it is independent."""
+    start: int
+    count: int
+    outcomes: PendingConfirm | None = None
+
+
+_Pending = tuple[Sender, pb.Message, bytes, tuple[str, ...]]
+_TARGETS = itemgetter(3)
+
+
 class SharedPublisher:
     """One publisher session for many senders. A batch costs far more than a message."""
 
@@ -53,19 +77,20 @@ class SharedPublisher:
         self._hub = hub
         self._intake = hub.intake
         self._loop_pass = loop_pass
-        self._pending: list[tuple[Sender, pb.Message, bytes, tuple[str, ...]]] = []
+        self._pending: list[_Pending] = []
         self._pending_bytes = 0
         self._origins: list[Origin] = []
-        self._next = 0
-        self._senders: deque[tuple[Sender, int]] = deque()
-        """The senders of the unconfirmed messages, each with its number of consecutive ones."""
+        self._unconfirmed: dict[Sender | None, deque[_Share]] = {}
+        """By `_Share.order`."""
+        self._finished: deque[_Share] = deque()
+        self._reporting = False
         self._waiting: dict[Callable[[], None], None] = {}
 
     @cached_property
     def _session(self) -> HubPublisher:
         # Opened late, because the hub checks its memory more often while it has a publisher.
         session = self._hub.publisher("")
-        session.wake = self._take_outcomes
+        session.wake = self._report
         return session
 
     @property
@@ -115,35 +140,62 @@ class SharedPublisher:
         """Pass the pending messages to their queues."""
         if not self._pending:
             return
-        senders, attributes, contents, targets = zip(*self._pending, strict=True)
+        pending = self._pending
         self._pending = []
         self._pending_bytes = 0
+        if len(pending) > 1 and (quick := self._senders_without_sync(pending)):
+            self._submit([each for each in pending if each[0] not in quick])
+            pending = [each for each in pending if each[0] in quick]
+        self._submit(pending)
+
+    def _senders_without_sync(self, pending: list[_Pending]) -> set[Sender]:
+        """Return the senders that use only temporary queues, if a common batch would make them wait for the disk."""
+        queues = self._hub.router.queues
+        names = set(chain.from_iterable(map(_TARGETS, pending)))
+        temporary = {name for name in names if name in queues and queues[name].spec.temporary}
+        if len(temporary) in (0, len(names)):
+            return set()
+        syncing = {sender for sender, _, _, targets in pending if not temporary.issuperset(targets)}
+        return {sender for sender, _, _, _ in pending if sender.independent} - syncing
+
+    def _submit(self, pending: list[_Pending]) -> None:
+        senders, attributes, contents, targets = zip(*pending, strict=True)
+        shares = []
+        start = 0
         for sender, group in groupby(senders):
-            self._senders.append((sender, len(list(group))))
-        messages = Messages(list(contents), lambda: attributes)
+            share = _Share(sender, sender if sender.independent else None, start, len(list(group)))
+            self._unconfirmed.setdefault(share.order, deque()).append(share)
+            shares.append(share)
+            start += share.count
+        messages = Messages.routed(list(contents), list(attributes), list(targets))
         if self._origins:
             names, numbers, ordered = zip(*self._origins, strict=True)
             messages.origin = pb.Origin(publisher=names[0], numbers=numbers, ordered=all(ordered))
             self._origins = []
-        messages.targets = list(targets)
-        first = self._next
-        self._next = self._next + len(contents)
-        self._session.publish(first, messages)
+        self._session.submit(messages, partial(self._finish, shares))
 
-    def _take_outcomes(self) -> None:
+    def _finish(self, shares: list[_Share], outcomes: PendingConfirm) -> None:
+        for share in shares:
+            share.outcomes = outcomes
+        self._finished += shares
+        self._report()
+
+    def _report(self) -> None:
+        """Pass on the outcomes whose predecessors are known. A sender may publish from within `confirm`."""
+        if self._reporting or not self._session.may_confirm:
+            return
+        self._reporting = True
         try:
-            outcomes = self._session.take()
-        except UnavailableError:
-            return  # The service is stopping, and ends the connections.
-        for outcome in outcomes:
-            left = outcome.count
-            refusal = outcome.reason if outcome.outcome == pb.OUTCOME_REFUSED else None
-            while left:
-                sender, count = self._senders.popleft()
-                if count > left:
-                    self._senders.appendleft((sender, count - left))
-                    count = left
-                left -= count
-                sender.confirm(count, refusal)
+            while self._finished:
+                order = self._finished.popleft().order
+                shares = self._unconfirmed.get(order)
+                while shares and (outcomes := shares[0].outcomes):
+                    share = shares.popleft()
+                    if not shares:
+                        del self._unconfirmed[order]
+                    for count, refusal in outcomes.refusals(share.start, share.count):
+                        share.sender.confirm(count, refusal)
+        finally:
+            self._reporting = False
         if self._waiting:
             asyncio.get_running_loop().call_soon(self.resume)

@@ -77,8 +77,13 @@ class Subscription:
         if failure := self.consumer.failure:
             self.consumer.failure = None
             self._receiver.cancelled(self, failure)
-        elif self.started and self._receiver.writable:
-            self._on_queue(self.queue.want)
+        else:
+            self.request()
+
+    def request(self) -> None:
+        """Ask the queue for the next batch now, if the receiver can take one."""
+        if self.started and not self.consumer.left and self._receiver.writable:
+            self.queue.want(self.consumer)
 
     def _send(self) -> None:
         consumer = self.consumer
@@ -108,6 +113,7 @@ class Subscription:
         consumer = self.consumer
         self.started = False
         self._on_queue(self.queue.leave)
+        consumer.outstanding.take_all()  # After a crash of the queue, they would still count for a shared limit.
         consumer.left = True
         consumer.batch = []
         consumer.failure = None

@@ -1,7 +1,6 @@
 """The consumer behind a Consume stream: applies settlements and builds Consume responses."""
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -92,8 +91,7 @@ class StreamConsumer:
         if not consumer.batch:
             self._budget.release(consumer)
             if not consumer.left:
-                with suppress(UnavailableError):
-                    self._queue.want(consumer)
+                self._queue.want(consumer)
         delivered = self._deliver() if consumer.batch and not consumer.removing else b""
         if len(delivered) > BATCH_BYTES // 2:
             return delivered  # Settlements could push it over the receive limit; they follow in the next response.

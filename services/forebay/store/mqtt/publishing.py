@@ -49,6 +49,9 @@ class Envelope(NamedTuple):
 class Publishing:
     """A `Sender`. Methods raise `MqttError` to end the connection."""
 
+    independent = False
+    """A session's messages, receipts and will keep their order across its connections."""
+
     def __init__(
         self,
         link: Link,

@@ -1,5 +1,7 @@
 """Enforces the length limits of a queue with the `drop-head` overflow policy."""
 
+from collections.abc import Callable
+
 from forebay.store.backing.run import total
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing import limits
@@ -13,7 +15,9 @@ MAX_TRIM_PASSES = 500
 class LengthLimiter:
     """Drops or dead-letters the oldest messages of a queue that exceeds its limits."""
 
-    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher) -> None:
+    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, demand: Callable[[int], int]) -> None:
+        """`demand` is that of `DeliveryDispatcher`."""
+        self._demand = demand
         self._core = core
         self._dead_letters = dead_letters
         self.largest = 0
@@ -23,8 +27,9 @@ class LengthLimiter:
         """Drop excess messages whose metadata is in memory, and wake the background task if more must go."""
         core = self._core
         for _ in range(MAX_TRIM_PASSES):
-            count = self.excess
-            runs = core.backing.drop(count) if count else []
+            if not (count := self.excess):
+                return
+            runs = core.backing.drop(count)
             core.counters.dropped += total(runs)
             self._dead_letters.discard(runs, dead_letters_module.MAXLEN)
             if not runs:
@@ -46,4 +51,7 @@ class LengthLimiter:
         if core.spec.overflow != "drop-head" or not limits.has_limit(core.spec):
             return 0
         ready = core.depth._replace(ready=len(core.backing), ready_bytes=core.backing.octets)
-        return limits.excess(core.spec, ready, self.largest)
+        excess = limits.excess(core.spec, ready, self.largest)
+        if excess and not core.spec.count_unacked:
+            return limits.excess(core.spec, limits.without_demand(ready, self._demand(ready.ready)), self.largest)
+        return excess

@@ -22,6 +22,14 @@ def has_limit(spec: QueueSpec) -> bool:
     return spec.max_length is not None or spec.max_bytes is not None
 
 
+def without_demand(depth: QueueDepth, demand: int) -> QueueDepth:
+    """Return the depth once consumers have taken that many ready messages, assuming that those have average size."""
+    if not (taken := min(demand, depth.ready)):
+        return depth
+    size = depth.ready_bytes * taken // depth.ready
+    return QueueDepth(depth.ready - taken, depth.ready_bytes - size, depth.unacked + taken, depth.unacked_bytes + size)
+
+
 def count_fitting(spec: QueueSpec, depth: QueueDepth, sizes: Iterable[int]) -> int:
     """Return how many leading messages of these sizes fit within the limits."""
     count, size_bytes = _counted(spec, depth)

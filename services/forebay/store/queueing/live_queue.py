@@ -86,6 +86,8 @@ class LiveQueue:
         self._committer = committer
         self._wakeup = asyncio.Event()
         self._failure: Exception | None = None
+        self.failed = False
+        """Whether the queue has crashed and is about to stop."""
         self._ended = False
         self.sequences = PublisherSequences(backing.mark)
         self._letters_arrived = self.has_letters = False
@@ -109,8 +111,8 @@ class LiveQueue:
             on_growth=self._grew,
         )
         self.dead_letters = DeadLetterPublisher(self.core, forward, self._guarded)
-        self._limiter = LengthLimiter(self.core, self.dead_letters)
-        self.dispatcher = DeliveryDispatcher(
+        self._limiter = LengthLimiter(self.core, self.dead_letters, lambda enough: self.dispatcher.demand(enough))
+        self.dispatcher: DeliveryDispatcher = DeliveryDispatcher(
             self.core, self.dead_letters, self._limiter.trim, self._guarded, committer.followers
         )
         self.claim = QueueClaim(self.core)
@@ -161,27 +163,30 @@ class LiveQueue:
             known = self.sequences.known_numbers(name, incoming.numbers, positions)
         else:
             known = self.sequences.known(name, first, positions) if name else frozenset()
-        demand = 0
-        if core.spec.ttl_ms == 0 or incoming.ttls:
-            demand = self.dispatcher.consumers.demand(core.depth.ready + len(positions))
-        return admission.admit(core.spec, incoming, positions, known=known, depth=core.depth, demand=demand)
+        spec = core.spec
+        needs_consumer = spec.ttl_ms == 0 or (incoming.ttls is not None and 0 in incoming.ttls)
+        if not (known or needs_consumer or spec.overflow != "drop-head"):
+            return Admission(positions)
+        depth = core.depth
+        demand = self.dispatcher.demand(depth.ready + len(positions))
+        return admission.admit(spec, incoming, positions, known=known, depth=depth, demand=demand)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Enqueue the admitted messages, and record every outcome in `confirm`."""
         core, counters = self.core, self.core.counters
-        if self._unused_for() >= 0:
+        if core.spec.expires_ms is not None and self._unused_for() >= 0:
             # The queue has expired and is empty, so its idle period starts again.
             self.use()
-        if arrivals:
+        if count := len(admitted.kept):
             core.backing.publish(arrivals)
             size = sum(arrivals.sizes)
-            self._grew(size + MESSAGE_OVERHEAD * len(arrivals) + RUN_OVERHEAD)
+            self._grew(size + MESSAGE_OVERHEAD * count + RUN_OVERHEAD)
             self._letters_arrived |= incoming.letters
             self._publishes_arrived |= not incoming.letters
-            core.uncommitted += len(arrivals)
+            core.uncommitted += count
             core.uncommitted_bytes += size
             self._limiter.largest = max(self._limiter.largest, incoming.largest)
-            counters.published += len(arrivals)
+            counters.published += count
             self._confirm_after_commit(confirm, admitted.kept, CONFIRMED)
         if admitted.duplicates:
             counters.duplicates += len(admitted.duplicates)
@@ -286,10 +291,7 @@ class LiveQueue:
         if became_ready and self.on_ready:
             self.on_ready()
         elif became_ready:
-            self.dispatcher.expire()
-            self._limiter.trim()
-            # The streams that were just woken run first, so the messages are dispatched while their confirms travel.
-            asyncio.get_running_loop().call_soon(self._guarded, self._dispatch)
+            self._dispatch()
 
     def settle_removals(self, batch: Batch) -> None:
         """See `CommitParticipant`."""
@@ -305,8 +307,14 @@ class LiveQueue:
                 waiter.committed()
 
     def _dispatch(self) -> None:
+        """Offer new messages to the consumers, and only then apply the limits to the rest."""
+        core = self.core
         self.dispatcher.serve()
-        self._arm()
+        if len(core.backing):
+            self.dispatcher.expire()
+            self._limiter.trim()
+            if core.backing.next_expiry() or core.spec.expires_ms is not None:
+                self._arm()
 
     @property
     def unsynced(self) -> bool:
@@ -327,11 +335,6 @@ class LiveQueue:
         self.core.backing.checkpoint()
 
     @property
-    def failed(self) -> bool:
-        """Whether the queue has crashed and is about to stop."""
-        return self._failure is not None
-
-    @property
     def ended(self) -> bool:
         """Whether the queue has stopped."""
         return self._ended
@@ -341,6 +344,7 @@ class LiveQueue:
         """Record a failure, which `work` then raises."""
         if self._failure is None:
             self._failure = error
+            self.failed = True
         self._committer.leave(self)
         self._wakeup.set()
 

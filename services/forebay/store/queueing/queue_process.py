@@ -248,22 +248,24 @@ class QueueProcess:
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
         """See `LiveQueue.admit`."""
-        try:
-            with self.running() as live:
+        live = self.live
+        if live and not live.failed:
+            try:
                 return live.admit(incoming, positions, name, first)
-        except UnavailableError as error:
-            return Admission((), refused=positions, reason=error.message, broken=True)
+            except Exception as error:  # noqa: BLE001 - only this queue crashes
+                self._crash(live, error)
+        return Admission((), refused=positions, reason=self._unavailable().message, broken=True)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Enqueue the messages just admitted. After a crash they are recorded in `confirm` as refused."""
-        lost, reason = admitted.refused, admitted.reason
-        try:
-            if not admitted.broken:
-                with self.running() as live:
-                    return live.enter(arrivals, admitted, incoming, confirm)
-        except UnavailableError as error:
-            lost, reason = [*admitted.kept, *admitted.duplicates, *admitted.expired], error.message
-        confirm.note(lost, REFUSED, reason)
+        live = self.live
+        if live and not (live.failed or admitted.broken):
+            try:
+                return live.enter(arrivals, admitted, incoming, confirm)
+            except Exception as error:  # noqa: BLE001 - only this queue crashes
+                self._crash(live, error)
+        lost = [*admitted.kept, *admitted.duplicates, *admitted.expired, *admitted.refused]
+        confirm.note(lost, REFUSED, self._unavailable().message)
         return confirm.broken.update(lost)
 
     def record_sequences(
@@ -278,14 +280,18 @@ class QueueProcess:
         """Add a consumer. Raises `FailedPreconditionError` on a conflict over exclusive access."""
         with self.running() as live:
             live.claim.check_unclaimed()
-            live.dispatcher.consumers.add(consumer)
+            live.dispatcher.attach(consumer)
             live.use()
             live.core.wake()
 
     def want(self, consumer: Consumer) -> None:
-        """Ask for a consumer's next batch."""
-        with self.running() as live:
-            live.dispatcher.want(consumer)
+        """Ask for a consumer's next batch. The consumer learns of a crash through its `failure`."""
+        live = self.live
+        if live and not live.failed:
+            try:
+                live.dispatcher.want(consumer)
+            except Exception as error:  # noqa: BLE001 - only this queue crashes
+                self._crash(live, error)
 
     def settle(self, consumer: Consumer, settlements: Iterable[Settlement]) -> None:
         """Apply settlements in order, and dispatch. Raises `UnknownDeliveryError` at one that is not outstanding."""

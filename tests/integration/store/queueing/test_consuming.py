@@ -131,12 +131,13 @@ async def test_a_sole_consumer_gets_larger_batches_until_another_joins(queues):
 
 async def test_a_publisher_is_woken_before_its_message_is_dispatched(queues):
     await queues.open(queue("q"))
-    tap, source = RecordingConsumer(queues.hub, "q"), RecordingPublisher(queues.hub)
-    source.send([message("q", b"one")])
-    assert await source.outcomes(1) == [CONFIRMED]
-    assert queues.status("q").counters.delivered == 0
-    await tap.changed.wait()
-    assert await tap.bodies(1) == [b"one"]
+    tap = RecordingConsumer(queues.hub, "q")
+    source = RecordingPublisher(queues.hub)
+    delivered_at_confirm = []
+    source.session.wake = lambda: delivered_at_confirm.append(queues.status("q").counters.delivered)
+    source.send([message("q", b"x")])
+    assert await tap.bodies(1) == [b"x"]
+    assert delivered_at_confirm == [0]
 
 
 async def test_highest_priority_consumer_is_served_until_its_credit_runs_out(queues):

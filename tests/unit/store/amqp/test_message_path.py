@@ -4,21 +4,24 @@ import asyncio
 import sys
 from collections import Counter
 
+import pytest
 from pika.spec import Basic, Confirm, Queue, Tx
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import UNRESTRICTED
 from support.store.amqp_peer import AmqpPeer, publish_frames
 
-LAYERS = tuple(f"forebay.store.{name}" for name in ("amqp", "broker", "listeners", "access"))
-MAX_CALLS = 75
+ADAPTER = ("amqp", "broker", "listeners", "access")
+QUEUE = ("queueing.publishing", "queueing.delivery", "queueing.live_queue", "queueing.queue_")
 
 
-async def test_lone_task_takes_few_calls_above_the_queues(peer):
+@pytest.mark.parametrize(("layers", "max_calls"), [(ADAPTER, 75), (QUEUE, 140)], ids=["adapter", "queue"])
+async def test_lone_task_takes_few_calls(peer, layers, max_calls):
+    prefixes = tuple(f"forebay.store.{name}" for name in layers)
     calls = Counter()
 
     def count(frame, event, _):
-        if event == "call" and frame.f_globals.get("__name__", "").startswith(LAYERS):
+        if event == "call" and frame.f_globals.get("__name__", "").startswith(prefixes):
             calls[frame.f_code.co_qualname] += 1
 
     async def round_trip(tag):
@@ -36,7 +39,7 @@ async def test_lone_task_takes_few_calls_above_the_queues(peer):
             await round_trip(tag)
     finally:
         sys.setprofile(None)
-    assert 0 < calls.total() <= 10 * MAX_CALLS, calls
+    assert 0 < calls.total() <= 10 * max_calls, calls
 
 
 async def test_deliveries_from_several_queues_share_one_write(core, peer):

@@ -84,7 +84,7 @@ def test_demand_is_the_total_capacity_of_waiting_consumers():
     consumers = ConsumerSet()
     joined(consumers, "a", "b", prefetch=7)
     consumers.add(Consumer("idle", credit=50))
-    assert consumers.demand(100) == 14
+    assert consumers.demand(100, now=0) == 14
 
 
 def test_exclusive_consumer_cannot_coexist_with_other_consumers():

@@ -1,14 +1,17 @@
 """A queue's consumers: credit, prefetch, exclusive access, and the choice of who receives the next batch."""
 
 import heapq
-from itertools import count, islice
-from math import inf
+from collections import Counter
+from collections.abc import Iterator
+from itertools import chain, count
+from math import ceil, inf
 from typing import TYPE_CHECKING
 
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
 from forebay.runtime.grpc.response_size import receive_limit
 from forebay.store.backing.run import Run
 from forebay.store.queueing.delivery.outstanding import OutstandingDeliveries
+from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -23,20 +26,8 @@ SOLE_CONSUMER_TURNS = 4
 """Number of such batches that are sent as one if no other consumer is active."""
 MAX_OUTSTANDING = 65_535
 """Upper limit on a consumer's unsettled deliveries."""
-
-
-class SharedPrefetch:
-    """A limit on the unsettled deliveries of several consumers together."""
-
-    def __init__(self) -> None:
-        self.limit = 0
-        """0 for none."""
-        self.consumers: dict[Consumer, None] = {}
-
-    @property
-    def free(self) -> int:
-        """Number of further deliveries that it allows."""
-        return self.limit - sum(each.outstanding.count for each in self.consumers) if self.limit else MAX_OUTSTANDING
+SENDING_SECONDS = 1.0
+"""Time for which a consumer keeps its claim on further messages while its batch is being sent."""
 
 
 class Consumer:
@@ -54,6 +45,7 @@ class Consumer:
         priority: int = 0,
         max_response_bytes: int = 0,
         credit_bytes: int | None = None,
+        shared: SharedPrefetch | None = None,
     ) -> None:
         """`peer` identifies the client for display. The other arguments are as in ConsumeStart."""
         self.name = name
@@ -71,7 +63,7 @@ class Consumer:
         """False while another consumer is the single active consumer."""
         self.turns = 1
         """Factor by which its batches may exceed the maximum."""
-        self.outstanding = OutstandingDeliveries()
+        self.outstanding = OutstandingDeliveries(shared)
         self.batch: list[Run] = []
         self.batch_first = 0
         """Delivery number of the first message in `batch`."""
@@ -83,7 +75,7 @@ class Consumer:
         """Durable settlements that have not been reported yet."""
         self.deferred: list[range] = []
         """Rejections whose dead letters have to wait, not yet reported to it."""
-        self.shared: SharedPrefetch | None = None
+        self.shared = shared
         self.awaits_commits = True
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
         self.splits_bursts = False
@@ -93,11 +85,19 @@ class Consumer:
 
     @property
     def capacity(self) -> int:
-        """Number of deliveries that it can accept now."""
-        if self.left or self.batch or not self.active or self.credit_bytes <= 0:
+        """Number of deliveries that its next batch may have."""
+        if self.left or not self.active or self.credit_bytes <= 0:
             return 0
-        credit = min(self.credit, self.shared.free) if self.shared else self.credit
-        return max(0, min(credit, self.prefetch - self.outstanding.count, self.turns * MAX_BATCH_MESSAGES))
+        capacity = min(self.credit, self.prefetch - self.outstanding.count, self.turns * MAX_BATCH_MESSAGES)
+        if self.shared and self.shared.limit:
+            capacity = min(capacity, self.shared.free)
+        return capacity if capacity > 0 else 0
+
+    def wait_for_turn(self) -> None:
+        """Line up at its shared limit, if that is why it has no capacity."""
+        shared = self.shared
+        if shared and shared.limit and shared.free <= 0:
+            shared.waiting[self.name] = None
 
     @property
     def capacity_bytes(self) -> int:
@@ -110,7 +110,7 @@ class Consumer:
             self.batch_first = self.outstanding.next
         self.batch.append(run)
         self.outstanding.add(run)
-        self.credit -= len(run)
+        self.credit -= len(run.ids)
         self.credit_bytes -= run.size_bytes
 
     def record_settled(self, numbers: range) -> None:
@@ -130,7 +130,7 @@ class Consumer:
 
 
 class ConsumerSet:
-    """All consumers of a queue, in connection order. No operation for a delivery visits the other consumers."""
+    """All consumers of a queue, in connection order. With one priority, a delivery visits no other consumer."""
 
     def __init__(self, *, single: bool = False) -> None:
         """`single` enables single active consumer mode."""
@@ -144,8 +144,10 @@ class ConsumerSet:
         self._heap: list[tuple[int, int, Consumer]] = []
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
-        self.removing: dict[Consumer, None] = {}
-        """Consumers with `no_ack` whose batch has not been sent, mostly because of its commit. They soon take more."""
+        self.sending: dict[Consumer, float] = {}
+        """Consumers that are about to ask for a batch, with the time at which they got the last one or joined."""
+        self.top_priority = 0
+        self._priorities: Counter[int] = Counter()
 
     def __len__(self) -> int:
         return len(self._all)
@@ -166,19 +168,28 @@ class ConsumerSet:
         """Add a consumer. Raises like `check`."""
         self.check(exclusive=consumer.exclusive)
         self._all[consumer] = None
+        self._count_priority(consumer, 1)
         if not (self._single and self._active):
             self._set_active(consumer, True)
 
     def remove(self, consumer: Consumer) -> None:
         """Remove a consumer. If it was the single active consumer, the next one takes over."""
-        self._all.pop(consumer, None)
-        self.removing.pop(consumer, None)
+        if consumer in self._all:
+            del self._all[consumer]
+            self._count_priority(consumer, -1)
+        self.sending.pop(consumer, None)
         self.served(consumer)
         self._set_active(consumer, False)
         if self._all and not self._active:
             self._set_active(max(self._all, key=lambda each: each.priority), True)
         if len(self._heap) > 2 * len(self._all):
             self._heap = sorted((-each.priority, order, each) for each, order in self._able.items())
+
+    def _count_priority(self, consumer: Consumer, change: int) -> None:
+        self._priorities[consumer.priority] += change
+        if not self._priorities[consumer.priority]:
+            del self._priorities[consumer.priority]
+        self.top_priority = max(self._priorities, default=0)
 
     def set_single(self, single: bool) -> None:
         """Enable or disable single active consumer mode. The earliest consumer stays active."""
@@ -189,16 +200,20 @@ class ConsumerSet:
 
     def want(self, consumer: Consumer) -> None:
         """Mark a consumer as waiting for its next batch."""
-        if consumer in self._all and consumer not in self._waiting:
-            self.removing.pop(consumer, None)
+        if consumer in self._all and consumer not in self._waiting and not consumer.batch:
+            self.sending.pop(consumer, None)
             self._waiting[consumer] = next(self._order)
         self.refresh(consumer)
 
     def refresh(self, consumer: Consumer) -> None:
         """Note that a consumer may have gained capacity."""
-        if consumer in self._waiting and consumer not in self._able and consumer.capacity:
+        if consumer not in self._waiting or consumer in self._able:
+            return
+        if consumer.capacity:
             self._able[consumer] = order = self._waiting[consumer]
             heapq.heappush(self._heap, (-consumer.priority, order, consumer))
+        else:
+            consumer.wait_for_turn()
 
     def next(self) -> Consumer | None:
         """Return the consumer to serve next: the highest priority, then the longest waiting."""
@@ -208,13 +223,19 @@ class ConsumerSet:
                 if consumer.capacity:
                     return consumer
                 del self._able[consumer]
+                consumer.wait_for_turn()
             heapq.heappop(self._heap)
         return None
 
-    @property
-    def able(self) -> int:
-        """Number of waiting consumers that had capacity when they were last seen."""
-        return len(self._able)
+    def part_for(self, consumer: Consumer, ready: int) -> int:
+        """Return how many of the ready messages the next consumer gets."""
+        capacity = consumer.capacity
+        if capacity == 1 or not consumer.splits_bursts:
+            return capacity
+        equals = len(self._able)
+        if len(self._priorities) > 1:
+            equals = sum(each.priority == consumer.priority for each in self._able)
+        return min(capacity, ceil(ready / equals))
 
     def served(self, consumer: Consumer) -> None:
         """Mark a consumer as no longer waiting."""
@@ -223,10 +244,24 @@ class ConsumerSet:
         if self._heap and self._heap[0][2] is consumer:
             heapq.heappop(self._heap)
 
-    def demand(self, enough: int) -> int:
-        """Return the number of deliveries that the waiting consumers can accept now, or at least `enough`."""
-        soon = sum(min(each.credit, each.turns * MAX_BATCH_MESSAGES) for each in islice(self.removing, enough))
-        return soon + sum(consumer.capacity for consumer in islice(self._able, enough))
+    def demand(self, enough: int, now: float) -> int:
+        """Return the size of the next batches of all consumers that keep up, or at least `enough`."""
+        demand = 0
+        for consumer in chain(self._able, self._keeping_up(now)):
+            demand += consumer.capacity
+            if demand >= enough:
+                break
+        return demand
+
+    def is_outranked(self, consumer: Consumer, now: float) -> bool:
+        """Return whether a consumer with a higher priority is about to ask for more."""
+        return any(each.priority > consumer.priority and each.capacity for each in self._keeping_up(now))
+
+    def _keeping_up(self, now: float) -> Iterator[Consumer]:
+        for consumer, since in reversed(self.sending.items()):
+            if now - since >= SENDING_SECONDS:
+                return
+            yield consumer
 
     def _set_active(self, consumer: Consumer, active: bool) -> None:
         if consumer.active == active:

@@ -14,7 +14,7 @@ from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing import limits
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
-from forebay.store.queueing.delivery.consumers import Consumer, ConsumerCapacity, ConsumerSet
+from forebay.store.queueing.delivery.consumers import SENDING_SECONDS, Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.group_committer import Followers
@@ -86,6 +86,8 @@ class DeliveryDispatcher:
         self._resume = lambda: guarded(lambda: self.serve(has_turn=True))
         self._oldest: OrderedDict[Consumer, float] = OrderedDict()
         """For each consumer with unsettled deliveries, the time at which its oldest became the oldest. Ascending."""
+        self._review_at: float | None = None
+        """When to dispatch and trim again, since messages wait for a consumer that may never ask for them."""
         self.limited = False
         """Whether the queue holds more messages than its share of memory allows."""
         self.redelivery = Redelivery(core, dead_letters, returned)
@@ -98,6 +100,25 @@ class DeliveryDispatcher:
         self.capacity = ConsumerCapacity(core.clock)
 
     # Delivery
+    def attach(self, consumer: Consumer) -> None:
+        """Add a consumer, which then calls `want`. Raises like `ConsumerSet.add`."""
+        self.consumers.add(consumer)
+        self.consumers.sending[consumer] = self._core.clock.monotonic()
+
+    def demand(self, enough: int) -> int:
+        """Return the number of messages that consumers are about to take, or at least `enough`."""
+        if self.limited and self._mostly_waiting:
+            return 0
+        demand = self.consumers.demand(enough, self._core.clock.monotonic())
+        if demand:
+            self._review_later()
+        return demand
+
+    def _review_later(self) -> None:
+        if self._review_at is None:
+            self._review_at = self._core.clock.monotonic() + SENDING_SECONDS
+            self._core.wake()
+
     def want(self, consumer: Consumer) -> None:
         """Mark a consumer as ready for its next batch, and dispatch."""
         self.consumers.want(consumer)
@@ -131,13 +152,16 @@ class DeliveryDispatcher:
 
     def serve(self, *, has_turn: bool = False) -> None:
         """Dispatch ready messages to the waiting consumers. With `has_turn`, one batch does not wait for the budget."""
-        core, consumers = self._core, self.consumers
-        while len(core.backing) and (consumer := consumers.next()):
+        core = self._core
+        consumers = self.consumers
+        backing = core.backing
+        while (consumer := consumers.next()) and (ready := len(backing)):
             if self._followers and not self._followers.leads(self._resume):
                 break
-            count = consumer.capacity
-            if consumer.splits_bursts and not consumer.priority:
-                count = min(count, -(-len(core.backing) // consumers.able))
+            if consumer.priority < consumers.top_priority and consumers.is_outranked(consumer, core.clock.monotonic()):
+                self._review_later()
+                break
+            count = consumers.part_for(consumer, ready) if ready > 1 else 1
             if self.limited and not consumer.no_ack:
                 if self._mostly_waiting:
                     break
@@ -151,15 +175,16 @@ class DeliveryDispatcher:
             has_turn = False
             if not self._deliver(consumer, count):
                 break
-        if core.backing.cooling or core.backing.cold:
+        if len(backing) and (backing.cooling or backing.cold):
             core.wake()
-        self.capacity.record(consumers.next() is not None)
+        self.capacity.record(consumer is not None)
 
     async def deliver_one(self, holder: Consumer) -> None:
-        """Assign the first message, if there is one, to a consumer that does not wait for messages."""
+        """Assign the first message to a consumer that does not wait, unless those that wait take them all."""
         backing = self._core.backing
         self.holders[holder] = None
-        while len(backing) and not (holder.batch or holder.left):
+        self.serve()
+        while not (holder.batch or holder.left) and len(backing) > self.demand(len(backing)):
             leading = asyncio.Event()
             if self._followers and not self._followers.leads(leading.set):
                 await leading.wait()
@@ -184,27 +209,30 @@ class DeliveryDispatcher:
         return True
 
     def _assign(self, consumer: Consumer, runs: Sequence[Run]) -> None:
-        core, counters = self._core, self._core.counters
-        if consumer.outstanding.count:
-            self.redelivery.prefetched(runs)
-        elif not consumer.no_ack:
-            self._oldest[consumer] = core.clock.monotonic()
-            if core.spec.delivery_limit:
-                self.redelivery.prefetched([runs[0].part(1, len(runs[0])), *runs[1:]])
+        core = self._core
+        counters = core.counters
+        now = core.clock.monotonic()
+        if core.spec.delivery_limit and not consumer.no_ack:
+            self.redelivery.prefetched(
+                runs if consumer.outstanding.count else [runs[0].part(1, len(runs[0])), *runs[1:]]
+            )
+        if not (consumer.outstanding.count or consumer.no_ack):
+            self._oldest[consumer] = now
         count = size = 0
         for run in runs:
             consumer.assign(run)
-            count += len(run)
+            count += len(run.ids)
             size += run.size_bytes
             if run.deliveries:
                 counters.redelivered += len(run) - run.deliveries.count(0)
         counters.delivered += count
         self.consumers.served(consumer)
+        if consumer.active:
+            self.consumers.sending[consumer] = now
         core.deliveries.hold(consumer, size)
         if consumer.no_ack:
             counters.acked += count
             core.ack(consumer.outstanding.take_all())
-            self.consumers.removing[consumer] = None
         else:
             core.grew(MESSAGE_OVERHEAD * count + RUN_OVERHEAD * len(runs))
         if consumer.no_ack and consumer.awaits_commits:
@@ -249,7 +277,8 @@ class DeliveryDispatcher:
             else:
                 core.counters.acked += len(numbers)
                 core.ack(spans)
-            self._report(waiter)
+            if waiter:
+                core.wait_lazily(waiter)
 
     def _report(self, waiter: SettlementWaiter | None) -> None:
         if waiter:
@@ -307,7 +336,9 @@ class DeliveryDispatcher:
     def run_timers(self) -> None:
         """Dismiss the consumers that exceeded the acknowledgement timeout, and end redelivery delays."""
         core = self._core
-        late = False
+        late = self._review_at is not None and self._review_at <= core.clock.monotonic()
+        if late:
+            self._review_at = None
         while (seconds := self._timeout_in()) is not None and seconds <= 0:
             late, consumer = True, next(iter(self._oldest))
             core.counters.timed_out += 1
@@ -322,7 +353,8 @@ class DeliveryDispatcher:
 
     def due_in(self) -> float | None:
         """Return the seconds until `run_timers` should be called, or None if it need not."""
-        times = (self.redelivery.due_in(), self._timeout_in())
+        review = None if self._review_at is None else self._review_at - self._core.clock.monotonic()
+        times = (self.redelivery.due_in(), self._timeout_in(), review)
         return min((seconds for seconds in times if seconds is not None), default=None)
 
     def _timeout_in(self) -> float | None:

@@ -4,37 +4,52 @@ from bisect import bisect_right
 
 from forebay.store.backing.run import Run, Span
 from forebay.store.errors import UnknownDeliveryError
+from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 
 
 class OutstandingDeliveries:
     """Unsettled deliveries. Consecutive deliveries of consecutive messages share one span."""
 
-    def __init__(self) -> None:
+    def __init__(self, shared: SharedPrefetch | None = None) -> None:
         self._firsts: list[int] = []
         self._spans: list[Span] = []
         self.next = 1
         """Number of the next delivery."""
         self.count = 0
+        self._shared = shared
 
     def add(self, run: Run) -> None:
         """Assign the next delivery numbers to these messages."""
-        count = len(run)
         span = run.span
+        count = span.count
         last = self._spans[-1] if self._spans else None
         if (
             last
             and self._firsts[-1] + last.count == self.next
             and (last.level, last.first + last.count) == (span.level, span.first)
         ):
-            self._spans[-1] = last._replace(count=last.count + count)
+            self._spans[-1] = Span(last.level, last.first, last.count + count)
         else:
             self._firsts.append(self.next)
             self._spans.append(span)
         self.next += count
         self.count += count
+        if self._shared:
+            self._shared.used += count
 
     def take(self, first: int, count: int) -> list[Span]:
         """Remove deliveries and return their messages. Raises `UnknownDeliveryError` without changing anything."""
+        if self._firsts and self._firsts[0] == first and self._spans[0].count == count:
+            del self._firsts[0]
+            taken = [self._spans.pop(0)]
+        else:
+            taken = self._cut(first, count)
+        self.count -= count
+        if self._shared:
+            self._shared.used -= count
+        return taken
+
+    def _cut(self, first: int, count: int) -> list[Span]:
         start, stop = self._bounds(first, count)
         taken: list[Span] = []
         firsts: list[int] = []
@@ -50,7 +65,6 @@ class OutstandingDeliveries:
                 remaining.append(Span(span.level, span.first + end, span.count - end))
         self._firsts[start:stop] = firsts
         self._spans[start:stop] = remaining
-        self.count -= count
         return taken
 
     @property
@@ -68,7 +82,12 @@ class OutstandingDeliveries:
 
     def take_all(self) -> list[Span]:
         """Remove all deliveries and return their messages."""
-        spans, self._spans, self._firsts, self.count = self._spans, [], [], 0
+        if self._shared:
+            self._shared.used -= self.count
+        spans = self._spans
+        self._spans = []
+        self._firsts = []
+        self.count = 0
         return spans
 
     def _bounds(self, first: int, count: int) -> tuple[int, int]:

@@ -55,7 +55,7 @@ def admit(
         else:
             _expire(admission, late)
     if spec.overflow != "drop-head" and limits.has_limit(spec):
-        _refuse(admission, spec, incoming, depth)
+        _refuse(admission, spec, incoming, depth, 0 if spec.count_unacked else demand)
     return admission
 
 
@@ -66,12 +66,14 @@ def _expire(admission: Admission, late: Sequence[int]) -> None:
         admission.kept = [position for position in admission.kept if position not in expired]
 
 
-def _refuse(admission: Admission, spec: QueueSpec, incoming: IncomingBatch, depth: QueueDepth) -> None:
+def _refuse(admission: Admission, spec: QueueSpec, incoming: IncomingBatch, depth: QueueDepth, demand: int) -> None:
     kept, sizes = admission.kept, incoming.sizes
     if spec.max_bytes is not None and incoming.largest > spec.max_bytes:
         admission.oversized = [position for position in kept if sizes[position] > spec.max_bytes]
         kept = [position for position in kept if sizes[position] <= spec.max_bytes]
-    fits = limits.count_fitting(spec, depth, (sizes[position] for position in kept))
+    passing = min(len(kept), max(0, demand - depth.ready))
+    waiting = (sizes[position] for position in kept[passing:])
+    fits = passing + limits.count_fitting(spec, limits.without_demand(depth, demand), waiting)
     if fits < len(admission.kept):
         admission.kept, admission.refused = kept[:fits], sorted([*admission.oversized, *kept[fits:]])
         admission.reason = limits.refusal_reason(spec)

@@ -2,8 +2,7 @@
 
 from array import array
 from collections.abc import Sequence, Set
-from operator import add
-from typing import TypeVar
+from operator import add, attrgetter, methodcaller
 
 from forebay.msgstore import embeds
 from forebay.msgstore.queue_index.records import ranges
@@ -13,8 +12,8 @@ from forebay.store.backing.arrivals import Arrivals
 from forebay.store.queueing import expiry
 from forebay.store.queueing.publishing.messages import Messages
 
-T = TypeVar("T")
-
+_TRANSIENT = attrgetter("transient")
+_HAS_TTL = methodcaller("HasField", "ttl_ms")
 _FIELDS = {name: field.number for name, field in pb.Message.DESCRIPTOR.fields_by_name.items()}
 _TAKEN = proto_wire.tag(_FIELDS["taken_ms"], proto_wire.VARINT)
 _NUMBER = proto_wire.tag(_FIELDS["number"], proto_wire.VARINT)
@@ -35,8 +34,10 @@ class IncomingBatch:
         self.letters = letters
         self.oversized: dict[int, str] = {}
         """Refusal reason for each message above the maximum size, by position."""
-        count = len(messages)
-        address = messages.plain_address
+        count = len(messages.contents)
+        self.positions = range(count)
+        """The positions of all messages."""
+        address = None if messages.targets else messages.plain_address
         contents = messages.contents
         if address is None:
             contents = contents if letters or messages.targets else _without_server_fields(messages)
@@ -52,7 +53,7 @@ class IncomingBatch:
         """Size of the largest content in bytes."""
         self.ttls = None if address is not None else _ttls(messages.read)
         """Per-message TTLs in milliseconds; None if no message has one."""
-        self.transients = bytes(count) if address is not None else bytes([each.transient for each in messages.read])
+        self.transients = bytes(count) if address is not None else bytes(map(_TRANSIENT, messages.read))
         self.ids: list[bytes] = []
         """16-byte message IDs, assigned by the exchange."""
         self.untaken: Sequence[int] = ()
@@ -60,11 +61,6 @@ class IncomingBatch:
 
     def __len__(self) -> int:
         return len(self.contents)
-
-    @property
-    def positions(self) -> range:
-        """The positions of all messages."""
-        return range(len(self.contents))
 
     def embedded(self, queues: Sequence[int]) -> list[bool]:
         """Return whether each message is embedded in the queue index, given its number of target queues."""
@@ -93,43 +89,34 @@ class IncomingBatch:
         `embedded` covers the whole batch. `ttl_ms` is the queue's TTL. Messages in `overdue` enter already expired.
         With `delays`, messages expire when their delay ends. Without `expires`, TTLs do not apply.
         """
-        count, expiries = len(positions), self._expiries(positions, ttl_ms, overdue) if expires else None
-        return Arrivals(
-            self._select(self.contents, positions),
-            self._select(self.ids, positions),
-            self.sizes if count == len(self) else array("I", [self.sizes[position] for position in positions]),
-            stored=self._stored(positions, embedded),
-            expiries=self._due_times(positions) if delays else expiries,
-            priorities=[self.messages.read[position].priority for position in positions] if priorities else None,
-            persistent=always_persistent or self._persistent(positions, durable=durable),
-        )
-
-    def _stored(self, positions: Sequence[int], embedded: Sequence[bool]) -> bytes | None:
-        if all(embedded):
-            return None
-        return bytes([not embedded[position] for position in positions])
+        if len(positions) == len(self.contents):
+            arrivals = Arrivals(self.contents, self.ids, self.sizes)
+        else:
+            contents = list(map(self.contents.__getitem__, positions))
+            arrivals = Arrivals(contents, list(map(self.ids.__getitem__, positions)), array("I", map(len, contents)))
+        if not all(map(embedded.__getitem__, positions)):
+            arrivals.stored = bytes([not embedded[position] for position in positions])
+        if delays:
+            arrivals.expiries = self._due_times(positions)
+        elif expires and (ttl_ms is not None or self.ttls):
+            arrivals.expiries = self._expiries(positions, ttl_ms, overdue)
+        if priorities:
+            arrivals.priorities = [self.messages.read[position].priority for position in positions]
+        if durable and not always_persistent and 1 in self.transients:
+            persistent = bytes([not self.transients[position] for position in positions])
+            arrivals.persistent = persistent if 1 in persistent else False
+        else:
+            arrivals.persistent = durable or always_persistent
+        return arrivals
 
     def _due_times(self, positions: Sequence[int]) -> "array[int]":
         return array("Q", [self.taken_ms + self.messages.read[position].delay_ms for position in positions])
 
-    def _expiries(self, positions: Sequence[int], ttl_ms: int | None, overdue: Set[int]) -> "array[int] | None":
-        if ttl_ms is None and self.ttls is None:
-            return None
+    def _expiries(self, positions: Sequence[int], ttl_ms: int | None, overdue: Set[int]) -> "array[int]":
         times = expiry.expiries(self.taken_ms, ttl_ms, self.ttls, positions)
         if overdue:
             times = [self.taken_ms if at in overdue else time for at, time in zip(positions, times, strict=True)]
         return array("Q", times)
-
-    def _persistent(self, positions: Sequence[int], *, durable: bool) -> bool | bytes:
-        transients = self.transients
-        if not durable or 1 not in transients:
-            return durable
-        return bytes([not transients[position] for position in positions])
-
-    def _select(self, column: list[T], positions: Sequence[int]) -> list[T]:
-        if len(positions) == len(column):
-            return column
-        return [column[position] for position in positions]
 
 
 def server_fields(
@@ -165,7 +152,7 @@ def _stripped(message: pb.Message) -> bytes:
 
 
 def _ttls(messages: Sequence[pb.Message]) -> list[int | None] | None:
-    present = [message.HasField("ttl_ms") for message in messages]
+    present = list(map(_HAS_TTL, messages))
     if not any(present):
         return None
     return [message.ttl_ms if has else None for message, has in zip(messages, present, strict=True)]

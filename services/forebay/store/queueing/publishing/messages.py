@@ -30,6 +30,14 @@ class Messages:
         """Create a batch from parsed messages."""
         return cls([message.SerializeToString() for message in messages], lambda: messages)
 
+    @classmethod
+    def routed(cls, contents: list[bytes], attributes: list[pb.Message], targets: list[tuple[str, ...]]) -> "Messages":
+        """Create a batch whose queues are known. `attributes` need only the fields that those look at."""
+        messages = cls(contents, attributes.copy)
+        messages.read = attributes
+        messages.targets = targets
+        return messages
+
     def __len__(self) -> int:
         return len(self.contents)
 

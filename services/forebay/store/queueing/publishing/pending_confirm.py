@@ -63,6 +63,15 @@ class PendingConfirm:
         if not self._waiting:
             self._done(self)
 
+    def refusals(self, start: int, count: int) -> list[tuple[int, str | None]]:
+        """Return some messages as runs, each with its length and the reason for its refusal, if any."""
+        if max(self._codes[start : start + count]) < REFUSED:
+            return [(count, None)]
+        reasons = (
+            self._reasons.get(at, "") if self._codes[at] >= REFUSED else None for at in range(start, start + count)
+        )
+        return [(len(list(group)), reason) for reason, group in groupby(reasons)]
+
     def outcomes(self) -> Iterator[OutcomeRange]:
         """Yield all outcomes, in order."""
         codes = self._codes

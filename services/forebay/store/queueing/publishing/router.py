@@ -52,18 +52,18 @@ class MessageRouter:
 
         Returns `stream_first` for the next batch: the number from which a queue has taken each message.
         """
-        incoming.ids = self._new_ids(len(incoming))
+        incoming.ids = self._new_ids(len(incoming.contents))
         shares = self._shares(incoming)
         if oversized := incoming.oversized:
             shares = [(queue, [at for at in positions if at not in oversized]) for queue, positions in shares]
             for at, reason in oversized.items():
                 confirm.note([at], TOO_LARGE, reason)
         admitted = [(queue, queue.admit(incoming, positions, name, confirm.first)) for queue, positions in shares]
-        targets = fanouts(shares, len(incoming))
+        targets = fanouts(shares, len(incoming.contents))
         if name:
             if 0 in (takers := _takers(targets, admitted)):
                 # A queue may be bound to that address later, and must not take the message for a duplicate then.
-                numbers = incoming.numbers or range(confirm.first, confirm.first + len(incoming))
+                numbers = incoming.numbers or range(confirm.first, confirm.first + len(incoming.contents))
                 incoming.untaken = [number for number, count in zip(numbers, takers, strict=True) if not count]
             taken_from = stream_first
             if incoming.numbers:
@@ -110,7 +110,7 @@ class MessageRouter:
             return refusal
         incoming.ids = self._new_ids(len(letters))
         confirm = PendingConfirm(0, len(letters), 0, lambda confirm: done(_forwarded(confirm)))
-        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming)))
+        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming.contents)))
         confirm.close()
         return Accepted(len(letters), "")
 
@@ -119,7 +119,7 @@ class MessageRouter:
     ) -> None:
         """Publish the letters whose own targets all accept them. Report the others as parked, or delay them again."""
         letters, shares = incoming.messages.read, self._shares(incoming)
-        parked = {at for at, count in enumerate(fanouts(shares, len(incoming))) if not count}
+        parked = {at for at, count in enumerate(fanouts(shares, len(incoming.contents))) if not count}
         problem = _no_route(letters[min(parked)]) if parked else ""
         shares = [(queue, _without_cycles(queue, incoming, positions)) for queue, positions in shares]
         while True:
@@ -142,18 +142,20 @@ class MessageRouter:
             cycled, waiting = outcome.cycled - len(parked), outcome.failed | parked
             done(Forwarded(outcome.letters, frozenset(), cycled, outcome.problem or problem, waiting))
 
-        incoming.ids = self._new_ids(len(incoming))
-        confirm = PendingConfirm(0, len(incoming), 0, finish)
-        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming)))
+        incoming.ids = self._new_ids(len(incoming.contents))
+        confirm = PendingConfirm(0, len(incoming.contents), 0, finish)
+        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming.contents)))
         confirm.close()
 
     def _shares(self, incoming: IncomingBatch) -> list[tuple[QueueProcess, Sequence[int]]]:
         """Return each target queue with the positions of its messages, in order."""
         messages = incoming.messages
-        if messages.plain_address is not None:
+        if messages.targets:
+            targets = messages.targets
+        elif messages.plain_address is not None:
             targets = [self.topology.route(None, messages.plain_address, {})]
         else:
-            targets = messages.targets or list(map(self.route, messages.read))
+            targets = list(map(self.route, messages.read))
         shares: Mapping[str, Sequence[int]]
         if targets.count(targets[0]) == len(targets):
             shares = dict.fromkeys(targets[0], incoming.positions)
@@ -163,8 +165,11 @@ class MessageRouter:
                 for name in names:
                     lists.setdefault(name, []).append(position)
         # A queue may have been deleted since a message was routed to it.
-        found = ((self.queues.get(name) or self.internal.get(name), positions) for name, positions in shares.items())
-        return [(queue, positions) for queue, positions in found if queue]
+        return [
+            (queue, positions)
+            for name, positions in shares.items()
+            if (queue := self.queues.get(name) or self.internal.get(name))
+        ]
 
     def route(self, message: pb.Message) -> tuple[str, ...]:
         """Return the names of the queues that take a message now."""
@@ -187,8 +192,8 @@ class MessageRouter:
             return
         if others := [each for each in admitted if not each[0].spec.temporary]:
             self._enter_together(incoming, confirm, others, incoming.embedded(queues))
-            incoming.ids = self._new_ids(len(incoming))
-        self._enter_together(incoming, confirm, temporary, incoming.embedded([1] * len(incoming)))
+            incoming.ids = self._new_ids(len(incoming.contents))
+        self._enter_together(incoming, confirm, temporary, incoming.embedded([1] * len(incoming.contents)))
 
     def _enter_together(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, embedded: Sequence[bool]
@@ -239,10 +244,9 @@ class MessageRouter:
 
 def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[int]:
     """Return the number of shares that contain each of `count` messages."""
-    if all(len(positions) == count for _, positions in shares):
-        return [len(shares)] * count
-    numbers = [0] * count
-    for _, positions in shares:
+    partial_shares = [positions for _, positions in shares if len(positions) < count]
+    numbers = [len(shares) - len(partial_shares)] * count
+    for positions in partial_shares:
         for position in positions:
             numbers[position] += 1
     return numbers

@@ -63,11 +63,12 @@ class HubPublisher:
         self._window = ConfirmWindow()
         self._next: int | None = None
         self._first = 0
+        self._submitted = 0
 
     @property
     def unconfirmed(self) -> int:
         """Number of messages whose outcome has not been taken yet."""
-        return self._window.count
+        return self._window.count + self._submitted
 
     def open(self, name: str) -> None:
         """See `PublisherSession`."""
@@ -91,6 +92,27 @@ class HubPublisher:
         self._window.add(confirm)
         name = origin.publisher if origin else self._name
         self._first = self._publish(incoming, confirm, name.encode(), self._first)
+
+    @property
+    def may_confirm(self) -> bool:
+        """Whether enough replicas are in sync to report outcomes. `wake` is called when that changes."""
+        return not self._minimum.problem
+
+    def submit(self, messages: Messages, done: Callable[[PendingConfirm], None]) -> None:
+        """Like `publish`, without a place in a stream: `done` gets the outcomes whenever they are known."""
+
+        def finish(confirm: PendingConfirm) -> None:
+            self._submitted -= count
+            self._pin(-pinned)
+            done(confirm)
+
+        incoming = self._read(messages, "", 0)
+        count = len(incoming.contents)
+        pinned = incoming.size_bytes + UNCONFIRMED_OVERHEAD * count
+        self._submitted += count
+        self._pin(pinned)
+        name = messages.origin.publisher.encode() if messages.origin else b""
+        self._publish(incoming, PendingConfirm(0, count, incoming.size_bytes, finish), name, 0)
 
     def _check(self, first: int, count: int) -> None:
         if self._next is not None and first != self._next:
