@@ -26,6 +26,7 @@ def changes(result):
     return {each["name"]: (each["action"], each["messages"]) for each in found if each["action"] != "unchanged"}
 
 
+@pytest.mark.slow
 async def test_partial_apply_detaches_data_and_full_apply_adopts_it(populated):
     result = await populated.apply(only=["service"])
     assert "10 messages are retained" in result.out

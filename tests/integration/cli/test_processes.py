@@ -9,6 +9,8 @@ from cryptography import x509
 from integration.cli.command import ARTICLES, forebay, quickstart, started
 from support.common.certificate_authority import CertificateAuthority
 
+pytestmark = pytest.mark.slow
+
 
 async def test_serve_runs_a_single_service_and_reloads_on_sighup(tmp_path):
     port = quickstart(tmp_path)
@@ -20,7 +22,6 @@ async def test_serve_runs_a_single_service_and_reloads_on_sighup(tmp_path):
         assert await running.ended() == 0
 
 
-@pytest.mark.slow
 async def test_with_tls_only_the_operator_may_apply_but_others_may_use_the_service(tmp_path):
     authority, local = CertificateAuthority(), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
     server, operator, user = [

@@ -10,12 +10,11 @@ from integration.cli.command import ARTICLES, forebay, started
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 
 FILES = sorted(ARTICLES.glob("*.article"))
 
 
-@pytest.mark.slow
 async def test_articles_are_offered_and_reach_the_peers(deployment):
     result = await deployment.outfeed("offer", *FILES[:20], "-o", "json")
     assert result.status == 0, result.err

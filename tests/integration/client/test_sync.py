@@ -35,6 +35,7 @@ def store(server):
         yield store
 
 
+@pytest.mark.slow
 def test_threads_share_a_client_and_a_consumer(store):
     bodies = [b"%d" % number for number in range(400)]
 

@@ -3,6 +3,8 @@
 import asyncio
 import sys
 
+import pytest
+
 PROGRAM = """
 import asyncio, sys
 
@@ -31,6 +33,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.slow
 async def test_embedded_nodes_exchange_a_sample_without_grpc_installed():
     process = await asyncio.create_subprocess_exec(sys.executable, "-c", PROGRAM, stdout=asyncio.subprocess.PIPE)
     output, _ = await process.communicate()

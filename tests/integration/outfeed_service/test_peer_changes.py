@@ -10,6 +10,8 @@ from integration.outfeed_service.waiting import has_no_streams, has_spilled, ids
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def two_peers(outfeed, recording_peer):
@@ -181,7 +183,6 @@ async def has_owners(redis, count):
 
 
 @pytest.mark.parametrize("how", ["stop", "kill"])
-@pytest.mark.slow
 async def test_restart_with_an_invalid_peer_spec_preserves_its_backlog(outfeed, two_backlogs, redis, how):
     await getattr(outfeed, how)()
     port = two_backlogs["west"].port
@@ -199,7 +200,6 @@ async def test_restart_with_an_invalid_peer_spec_preserves_its_backlog(outfeed, 
 
 
 @pytest.mark.parametrize("how", ["stop", "kill"])
-@pytest.mark.slow
 async def test_a_peer_deleted_while_the_service_is_down_can_be_purged(outfeed, two_backlogs, redis, how):
     await getattr(outfeed, how)()
     delete(outfeed, "west")

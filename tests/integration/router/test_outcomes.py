@@ -59,6 +59,7 @@ def lose_receipts(router, *outcomes):
     return lost
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "message",
     [("m", bytes(17 << 20)), ("m", b"", {"blob": bytes(17 << 20)}), ("\u20ac" * (6 << 20),)],
@@ -73,6 +74,7 @@ async def test_an_oversized_message_is_refused_and_affects_no_other(attach, alic
     assert [each.name for each in inbox.messages] == ["small"]
 
 
+@pytest.mark.slow
 async def test_maximum_size_message_is_delivered_alongside_other_messages(attach, one, alice, inbox):
     await (await attach("two")).thread("bob", inbox)
     carol, largest = await one.thread("carol"), MAX_MESSAGE_BYTES - 13

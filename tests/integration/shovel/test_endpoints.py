@@ -40,6 +40,7 @@ async def test_sample_uris_are_mapped_to_store_addresses(deployment):
     }
 
 
+@pytest.mark.slow
 async def test_redelivered_samples_are_deduplicated_but_a_new_subscription_is_not(deployment, target, monkeypatch):
     async def drop_ack(self, batch):
         """Lose the acknowledgement, as a crash after the confirm does."""
@@ -172,6 +173,7 @@ async def test_a_cycle_through_a_router_ends_at_the_hop_limit(deployment, source
     assert "has passed 4 Shovels" in letter.headers["x-shovel-reason"]
 
 
+@pytest.mark.slow
 async def test_router_source_keeps_flowing_while_a_dead_letter_is_blocked(deployment):
     await deployment.router()
     source, target = await deployment.store("source", {}), await deployment.store("target", {"out": {}})

@@ -126,6 +126,7 @@ async def test_undeliverable_message_blocks_a_shovel_without_a_dead_letter_targe
     assert sorted(await bodies(target, "out", 3)) == [b"first", b"last", b"x" * 2000]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["destination", "deadLetter"])
 async def test_a_message_that_comes_back_to_the_source_queue_does_not_circulate(deployment, role):
     source = await deployment.store("source", {"in": {"bindings": ["in.#"]}, "safe": {}})
@@ -187,6 +188,7 @@ async def test_a_missing_source_is_reported_until_it_exists(deployment, target, 
     await shovel.until(lambda view: not view.source.problem)
 
 
+@pytest.mark.slow
 async def test_redelivered_messages_are_stored_once_whatever_their_priorities(deployment, source, target, monkeypatch):
     async def drop_ack(self, batch):
         """Lose the acknowledgement, as a crash after the confirm does."""

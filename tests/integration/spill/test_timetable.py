@@ -151,6 +151,7 @@ async def test_purge_also_deletes_timetables(timetable, valkey):
     assert await valkey.command("DBSIZE") == 0
 
 
+@pytest.mark.slow
 async def test_in_a_cluster_all_keys_of_an_owner_are_in_one_slot():
     async with run_cluster() as cluster, connect(cluster.url) as spill:
         for number in range(8):

@@ -60,6 +60,7 @@ async def publish(client, address, *bodies):
         await publisher.send([make_message(address, body) for body in bodies])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [7 * MIB, 66 * MIB])
 async def test_oversized_publish_fails_without_affecting_concurrent_publishes(client, size):
     calls = (client.publish("q", body) for body in (b"before", bytes(size), b"after"))
@@ -140,6 +141,7 @@ async def test_get_and_browse_batches_fit_the_default_grpc_size_limit(client, de
     assert received == 102
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["get", "no_ack", "consume"])
 async def test_message_above_the_default_grpc_size_limit_stays_queued(client, default_stub, how):
     await publish(client, "once", bytes(5 * MIB))

@@ -8,6 +8,8 @@ from integration.store_mqtt.calls import call, configure, events, queued, wait_f
 from integration.store_mqtt.clients import CONNACK, DISCONNECT, PING, PUBACK, PUBREC, packet, string
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 BAD_PACKETS = [
     (b"\x30\xff\xff\xff\xff\x01", 0x81),
     (b"\x30\xff\xff\xff\x7f" + bytes(1 << 20), 0x95),
@@ -79,7 +81,6 @@ async def test_total_limit_cuts_only_the_longest_backlog(server, raw):
     assert raw("short").receive().payload == b"kept"
 
 
-@pytest.mark.slow
 async def test_backlog_above_the_memory_limit_is_paged_out_while_its_client_does_not_read(server, paho, raw):
     server.spec["memory"] = {"limit": "192MiB"}
     await configure(server, maxSessionBytes="1GiB")
@@ -169,7 +170,6 @@ async def test_messages_before_a_bad_packet_are_acknowledged_and_those_after_it_
     assert (client.read(), client.read(), await queued(server)) == ((PUBACK, b"\0\1"), None, [b"x"])
 
 
-@pytest.mark.slow
 async def test_subscribers_that_do_not_read_share_a_large_message(server, raw):
     server.spec["memory"] = {"limit": "256MiB"}
     await server.applied()
@@ -178,7 +178,6 @@ async def test_subscribers_that_do_not_read_share_a_large_message(server, raw):
     assert all(each.receive().payload == payload for each in reversed(subscribers))
 
 
-@pytest.mark.slow
 async def test_large_message_is_read_only_when_the_store_has_room(server, raw):
     client = raw()
     await raise_alarm(server)
@@ -190,7 +189,6 @@ async def test_large_message_is_read_only_when_the_store_has_room(server, raw):
     client.expect(PUBACK)
 
 
-@pytest.mark.slow
 async def test_connection_that_is_no_longer_read_ends_after_four_keep_alive_periods(server, raw):
     await raise_alarm(server)
     client = raw("device", keepalive=2)

@@ -67,6 +67,7 @@ def cost(parse, size):
     return min(times)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", CASES)
 def test_parser_time_is_subquadratic_on_worst_case_input(case):
     size, parse = CASES[case]

@@ -28,6 +28,7 @@ async def test_conduit_docs_list_every_metric():
     assert set(re.findall(rf"`({PREFIX}_\w+)`", PAGE)) == exported
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", sorted(set(re.findall(r"forebay (conduit [a-z]+)", PAGE))))
 def test_commands_in_the_conduit_docs_exist(command):
     assert CliRunner().invoke(app, [*command.split(), "--help"]).exit_code == 0

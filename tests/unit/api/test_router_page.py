@@ -35,6 +35,7 @@ def test_router_docs_list_every_alarm(alarm):
     assert f"`{alarm}`" in PAGE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", sorted(set(re.findall(r"forebay (router [a-z]+)", PAGE))))
 def test_commands_in_the_router_docs_exist(command):
     assert CliRunner().invoke(app, [*command.split(), "--help"]).exit_code == 0

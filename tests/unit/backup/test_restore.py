@@ -56,6 +56,7 @@ def test_archive_truncation_at_any_offset_is_detected():
             ArchiveReader(BytesIO(data[:size])).verify()
 
 
+@pytest.mark.slow
 def test_flipped_bit_anywhere_in_an_archive_is_detected():
     data = archive()
     with tarfile.open(fileobj=BytesIO(data)) as tar:

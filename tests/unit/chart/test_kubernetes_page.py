@@ -38,6 +38,7 @@ def reasons_in_code() -> set[str]:
     return {reason for source in sources for reason in REASON_PATTERN.findall(source)}
 
 
+@pytest.mark.slow
 def test_every_condition_reason_is_documented():
     table = (DOCS / "reference" / "conditions.md").read_text().split("| Reason |")[1].split("\n\n")[0]
     documented = re.findall(r"^\| ([A-Z][A-Za-z]+) \|", table, re.MULTILINE)

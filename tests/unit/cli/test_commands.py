@@ -141,6 +141,7 @@ def test_invalid_redis_url_is_reported_without_its_password(forebay, tmp_path):
     assert "hidden" not in out + err
 
 
+@pytest.mark.slow
 def test_every_command_has_help_with_an_example(forebay):
     commands = [
         ["up"],
@@ -180,6 +181,7 @@ print([name for name in heavy if name in sys.modules])
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments", [["version"], ["--help"], ["outfeed", "--help"], ["store", "--help"], ["spill", "--help"]]
 )

@@ -25,10 +25,12 @@ def output_of(code):
     return subprocess.check_output([sys.executable, "-c", f"import os, sys; {code}"], env={}, text=True).strip()
 
 
+@pytest.mark.slow
 def test_commands_have_not_imported_grpc_when_they_tune_it():
     assert output_of("import forebay.cli.kubectl.main; print('grpc' in sys.modules)") == "False"
 
 
+@pytest.mark.slow
 def test_importing_the_clients_leaves_the_environment_alone():
     imports = "from forebay.client import *; import forebay.client.router, forebay.client.conduitservice"
     assert output_of(f"before = dict(os.environ); {imports}; print(os.environ == before)") == "True"

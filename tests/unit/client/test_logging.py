@@ -5,6 +5,8 @@ import logging
 import subprocess
 import sys
 
+import pytest
+
 from forebay.util.library_log import LibraryLogger
 
 
@@ -16,6 +18,7 @@ def test_a_record_has_the_event_and_its_fields_in_its_message(caplog):
     assert caplog.records[0].pathname == __file__
 
 
+@pytest.mark.slow
 def test_a_service_logs_the_fields_separately_and_redacted():
     program = (
         "from forebay.util.library_log import LibraryLogger;"

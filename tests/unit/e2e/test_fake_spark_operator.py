@@ -8,6 +8,8 @@ from forebay_operator.resources import spark_application
 from support.kube.compaction_objects import NOW, compaction, spark_run, spark_settings
 from support.spark.spark_operator import configuration, next_status, submission
 
+pytestmark = pytest.mark.slow
+
 DRIVER, SUBMITTER = "nightly-1-202611280300-driver", "nightly-1-202611280300-submit-1"
 
 

@@ -53,6 +53,7 @@ def test_frame_over_the_maximum_length_is_treated_as_corrupt():
     assert bodies(frame(bytes(MAX_BODY + 1)))[0] == []
 
 
+@pytest.mark.slow
 @given(st.lists(st.binary(max_size=30), min_size=1, max_size=5), st.data())
 def test_truncated_last_frame_is_detected_as_a_torn_tail(contents: list[bytes], data: st.DataObject):
     whole = b"".join(map(frame, contents))

@@ -112,6 +112,7 @@ def test_clear_runs_returns_the_ranges_of_unset_bits():
     assert bits.clear_runs(5) == [(0, 5)]
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.integers(0, 2**10 - 1), min_size=1, max_size=40),
     st.data(),

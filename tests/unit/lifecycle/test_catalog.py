@@ -77,6 +77,7 @@ UIDS = st.sampled_from(["", "1", "2", "3"])
 NAMES = st.sampled_from("abc")
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(UIDS, st.dictionaries(NAMES, UIDS), st.booleans(), st.none() | NAMES), max_size=8))
 def test_random_assignments_never_lose_or_share_a_catalog_entry(steps):
     catalog = Catalog(*SERVICE)

@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from forebay.outfeed.token import MAX_TRIES, Token, decode, decode_all, message_key
 
 
+@pytest.mark.slow
 @given(
     st.binary(min_size=3, max_size=250),
     st.integers(0, 2**64 - 1),
@@ -30,6 +31,7 @@ def test_decode_rejects_an_entry_too_short_for_a_token(entry):
         decode(entry)
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.binary(min_size=1, max_size=250), st.integers(0, 2**64 - 1), st.integers(0, MAX_TRIES))))
 def test_decode_all_matches_decoding_each_entry(parts):
     entries = [Token(name, b"", seq, 7, 9, tries).encode() for name, seq, tries in parts]

@@ -22,16 +22,19 @@ def generate():
     return module
 
 
+@pytest.mark.slow
 def test_proto_files_pass_buf_lint():
     buf = Path(sys.executable).with_name("buf")
     done = subprocess.run([buf, "lint", PROTOS], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout + done.stderr) == (0, "")
 
 
+@pytest.mark.slow
 def test_committed_protobuf_code_is_up_to_date(generate):
     assert generate.compare(generate.generated(), generate.committed()) == []
 
 
+@pytest.mark.slow
 def test_protobuf_generator_check_passes_on_up_to_date_files():
     command = [sys.executable, PROTOS / "generate.py", "--check"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

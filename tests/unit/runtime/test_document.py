@@ -28,6 +28,7 @@ def packed(content):
     return zlib.compress(json.dumps(content).encode())
 
 
+@pytest.mark.slow
 @given(DOCUMENTS)
 def test_config_document_round_trips_through_encode_and_decode(document):
     assert documents.decode(document.revision, documents.encode(document)) == document
@@ -69,6 +70,7 @@ def test_config_revision_zero_is_rejected():
         documents.decode(0, packed({}))
 
 
+@pytest.mark.slow
 def test_config_document_decompression_bomb_is_rejected():
     bomb = zlib.compress(b" " * (documents.INFLATED_LIMIT + 1))
     with pytest.raises(InvalidArgumentError, match="exceeds"):

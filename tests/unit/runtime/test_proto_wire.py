@@ -1,5 +1,6 @@
 """Manual protobuf encoding agrees with the generated classes."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -26,6 +27,7 @@ def test_bulk_encoding_of_consecutive_varints_matches_individual_encoding(first,
     ]
 
 
+@pytest.mark.slow
 @given(st.lists(st.one_of(st.binary(max_size=300), st.integers(0, 70_000).map(bytes)), max_size=20))
 def test_repeated_field_encoding_matches_protobuf(contents):
     expected = PublishOctets(messages=contents).SerializeToString()

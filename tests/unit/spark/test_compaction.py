@@ -32,6 +32,7 @@ def with_ids(*entries: bytes) -> list[tuple[bytes, bytes]]:
     return [(b"%d-0" % (EPOCH + number), data) for number, data in enumerate(entries)]
 
 
+@pytest.mark.slow
 @given(segments(), OLDEST, BYTES)
 def test_compaction_result_matches_the_reference_model(
     found: list[list[tuple[bytes, bytes]]], oldest: int, max_bytes: int
@@ -45,6 +46,7 @@ def test_compaction_result_matches_the_reference_model(
     assert sorted(released) == sorted(wanted.released)
 
 
+@pytest.mark.slow
 @given(segments())
 def test_surviving_entries_keep_the_time_of_their_first_append(found: list[list[tuple[bytes, bytes]]]) -> None:
     entries = [entry for segment in found for entry in segment]

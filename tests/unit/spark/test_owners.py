@@ -1,5 +1,6 @@
 from collections import Counter
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -25,6 +26,7 @@ def backlog(*segments: list[bytes]) -> Contents:
     return {Kind.BACKLOG: rows, Kind.DEFERRED: []}
 
 
+@pytest.mark.slow
 @given(contents(), st.sampled_from([1, 100, 300, ONE_STEP]))
 def test_owner_compaction_matches_the_reference_model_for_any_step_size(found: Contents, step: int) -> None:
     limits = CompactionLimits(EPOCH + 5, 500)

@@ -12,6 +12,8 @@ from forebay_spark.report.page import render, render_empty
 from forebay_spark.report.summary import BacklogPeak, PeerTotal, Refusal, ReportSummary
 from support.spark.reports import summary
 
+pytestmark = pytest.mark.slow
+
 DAY = date(2025, 11, 22)
 MORNING = datetime(2025, 11, 22, tzinfo=UTC)
 PEERS = [f"peer-{number}" for number in range(1, 11)]

@@ -1,3 +1,4 @@
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -14,6 +15,7 @@ TOKENS = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(TOKENS, max_size=5))
 def test_parsed_token_headers_match_the_encoded_tokens(tokens: list[Token]) -> None:
     headers = parse_headers([token.encode() for token in tokens])

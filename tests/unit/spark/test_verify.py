@@ -94,6 +94,7 @@ def test_rows_of_a_message_share_a_bucket():
     assert all(set(part["low"] % 4) == {bucket} for bucket, part in parts.items())
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.tuples(*[st.integers(0, 2**64 - 1)] * 2, *[st.integers(-(2**63), 2**63 - 1)] * 5, st.integers(0, 3)),

@@ -1,5 +1,6 @@
 """Splitting entries into batches."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -18,6 +19,7 @@ def test_entry_above_the_batch_byte_limit_gets_its_own_batch() -> None:
     assert [len(batch) for batch in batches([b"x", b"y" * (BATCH_BYTES + 1)])] == [1, 1]
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(0, 1_500_000), max_size=50))
 def test_batching_preserves_all_entries_and_their_order(sizes: list[int]) -> None:
     entries = [bytes(size) for size in sizes]

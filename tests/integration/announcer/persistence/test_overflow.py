@@ -56,6 +56,7 @@ async def test_spilled_count_includes_only_jobs_confirmed_by_redis(valkey, clock
 NO_THROTTLING = {"rate_limit_burst": 100_000, "throttle_threshold": 100}
 
 
+@pytest.mark.slow
 async def test_overflow_jobs_spill_to_redis_and_run_in_order(valkey, clock):
     async with run_incarnation(valkey.url, clock, overflow=True, queue_size=20, **NO_THROTTLING) as instance:
         torrents = await overfill_queue(instance, extra=1500)

@@ -175,6 +175,7 @@ async def test_full_subscription_applies_backpressure_to_its_senders(client, pre
     assert found == numbered(120)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [{"max_samples": 15}, {"max_bytes": 80}], ids=["samples", "bytes"])
 async def test_dropped_samples_are_the_oldest_and_are_counted(client, publisher, press, limit):
     await client.create_subscription("archive", "/plant/**", overflow=Overflow.OVERFLOW_DROP_OLDEST, **limit)

@@ -14,6 +14,8 @@ from support.common.eventually import eventually
 from support.common.harness import NAMESPACE
 from support.spill.damage import on_keys
 
+pytestmark = pytest.mark.slow
+
 URI = "/plant/press/force"
 SMALL = [{"window": {"samples": 8}}]
 EDGE = {"queue_samples": 4, "conduits": (ConduitSettings(window_samples=8),)}
@@ -37,7 +39,6 @@ async def spilled_count(press):
         return (await client.node()).spilled
 
 
-@pytest.mark.slow
 async def test_samples_beyond_the_window_are_spilled_and_delivered_in_order(spilling, attach):
     press, subscription = spilling
     publisher = await (await attach(press)).publisher(URI, congestion=pb.CONGESTION_SPILL)

@@ -246,6 +246,7 @@ async def test_router_is_unavailable_until_its_configuration_is_valid(make_route
     assert (await router.view()).domain == "x"
 
 
+@pytest.mark.slow
 async def test_router_ignores_its_own_address_in_the_peer_list(make_router):
     one, two = make_router("one", domain="x"), make_router("two", domain="x")
     for each in (one, two):

@@ -148,6 +148,7 @@ def test_refusal_rounds_retry_in_up_to_whole_minutes():
 # A full queue.
 
 
+@pytest.mark.slow
 def test_full_queue_refuses_a_first_announce_without_marking_it_pending():
     harness = DispatcherHarness(rate_limit_burst=10_000, rate_limit_per_second=0)
     for number in range(10_000):

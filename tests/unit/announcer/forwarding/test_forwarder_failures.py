@@ -203,6 +203,7 @@ def test_spec_change_resets_the_forwarders_next_announce_times():
     assert harness.core.eligibility.next_announce(padded_id("torrent"), harness.core.forwarders.get("f0")) == 0
 
 
+@pytest.mark.slow
 def test_ten_thousand_failures_leave_no_pending_jobs():
     harness = DispatcherHarness(forwarders=1, fail_threshold=0, attempts=1)
     for number in range(10_000):

@@ -98,6 +98,7 @@ def test_forwarder_name_is_derived_from_an_ip_address_host():
     ]
 
 
+@pytest.mark.slow
 @given(st.lists(st.text(st.characters(exclude_categories=["C", "Z"]), min_size=1, max_size=300), max_size=20))
 def test_generated_forwarder_names_are_always_valid_and_unique(requested):
     text = "\n".join(f"- {{uri: 'http://t.example/{n}', name: {_quoted(name)}}}" for n, name in enumerate(requested))

@@ -216,6 +216,7 @@ async def test_client_exception_neither_stops_the_worker_nor_counts_as_a_failure
         assert len(harness.upstream.waiting) == 1
 
 
+@pytest.mark.slow
 async def test_ten_thousand_failures_leak_no_tasks_or_jobs():
     async with running_pool(fail_threshold=0, attempts=1) as harness:
         harness.upstream.immediate_outcome = failure(FailureCause.FAILURE_REASON)

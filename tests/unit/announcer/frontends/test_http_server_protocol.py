@@ -256,6 +256,7 @@ def test_invalid_x_forwarded_for_gets_a_failure_reason(http_handler):
         assert fields(response) == {b"failure reason": b"invalid address in X-Forwarded-For"}
 
 
+@pytest.mark.slow
 @given(st.lists(st.binary(max_size=40) | st.sampled_from([ANNOUNCE, b"\r\n\r\n", b"GET /announce?", b" HTTP/1.1\r\n"])))
 def test_arbitrary_bytes_never_crash_the_http_protocol(fragments):
     protocol = HttpServerProtocol(HttpHandler(make_announce_handler(), {}), TrustedProxies(), CLIENT_IP)

@@ -33,6 +33,7 @@ ANNOUNCES = some.builds(
 )
 
 
+@pytest.mark.slow
 @given(ANNOUNCES, some.text(min_size=1, max_size=63), some.integers(1, 20))
 def test_job_round_trips_through_the_codec(announced, forwarder, attempt):
     job = Job(announced, forwarder, 990.0, None, attempt)

@@ -180,6 +180,7 @@ async def restore_corrupted(harness, change):
     return harness.restart()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("offset", [0, HEAD.size + 1000], ids=["head", "body"])
 async def test_corrupt_snapshot_is_partly_restored_and_quarantined(harness, offset, capsys):
     def flip(data):
@@ -193,6 +194,7 @@ async def test_corrupt_snapshot_is_partly_restored_and_quarantined(harness, offs
     assert str(harness.directory / DAMAGED) in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("missing_bytes", [1, 30, 1000], ids=["last", "end", "some"])
 async def test_truncated_snapshot_is_partly_restored_and_quarantined(harness, missing_bytes):
     restored = await restore_corrupted(harness, lambda data: data[:-missing_bytes])

@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
@@ -12,6 +13,8 @@ from forebay.announcer.swarms.swarm_table import CALLS_PER_SCAN
 from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from support.announcer.swarms import NOW, V4, V6, announce, endpoint, padded_id, split, swarm_table
 from support.common.environment import examples
+
+pytestmark = pytest.mark.slow
 
 TORRENTS = st.sampled_from(["one", "two"])
 FAMILIES = st.sampled_from([V4, V6])

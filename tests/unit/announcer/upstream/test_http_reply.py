@@ -103,6 +103,7 @@ def test_oversized_body_raises_too_long_error():
         read(b"HTTP/1.1 200 OK\r\n\r\n" + bytes(MAX_BODY_BYTES + 1), 1 << 16)
 
 
+@pytest.mark.slow
 def test_endless_one_byte_chunks_raise_too_long_error():
     with pytest.raises(TooLongError):
         read(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + b"0000000001\r\nx\r\n" * 700_000, 1 << 16)

@@ -102,6 +102,7 @@ values = st.recursive(
 KEYS = [b"failure reason", b"retry in", b"interval", b"min interval", b"peers", b"peers6", b"complete", b"tracker id"]
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.sampled_from(KEYS), values))
 def test_arbitrary_field_values_yield_a_valid_interval_or_delay(fields):
     outcome = parse_response(bencode(fields)).outcome

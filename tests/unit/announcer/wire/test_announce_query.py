@@ -183,6 +183,7 @@ NAMES = st.sampled_from(["info_hash", "peer_id", "port", "left", "event", "numwa
 VALUES = st.binary(max_size=25) | st.sampled_from([HASH, PEER, b"1", b"0", b"-1"])
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(NAMES, VALUES), max_size=12))
 def test_arbitrary_parameters_yield_a_valid_announce_or_request_error(pairs):
     data = b"&".join(name.encode() + b"=" + quote_from_bytes(value).encode() for name, value in pairs)

@@ -14,17 +14,20 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(VALUES, st.binary(max_size=8))
 def test_bencode_round_trips_and_ignores_trailing_bytes(value, trailing):
     assert decode(encode(value) + trailing) == value
 
 
+@pytest.mark.slow
 @given(st.binary(max_size=200) | st.text("idle0123456789:-e", max_size=60).map(str.encode))
 def test_arbitrary_bytes_decode_or_raise_bencode_error(encoded):
     with suppress(BencodeError):
         decode(encoded)
 
 
+@pytest.mark.slow
 @given(VALUES.map(encode), st.data())
 def test_truncated_input_raises_bencode_error(encoded, data):
     with pytest.raises(BencodeError):

@@ -9,6 +9,7 @@ SECRET = bytes(range(32))
 TIMES = st.floats(0, 10**9)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("age", [0.0, 1.0, 60.0, 119.0, 120.0])
 @given(issued_at=TIMES)
 def test_connection_id_is_valid_for_two_minutes(age, issued_at):
@@ -16,6 +17,7 @@ def test_connection_id_is_valid_for_two_minutes(age, issued_at):
     assert ids.is_valid(ids.make(CLIENT_IP, issued_at), CLIENT_IP, issued_at + age)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("age", [121.001, 180.0, 3600.0, 65_536.5])
 @given(issued_at=st.floats(0, 10**6))
 def test_connection_id_is_invalid_after_two_minutes(age, issued_at):

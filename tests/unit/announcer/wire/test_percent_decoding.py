@@ -21,6 +21,7 @@ def test_percent_decode_accepts_uppercase_and_lowercase_hex(data):
     assert percent_decode("".join(f"%{byte:02X}" for byte in data).encode()) == data
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from(FRAGMENTS) | st.binary(max_size=3), max_size=12).map(b"".join))
 def test_percent_decode_matches_urllib_or_rejects_malformed_input(value):
     rest = unquote_to_bytes(value)

@@ -28,6 +28,7 @@ def test_a_scrape_without_a_hash_is_refused(data):
         read_scrape(data)
 
 
+@pytest.mark.slow
 @given(st.binary(max_size=200) | st.lists(st.binary(max_size=22), max_size=6).map(query))
 def test_arbitrary_bytes_parse_to_scrape_hashes_or_raise_request_error(data):
     with suppress(RequestError):

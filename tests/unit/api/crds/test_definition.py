@@ -37,6 +37,7 @@ def own_schemas(crd):
     return [pair for part in ("spec", "status") for pair in schemas(fields[part], part)]
 
 
+@pytest.mark.slow
 def test_generated_crd_files_are_up_to_date():
     command = [sys.executable, CHART / "generate_crds.py", "--check"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

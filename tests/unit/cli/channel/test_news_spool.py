@@ -67,6 +67,7 @@ async def test_missing_articles_are_returned_as_none_at_their_positions(spool, t
     assert found == [ARTICLE.content, ARTICLE.content, None, None, b"Subject: three\r\n\r\n"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "max_starts"), [("{0} <{1}@x>", 1), ("{0}", 13), ("{0} <wrong@x>", 13)], ids=["IDs", "none", "wrong"]
 )

@@ -106,6 +106,7 @@ def test_printed_commands_quote_the_directory(capsys):
     assert "forebay up -f 'my {demo}'" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [app, plugin, operator], ids=["forebay", "kubectl", "operator"])
 def test_every_program_supports_the_version_and_short_help_flags(command):
     assert CliRunner().invoke(command, ["--version"]).output == f"{version('forebay')}\n"

@@ -14,6 +14,7 @@ URIS = PARTS.map(lambda parts: "/" + "/".join(parts))
 PATTERNS = st.text("ab/*?", min_size=1, max_size=10).map(lambda text: f"/{text}").filter(lambda uri: not uri_error(uri))
 
 
+@pytest.mark.slow
 @given(URIS, st.sampled_from(["", "site", "site/conduit"]))
 def test_conduit_uri_round_trips_through_its_zenoh_key(uri, prefix):
     mapper = KeyMapper(prefix)
@@ -22,6 +23,7 @@ def test_conduit_uri_round_trips_through_its_zenoh_key(uri, prefix):
     assert str(zenoh.KeyExpr(key)) == key
 
 
+@pytest.mark.slow
 @given(PATTERNS, URIS)
 def test_key_expression_includes_the_key_of_every_matching_uri(pattern, uri):
     mapper = KeyMapper("site")

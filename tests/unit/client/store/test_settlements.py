@@ -84,6 +84,7 @@ def test_granted_credit_accumulates_and_triggers_a_request_at_the_threshold(sett
     assert settlements.take() is None
 
 
+@pytest.mark.slow
 @given(st.sets(st.integers(1, 60)).flatmap(lambda numbers: st.permutations(sorted(numbers))))
 def test_consecutive_runs_cover_all_numbers_with_the_fewest_ranges(numbers):
     found = list(consecutive_runs(list(numbers)))

@@ -164,6 +164,7 @@ def test_leaf_certificate_does_not_outlive_its_ca(authority):
     assert leaf.not_valid_after_utc == START + AUTHORITY_LIFETIME
 
 
+@pytest.mark.slow
 def test_certificates_verify_against_current_and_previous_bundles_for_25_years():
     authority = Authority.make("news", START)
     issued = authority.issue((NAME,), START)

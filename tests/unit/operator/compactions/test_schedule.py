@@ -53,6 +53,7 @@ def test_schedule_accepts_weekday_names_and_aliases():
     assert times(parse_schedule("@daily", "UTC"), midnight, 1) == ["29 00:00+0000"]
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from(["* * * * *", "30 2 * * *", "*/7 1-3 * * *", "0 0 1 * *", "15 2 29 2 *", "@hourly"]),
     MOMENTS,

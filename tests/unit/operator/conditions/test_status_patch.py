@@ -67,6 +67,7 @@ def test_status_patch_deletes_removed_nested_keys():
     }
 
 
+@pytest.mark.slow
 @given(st.dictionaries(KEYS, VALUES), st.dictionaries(KEYS, VALUES))
 def test_the_patch_turns_any_status_into_any_other(old, new):
     assert merged(old, status_patch(old, new, None, NOW) or {}) == new

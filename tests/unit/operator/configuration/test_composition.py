@@ -193,6 +193,7 @@ def test_a_document_that_fits_into_a_secret_has_no_problem():
     assert composed(peerfeed("one")).problem == ""
 
 
+@pytest.mark.slow
 def test_oversized_outfeed_config_reports_its_size_and_suggests_splitting():
     rng = random.Random(7)
     peers = [peerfeed(f"p{number}", groups=[rng.randbytes(200).hex() for _ in range(100)]) for number in range(60)]
@@ -215,6 +216,7 @@ def test_invalid_queue_is_included_in_the_config_unchanged():
     assert composition.manifests[-1]["spec"]["maxLength"] == -1
 
 
+@pytest.mark.slow
 def test_oversized_store_config_suggests_splitting_the_queues():
     rng = random.Random(7)
     queues = [storequeue(f"q{number}", bindings=[rng.randbytes(100).hex() for _ in range(200)]) for number in range(60)]
@@ -237,6 +239,7 @@ def test_announcer_config_reads_the_managed_spill_url_from_a_secret():
     assert composition.secrets["news/main-valkey"]["url"].reveal() == url
 
 
+@pytest.mark.slow
 def test_oversized_announcer_config_suggests_splitting_the_forwarders():
     rng = random.Random(7)
     forwarders = [forwarder(f"f{number}", url=f"http://a/{rng.randbytes(900).hex()}") for number in range(1200)]
@@ -261,6 +264,7 @@ def test_router_udp_key_is_included_in_the_config_or_reported_missing():
     assert violation.field == "spec.listeners.udp.keyFrom.secretRef"
 
 
+@pytest.mark.slow
 def test_oversized_router_config_suggests_splitting_the_links():
     rng = random.Random(7)
     hosts = [f"{rng.randbytes(100).hex()}:7720" for _ in range(32)]
@@ -292,6 +296,7 @@ def test_conduitnode_auth_keys_are_included_in_the_config_or_reported_missing():
     assert violation.field == "spec.authentication.keys[1].keyFrom.secretRef"
 
 
+@pytest.mark.slow
 def test_oversized_conduitnode_config_suggests_shortening_its_lists():
     rng = random.Random(7)
     access = [{"principal": "a", "methods": [rng.randbytes(100).hex() for _ in range(100)]} for _ in range(100)]

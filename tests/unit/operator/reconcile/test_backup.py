@@ -94,6 +94,7 @@ async def test_missed_times_start_one_run_and_restarts_start_none(env):
     assert (env.status["lastRun"]["trigger"], env.status["lastRun"]["due"]) == ("Schedule", "2026-12-01T03:00:00Z")
 
 
+@pytest.mark.slow
 async def test_failures_make_a_backup_overdue_until_a_requested_one_succeeds(env):
     await env.schedule()
     await env.finish()

@@ -164,6 +164,7 @@ async def test_spec_change_creates_a_new_run_instead_of_patching_the_old_one(env
     assert [each["generation"] for each in (env.status["lastRun"], *env.status["earlierRuns"])] == [2, 1]
 
 
+@pytest.mark.slow
 async def test_a_schedule_starts_runs_at_its_times(env):
     env.compact(schedule="30 3 * * *", timeZone="Europe/Berlin")
     await env.settle()
@@ -384,6 +385,7 @@ async def test_failed_deletion_of_an_overdue_run_is_retried(env):
     assert env.status["lastRun"]["state"] == "DeadlineExceeded"
 
 
+@pytest.mark.slow
 async def test_runs_beyond_the_history_limits_are_deleted(env):
     env.compact(schedule="0 * * * *", history={"succeeded": 2, "failed": 1})
     await env.settle()

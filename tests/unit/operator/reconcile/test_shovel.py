@@ -95,6 +95,7 @@ async def test_shovel_is_not_ready_until_its_endpoint_exists(harness):
     assert harness.ready(SHOVEL, "mover") == ("True", "Applied")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("obstacle", ["TargetMissing", "AccessDenied"])
 async def test_an_unusable_endpoint_blocks_neither_certificate_renewal_nor_a_pause(deployed, obstacle):
     def certificate():

@@ -149,6 +149,7 @@ PIECES = st.sampled_from(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(PIECES, max_size=20).map(b"".join), st.data())
 def test_parsed_commands_do_not_depend_on_how_the_input_is_chunked(text, data):
     cuts = sorted(data.draw(st.lists(st.integers(0, len(text)), max_size=12)))

@@ -53,6 +53,7 @@ def test_history_lookup_covers_all_retained_days(history):
     assert not any(map(history.seen, keys(1000)))
 
 
+@pytest.mark.slow
 def test_large_day_of_history_spans_several_files(history, directory):
     added = keys(150_000)
     for start in range(0, len(added), 1000):
@@ -62,6 +63,7 @@ def test_large_day_of_history_spans_several_files(history, directory):
     assert not any(map(history.seen, keys(10_000, "other")))
 
 
+@pytest.mark.slow
 def test_oversized_history_batch_is_stored_in_one_larger_file(history, directory):
     history.add_batch(keys(50_000), NOW)
     assert len(list(directory.glob("*.ids"))) == 1

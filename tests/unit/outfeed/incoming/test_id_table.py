@@ -42,6 +42,7 @@ def test_id_table_stores_an_all_zero_key(path):
     table.close()
 
 
+@pytest.mark.slow
 def test_id_table_keeps_its_keys_across_a_reopen(path):
     table = IdTable.create(path, 7, 1 << 16)
     for key in keys(30_000):

@@ -95,6 +95,7 @@ def test_many_stars_take_no_exponential_time():
 SIMPLE = st.text(alphabet="ab.*?", min_size=1, max_size=8)
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from(["", "!", "@"]), SIMPLE), min_size=1, max_size=6), st.text("ab.", max_size=8))
 def test_last_matching_wildmat_pattern_wins(signed, group):
     expected = NO

@@ -1,3 +1,4 @@
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -39,6 +40,7 @@ def test_checkpoint_ignores_completion_of_unknown_seqs():
     assert len(checkpoint) == 1
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(1, 5), min_size=1, max_size=30), st.randoms())
 def test_low_water_mark_is_always_just_below_the_oldest_pending_seq(steps, random):
     seqs = [sum(steps[: n + 1]) for n in range(len(steps))]

@@ -296,6 +296,7 @@ async def test_append_on_a_full_disk_writes_nothing_and_succeeds_later(disk):
         assert replayed(log) == tokens(0, 1012)
 
 
+@pytest.mark.slow
 async def test_append_across_a_segment_boundary_on_a_full_disk_writes_nothing(disk):
     async with open_feed_log(disk) as log:
         await log.append(records(0, SEGMENT_ENTRIES - 10))

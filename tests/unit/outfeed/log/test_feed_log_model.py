@@ -4,6 +4,7 @@ import asyncio
 import random
 from collections import Counter
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
@@ -12,6 +13,8 @@ from forebay.outfeed.log.feed_log import FeedLog
 from support.common.environment import examples
 from support.common.power_loss import PowerLossDisk
 from support.outfeed.feed_logs import SETTINGS, close_log, key, message_id, record, replayed, token
+
+pytestmark = pytest.mark.slow
 
 PEERS = 10
 

@@ -20,6 +20,7 @@ def rows():
     return re.findall(r"(?m)^\| `(\S+)` \| (.+) \|$", (DOCS / "outfeed/migration.md").read_text())
 
 
+@pytest.mark.slow
 def test_generated_migration_guide_is_up_to_date():
     command = [sys.executable, DOCS / "_generate/generate_from_innfeed.py", "--check"]
     assert subprocess.run(command, capture_output=True, text=True, check=False).stderr == ""

@@ -23,6 +23,7 @@ OPERATIONS = {
 }
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from(sorted(OPERATIONS)), st.integers(0, 50))))
 def test_peer_counters_stay_balanced_and_non_negative_under_any_operations(operations):
     counters = PeerCounters()

@@ -85,6 +85,7 @@ def test_queue_is_running_low_at_a_quarter_of_its_size(left, is_low):
     assert queue.running_low is is_low
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(1, 30), max_size=20), st.integers(1, 20), st.floats(0.05, 1))
 def test_queue_overflow_never_loses_duplicates_or_reorders_tokens(sizes, size, fraction):
     queue = PeerQueue(size, fraction)

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -104,6 +105,7 @@ def test_malformed_resend_entry_is_discarded_and_the_others_are_queued():
 seqs = st.sets(st.sampled_from(SEQS))
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from(range(6))), seqs, seqs, seqs, seqs, seqs)
 def test_bulk_enqueue_matches_enqueuing_entries_one_by_one(numbers, needed, in_log, unsynced_seqs, held, mark_moved):
     results = []

@@ -3,6 +3,7 @@
 import random
 from itertools import pairwise
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -46,6 +47,7 @@ def outcome_of(stream, cuts, skip):
     return feed.outcomes, window.error, window.nocheck.skips, sent, window.abandon()
 
 
+@pytest.mark.slow
 @example(answers=[(238, SHAPES[0])] * 3, noise=b"2" * 3000, place=1, cuts=[2000], skip=False)
 @given(
     answers=st.lists(ANSWER, max_size=22),
@@ -73,6 +75,7 @@ def random_reply(verb, rng):
     return (rng.choice(CODES[2:7]) if rng.random() < 0.3 else usual, rng.choice(SHAPES))
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(300))
 @given(
     seed=st.integers(0, 2**32),

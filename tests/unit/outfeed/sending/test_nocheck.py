@@ -63,6 +63,7 @@ def test_no_check_thresholds_are_configurable():
     assert nocheck.skips
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.booleans(), st.integers(1, 200))))
 def test_bulk_updates_of_the_no_check_filter_match_single_updates(runs):
     bulk, single = NoCheckFilter(NoCheckSettings()), NoCheckFilter(NoCheckSettings())
@@ -73,6 +74,7 @@ def test_bulk_updates_of_the_no_check_filter_match_single_updates(runs):
         assert bulk.skips == single.skips
 
 
+@pytest.mark.slow
 def test_no_check_filter_switches_at_the_same_replies_as_exact_arithmetic():
     rng = Random(10)
     nocheck = NoCheckFilter(NoCheckSettings())

@@ -2,6 +2,7 @@
 
 from collections import deque
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -26,6 +27,7 @@ def test_pop_bytes_takes_articles_from_several_runs():
     assert [(run.rank, len(run.tokens)) for run in queue] == [(2, 1), (3, 3)]
 
 
+@pytest.mark.slow
 @given(st.lists(st.lists(st.integers(1, 50), min_size=1, max_size=9), max_size=9), st.integers(1, 200))
 def test_pop_bytes_preserves_all_tokens_in_order(sizes, limit):
     everything = [

@@ -28,6 +28,7 @@ def test_one_flow_uses_the_link_and_retransmits_little(bandwidth, rtt, loss):
     assert flow.sent_bytes < 1.25 * flow.offered * DATAGRAM
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("bandwidth", "rtt", "loss"), LINKS)
 def test_flow_that_starts_later_gets_a_fair_share_of_the_bandwidth(bandwidth, rtt, loss):
     simulation, links = Simulation(), duplex(bandwidth, rtt, loss)

@@ -48,6 +48,7 @@ def test_slow_link_reaches_70_percent_utilization_with_bounded_overhead(transpor
     simulate(scenario, transport, bandwidth, rtt, loss)
 
 
+@pytest.mark.slow
 @both_transports
 def test_a_message_that_takes_longer_than_every_timeout_arrives_over_the_same_stream(transport):
     async def scenario(simulation):
@@ -59,6 +60,7 @@ def test_a_message_that_takes_longer_than_every_timeout_arrives_over_the_same_st
     simulate(scenario, transport, 256e3, 0.6, 0.05)
 
 
+@pytest.mark.slow
 @both_transports
 def test_an_idle_link_survives_loss_and_a_long_delay(transport):
     async def scenario(simulation):
@@ -69,6 +71,7 @@ def test_an_idle_link_survives_loss_and_a_long_delay(transport):
     simulate(scenario, transport, 256e3, 0.6, 0.1)
 
 
+@pytest.mark.slow
 @both_transports
 def test_a_link_that_slows_down_delivers_everything(transport):
     async def scenario(simulation):
@@ -104,6 +107,7 @@ def test_retransmissions_of_parcels_that_the_link_still_holds_are_discarded():
     simulate(scenario, "grpc", 256e3)
 
 
+@pytest.mark.slow
 @both_transports
 def test_a_new_sender_gets_half_of_a_link_that_has_a_long_backlog(transport):
     async def scenario(simulation):
@@ -119,6 +123,7 @@ def test_a_new_sender_gets_half_of_a_link_that_has_a_long_backlog(transport):
     simulate(scenario, transport)
 
 
+@pytest.mark.slow
 @both_transports
 def test_a_full_slow_direction_does_not_throttle_the_fast_one(transport):
     async def scenario(simulation):
@@ -132,6 +137,7 @@ def test_a_full_slow_direction_does_not_throttle_the_fast_one(transport):
     simulate(scenario, transport, 2e6, 0.05)
 
 
+@pytest.mark.slow
 @both_transports
 @pytest.mark.parametrize("seconds", [1, 3, 4.5, 6, 8, 20])
 def test_after_an_outage_each_message_has_arrived_once_or_was_reported_truthfully(transport, seconds):
@@ -214,6 +220,7 @@ async def sender_to_group(simulation, pattern=""):
         yield await one.thread("carol")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("count", "size"), [(24, 64_000), (1, 1_500_000)])
 def test_a_load_balanced_message_waits_for_a_backlog_that_outlasts_the_block_limit(count, size):
     async def scenario(simulation):

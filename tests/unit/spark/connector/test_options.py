@@ -129,6 +129,7 @@ def test_rows_are_encoded_like_messages_and_the_address_option_wins():
     ]
 
 
+@pytest.mark.slow
 def test_workers_do_not_import_the_resource_models():
     code = "import sys, forebay_spark.connector.readers, forebay_spark.connector.writers; print(*sys.modules)"
     modules = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()

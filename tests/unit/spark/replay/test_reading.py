@@ -75,6 +75,7 @@ def test_read_archive_refuses_a_time_as_text():
         read_archive(None, "lake", since="2026-03-01")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("memory", "options"),
     [(1 << 30, {}), (4000, {}), (4000, {"write_statistics": False}), (1, {"use_deprecated_int96_timestamps": True})],
@@ -91,6 +92,7 @@ def test_rows_are_read_in_order_of_receipt_whatever_the_layout(tmp_path, monkeyp
     assert positions(read(tmp_path, TimeRange.between(since, until))) == [position for _, position in expected]
 
 
+@pytest.mark.slow
 def test_files_that_overlap_in_time_are_merged_in_bounded_memory(tmp_path, monkeypatch):
     monkeypatch.setattr(ordering, "MAX_BUFFERED_BYTES", 200_000)
     for index in range(20):

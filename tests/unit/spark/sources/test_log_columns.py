@@ -3,6 +3,7 @@
 import random
 from typing import TYPE_CHECKING
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -26,6 +27,7 @@ RECORDS = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(RECORDS, max_size=4), st.integers(0, 2**40), st.none() | st.integers(0, 2**32))
 def test_columnar_log_parser_matches_the_record_by_record_reader(
     batches: list[list[LogRecord]], seq: int, damage: int | None

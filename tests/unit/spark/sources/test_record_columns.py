@@ -58,6 +58,7 @@ def read_with_scanner(path: Path) -> tuple[list[RecordLocation], list[Damage]]:
     return found, scanner.damages
 
 
+@pytest.mark.slow
 @given(SIZES, st.lists(st.integers(0, 2**32), max_size=3), st.integers(0, 200), st.sampled_from([1, 7, 8192]))
 def test_columnar_record_reader_matches_the_scanner_on_corrupt_files(tmp_path_factory, sizes, damage, cut, rows):
     data = bytearray(b"".join(record(number, size) for number, size in enumerate(sizes)))

@@ -1,3 +1,4 @@
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -5,6 +6,7 @@ from forebay.protocols.conduit.conduits.held_ranges import HeldRanges
 from forebay.protocols.conduit.wire.messages import MAX_HELD_RANGES
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(0, 40), unique=True), st.integers(0, 40))
 def test_ranges_are_maximal_and_cover_exactly_the_held_offsets(offsets, delivered):
     ranges = HeldRanges()

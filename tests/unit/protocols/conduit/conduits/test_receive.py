@@ -263,6 +263,7 @@ def test_new_session_adopts_a_different_initial_sequence_number():
     assert arrive(successor, 6) == [6]
 
 
+@pytest.mark.slow
 @given(st.permutations(range(20)), st.integers(0, 20), st.integers(0, 127))
 def test_samples_are_delivered_once_and_in_order_for_any_arrival_order(order, max_held, first):
     receiver = conduit(bits=7, max_held=max_held, synched_at=first)

@@ -68,6 +68,7 @@ def test_drain_to_sets_when_a_full_window_accepts_samples_again(acknowledged, fr
     assert window.free_samples == free
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.lists(st.binary(max_size=7), max_size=5), st.integers(0, 6)), max_size=60))
 def test_window_contents_match_a_list_model(steps):
     window, model = TransmitWindow(24, 6, first=120), []

@@ -39,6 +39,7 @@ def write_uri(source, uri, *samples):
     source.net.pump(source.sim)
 
 
+@pytest.mark.slow
 def test_implicit_ids_of_writes_by_uri_are_evicted_beyond_the_limit(net):
     limits = DeclarationSettings(max_implicit=20, kept_samples=5)
     source, sink = programs(net, "source", "sink", declarations=limits)

@@ -55,6 +55,7 @@ def test_a_pattern_is_served_while_the_unicast_conduit_carries_a_steady_stream(n
     assert hub.received["/events/door"] == [b"open"]
 
 
+@pytest.mark.slow
 def test_history_is_replayed_while_other_topics_saturate_the_link(net, slow_pair):
     device, hub = slow_pair
     publisher = device.publish("/map", history=1)
@@ -80,6 +81,7 @@ def test_peer_receives_the_next_sample_once_its_liveliness_token_is_seen(net):
     assert near.received == far.received == {"/work": [b"1"]}
 
 
+@pytest.mark.slow
 def test_declarations_outlast_an_outage_within_a_long_lease(net):
     hub = Program(net, "hub", lease=120.0, **OPTIONS)
     device = Program(net, "device", peers=["hub"], lease=120.0, **OPTIONS)
@@ -96,6 +98,7 @@ def test_declarations_outlast_an_outage_within_a_long_lease(net):
     assert (hub.received, device.received, device.refusals) == ({"/up/new": [b"1"]}, {"/down/new": [b"2"]}, [])
 
 
+@pytest.mark.slow
 def test_declarations_reach_a_peer_whose_unicast_conduit_is_saturated(net, slow_pair):
     device, hub = slow_pair
     saturate(device, 100, switching=True)

@@ -83,6 +83,7 @@ def test_resource_id_used_by_a_node_behind_the_hub_is_avoided():
     assert "CONFLICT" in third.reason
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(25))
 @given(
     seed=st.integers(0, 1 << 32),
@@ -114,6 +115,7 @@ def test_resource_tables_converge_after_concurrent_definitions(seed, loss, max_d
     assert all(len(node.sim.peers) == count - 1 for node in nodes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", LOSSES)
 def test_peer_restarts_leave_no_stale_declarations(loss):
     net = SimNet(35, Impairments(loss, delay=(0.0002, 0.004)))
@@ -132,6 +134,7 @@ def test_peer_restarts_leave_no_stale_declarations(loss):
     assert len(stays.register.routing.names.resources) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", LOSSES)
 def test_late_joiner_receives_samples_from_all_publishers(loss):
     net = SimNet(36, Impairments(loss, delay=(0.0002, 0.004)))

@@ -50,6 +50,7 @@ def test_late_joiner_receives_history_before_live_samples(net, wanted, expected,
     assert sink.received == {"/a": [*numbered(20)[-expected:], b"fresh"]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", LOSSES)
 def test_history_replay_keeps_order_and_exactly_once_for_all_subscribers(loss):
     net = SimNet(52, Impairments(loss, duplication=0.05, delay=(0.0002, 0.004)))
@@ -162,6 +163,7 @@ def test_history_is_deleted_with_its_last_publisher(net):
     assert sink.received == {"/a": [b"67890"]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", LOSSES)
 @pytest.mark.parametrize("wanted", [1, 10], ids=["last value", "last 10"])
 def test_restarted_late_joiner_receives_the_history_again(loss, wanted):

@@ -93,6 +93,7 @@ def test_a_peer_receives_resource_declarations_and_their_withdrawals(net):
     net.run_until(lambda: not device.knows("/a") and not device.knows("/x/y"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lease", [2.0, 100.0], ids=["suspended", "overdue"])
 def test_an_unreachable_subscriber_delays_a_new_publisher_for_a_limited_time(lease):
     net = SimNet()

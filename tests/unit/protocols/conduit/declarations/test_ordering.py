@@ -83,6 +83,7 @@ def test_the_last_sample_of_a_closed_publisher_reaches_a_slow_local_subscriber(n
     assert not node.knows("/edge/temp")
 
 
+@pytest.mark.slow
 def test_synchronize_completes_once_all_declarations_of_a_peer_have_arrived(net):
     hub = Program(net, "hub")
     for number in range(600):

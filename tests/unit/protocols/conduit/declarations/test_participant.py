@@ -415,6 +415,7 @@ def test_late_joiner_receives_existing_declarations_in_order_and_later_changes(n
     assert not late.knows("/first/299")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", LOSSES)
 def test_switching_between_unicast_and_multicast_keeps_order_without_duplicates(loss):
     net = SimNet(21, Impairments(loss, duplication=0.05, delay=(0.0002, 0.004)))

@@ -50,6 +50,7 @@ def test_samples_are_routed_both_ways_despite_conflicting_resource_ids(net):
     assert (conflict, one.conflicts[0].first.uri, one.conflicts[0].rid) == ("/other", "/one", RID)
 
 
+@pytest.mark.slow
 def test_many_resources_with_independently_chosen_ids_are_routed_correctly(net):
     """Two halves of a fleet start while partitioned, so some IDs collide by chance."""
     one, other = start_partitioned(net, "one", "other")

@@ -109,6 +109,7 @@ def test_unicast_slot_is_released_with_the_last_publisher(unicast):
     assert unicast.register.routing.unicast_slots == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", [0.0, 0.1, 0.3])
 @pytest.mark.parametrize("order", [(0, 1), (1, 0)])
 def test_two_publishers_choose_the_same_unicast_subscriber(loss, order):

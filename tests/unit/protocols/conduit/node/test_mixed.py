@@ -36,6 +36,7 @@ def make_authentication(net):
     return Authentication({1: KEY}, 1, lambda: 1_700_000_000.0 + net.now)
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(60))
 @given(
     seed=st.integers(0, 1 << 32),

@@ -469,6 +469,7 @@ def test_thousands_of_declarations_pass_a_small_window():
     net.run_until(lambda: all(late.node.declarations.subscribers(rid) for rid in range(2000)))
 
 
+@pytest.mark.slow
 def test_hub_delivers_samples_to_256_peers():
     net = SimNet()
     hub = net.start("hub", conduit=SMALL, lease=60.0, session={"scout_count": 1}, group=None)

@@ -22,6 +22,7 @@ def trickle(net, node, publisher, samples, events=None):
     net.run_until(lambda: node.node.settled)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize("seconds", [3.0, 8.0, RESUME_PERIOD])
 def test_all_reliable_samples_arrive_after_an_outage(seconds, group):
@@ -183,6 +184,7 @@ def test_a_suspended_subscriber_catches_up_without_holding_up_the_others(congest
     assert far.received[RID] == near.received[RID]
 
 
+@pytest.mark.slow
 def test_a_suspended_subscriber_that_holds_up_the_others_loses_its_session():
     net = SimNet()
     hub, near, far = start(net, "hub"), start(net, "near", "hub"), start(net, "far", "hub")
@@ -196,6 +198,7 @@ def test_a_suspended_subscriber_that_holds_up_the_others_loses_its_session():
     assert [(each.peer_id, each.count) for each in hub.listener.failures] == [(far.peer_id, 4000)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("signed", [False, True], ids=["plain", "signed"])
 @pytest.mark.parametrize("loss", [0.0, 0.1])
 def test_a_session_follows_nat_rebinding_in_both_directions(loss, signed):

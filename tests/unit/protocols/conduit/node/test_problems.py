@@ -74,6 +74,7 @@ def test_outage_or_slow_subscriber_is_not_blamed_on_the_datagram_size(cause):
     assert ProblemKind.LARGE_DATAGRAMS not in kinds(device)
 
 
+@pytest.mark.slow
 def test_heavy_random_loss_is_not_blamed_on_the_datagram_size():
     net = SimNet()
     net.connect("device", "hub", bandwidth=256e3, rtt=0.05, loss=0.4)

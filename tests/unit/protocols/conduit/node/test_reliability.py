@@ -33,6 +33,7 @@ def pair(net, **options):
     return source, sink
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", GROUPS)
 @pytest.mark.parametrize("loss", LOSSES)
 def test_samples_reach_several_peers_once_and_in_order_despite_loss(loss, group):
@@ -65,6 +66,7 @@ def test_unicast_samples_reach_only_their_peer_in_order_despite_loss(loss):
     assert other.received[RID] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", LOSSES)
 def test_surviving_member_receives_all_samples_after_another_dies(loss):
     """The dead member blocks the window until its lease expires."""
@@ -108,6 +110,7 @@ def test_samples_arrive_in_order_across_sequence_number_wraparound(bits):
     assert source.node.transmission.writer(0).conduit.window.next > 1 << bits
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(100))
 @given(
     seed=st.integers(0, 1 << 32),

@@ -110,6 +110,7 @@ def test_a_unicast_peer_gets_only_its_topics_and_delays_no_others(group):
     assert link.offered_bytes - before < 1.4 * 300 * SIZE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("congestion", [Congestion.BLOCK, Congestion.DROP])
 def test_subscribers_inside_and_outside_the_group_get_the_same_samples(congestion):
     net = SimNet(3, Impairments(0.05, duplication=0.05, delay=(0.001, 0.01)))
@@ -144,6 +145,7 @@ def test_a_subscriber_that_refuses_pauses_the_sender_and_nothing_is_sent_twice()
     assert hub.received[RID] == numbered(1000, SIZE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_samples_survive_loss_duplication_reordering_refusals_and_an_outage(seed):
     net = SimNet(seed, Impairments(0.15, duplication=0.1, delay=(0.001, 0.05)))

@@ -12,6 +12,7 @@ from unit.protocols.conduit.uri.reference_matching import DEEP_PATTERNS, PATTERN
 ANY = st.one_of(URIS, PATTERNS, DEEP_PATTERNS)
 
 
+@pytest.mark.slow
 @given(st.lists(ANY, max_size=30), ANY, st.data())
 def test_index_lookup_returns_the_same_values_as_a_linear_scan(uris: list[str], query: str, data: st.DataObject):
     index: UriIndex[int] = UriIndex()

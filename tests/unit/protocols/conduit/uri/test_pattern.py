@@ -51,6 +51,7 @@ def test_example_uris_and_patterns_match_as_expected_in_both_directions(first: s
     assert matches(second, first) is match
 
 
+@pytest.mark.slow
 @given(ANY, URIS)
 def test_pattern_matches_the_same_uris_as_its_regular_expression(pattern: str, uri: str):
     assert Pattern(pattern).matches(uri) is matched_by(pattern, uri)
@@ -62,12 +63,14 @@ def test_patterns_match_when_some_string_matches_both(first: str, second: str):
     assert matches(first, second) is share_a_string(first, second, 7)
 
 
+@pytest.mark.slow
 @given(ANY, ANY, URIS)
 def test_patterns_that_share_a_uri_match(first: str, second: str, uri: str):
     if matched_by(first, uri) and matched_by(second, uri):
         assert matches(first, second)
 
 
+@pytest.mark.slow
 @given(ANY, ANY)
 def test_pattern_matching_is_symmetric(first: str, second: str):
     assert matches(first, second) is matches(second, first)

@@ -7,6 +7,7 @@ from forebay.protocols.conduit.wire.framing import MAX_FRAME, FrameBuffer, frame
 DATAGRAMS = st.lists(st.one_of(st.binary(min_size=1, max_size=10), st.just(bytes(200))), max_size=5)
 
 
+@pytest.mark.slow
 @given(DATAGRAMS, st.integers(1, 50))
 def test_frames_are_parsed_for_any_chunking_of_the_stream(datagrams: list[bytes], step: int):
     stream, buffer = b"".join(map(frame, datagrams)), FrameBuffer()

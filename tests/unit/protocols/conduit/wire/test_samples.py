@@ -26,6 +26,7 @@ def encoded(samples: list[Data]) -> bytes:
     return bytes(out)
 
 
+@pytest.mark.slow
 @given(st.lists(SAMPLES, max_size=6))
 def test_samples_round_trip_through_encode_and_decode(samples: list[Data]):
     assert decode(encoded(samples), 28) == (samples, None)
@@ -54,6 +55,7 @@ def reference_decode(data: bytes, numbers: int) -> tuple[list[Data], int]:
     return samples, at
 
 
+@pytest.mark.slow
 @given(st.lists(SAMPLES, max_size=3), st.integers(0, 40), st.binary(max_size=3), st.sampled_from([14, 28]))
 def test_corrupted_samples_are_decoded_up_to_the_first_error(
     samples: list[Data], offset: int, damage: bytes, bits: int
