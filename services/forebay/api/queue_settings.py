@@ -65,7 +65,7 @@ SETTINGS = (
         "alwaysPersistent",
         "x-queue-type",
         Choice((False, "classic", False), (True, "quorum", True)),
-        "A quorum queue stores transient messages durably too. Both types are replicated to the Store's `mirrors`",
+        "A quorum queue stores transient messages durably too. Both types are mirrored. `stream` is refused",
         difference="`true` for a quorum queue",
     ),
     QueueSetting(

@@ -4,6 +4,7 @@ Fields are named as in manifests, relative to the object; `a.b` refers to a nest
 updates. Only Kubernetes has the previous object, so only Kubernetes enforces transition rules.
 """
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -340,6 +341,32 @@ class RequiredWhen:
             self.field,
             f"is required when {self.other} is {join_names(self.values, 'or')}; set it or change {self.other}",
         )
+
+
+@dataclass(frozen=True)
+class MatchesUnless:
+    """A text field must match a pattern, unless another field is set."""
+
+    field: str
+    pattern: str
+    expected: str
+    other: str
+
+    @property
+    def text(self) -> str:
+        """Description for the reference page."""
+        return f"Unless `{self.other}` is set, `{self.field}` must be {self.expected}."
+
+    def problems(self, value: Any) -> Iterator[Problem]:
+        """Yield an error if the pattern applies and does not match."""
+        text = get_field(value, self.field)
+        if text is not None and get_field(value, self.other) is None and not re.fullmatch(self.pattern, text):
+            yield self.problem
+
+    @property
+    def problem(self) -> Problem:
+        """The error for a violation."""
+        return self.field, f"must be {self.expected}; correct it or set {self.other}"
 
 
 @dataclass(frozen=True)

@@ -124,7 +124,8 @@ class Milliseconds(Count):
 
     def describe(self) -> str:
         """See `SettingValue`."""
-        return f"milliseconds, from {self.low} to {(self.high * _MILLISECOND).days:,} d"
+        days = (self.high * _MILLISECOND).days
+        return f"{self.low} ms to {days:,} {'day' if days == 1 else 'days'}, in milliseconds"
 
     def from_field(self, value: timedelta) -> int:
         """See `SettingValue`."""

@@ -59,6 +59,9 @@ async def test_bad_requests_get_their_status(store):
 async def test_raw_requests_are_answered_after_a_half_close_and_never_logged(store):
     login = b"Host: x\r\nAuthorization: Basic Z3Vlc3Q6Z3Vlc3Q="
     requests = {
+        b"GET //api/queues/%2F?page=1&page_size= HTTP/1.1\r\n" + login: b" 200 OK",
+        b"GET /api/queues/%2F HTTP/1.1\r\nExpect: x\r\n" + login: b" 417 ",
+        b"GET /api/queues/%2F HTTP/1.1\r\n" + (b"A: " + b"x" * 7000 + b"\r\n") * 5 + login: b"at most 32768 bytes",
         b"GET /api/queues/%2f/ HTTP/1.1\r\n" + login: b" 200 OK",
         b"GET /api/queues/%2F/%7Bx%7D HTTP/1.1\r\n" + login: b"'{x}' does not exist",
         b"GET /api/queues/%2F HTTP/1.1\r\n" + login + b"\0": b"expected an HTTP request",
@@ -70,6 +73,7 @@ async def test_raw_requests_are_answered_after_a_half_close_and_never_logged(sto
         response = await reader.read()
         writer.close()
         assert expected in response
+    assert "HANDSHAKE_TIMEOUT" not in store.log_text()
     assert "Z3Vlc3Q" not in store.log_text()
 
 

@@ -51,6 +51,7 @@ INVALID_MANIFESTS = {
         "spec.deadLetter",
         "is required when overflow is RejectPublishDeadLetter; set it",
     ),
+    "storequeue-dead-letters-to-a-pattern": ("spec.deadLetter.address", "without '*' or '#'"),
     "storequeue-persistent-but-not-durable": ("spec.alwaysPersistent", "cannot be true while durable is false"),
     "storequeue-priority-too-high": ("spec.maxPriority", "should be less than or equal to 255"),
     "storequeue-ttl-is-a-number": ("spec.ttl", "must be of type string"),

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:cc31ba3b76b775da67d682784a50aab4196e179066529a62bea1f3ee198cd0c3
+    forebay.dev/checksum: sha256:6083878e44e006726e5289ca4a4bab864b75070591c07d897e7d38ac84f57e25
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -231,8 +231,7 @@ spec:
                 properties:
                   address:
                     description: Address to which dead letters are published. Queues of the same Store that are bound to it
-                      receive them. With `exchange` it is optional, and replaces the routing key of the message. `*` and `#`
-                      are not wildcards here.
+                      receive them. With `exchange` it is optional, and replaces the routing key of the message.
                     type: string
                     maxLength: 255
                     x-kubernetes-validations:
@@ -250,6 +249,10 @@ spec:
                 - rule: has(self.address) || has(self.exchange)
                   message: is required; set one of address or exchange
                   reason: FieldValueRequired
+                  fieldPath: .address
+                - rule: '!has(self.address) || has(self.exchange) || self.address.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")'
+                  message: must be dot-separated words without '*' or '#', e.g. orders.eu.new; correct it or set exchange
+                  reason: FieldValueForbidden
                   fieldPath: .address
               deliveryLimit:
                 description: Maximum number of deliveries of a message, after which it is dead-lettered instead of redelivered.

@@ -19,6 +19,7 @@ from forebay.api.rules import (
     FixedPresence,
     HasPositivePattern,
     Immutable,
+    MatchesUnless,
     NotAbove,
     NotAboveReplicas,
     NotEqual,
@@ -201,6 +202,12 @@ def _(rule: ConflictsWith, model: type[Model]) -> Iterator[Validation]:
     conflict = f"{both_set} && self.{rule.field} in {cel.literals(rule.values)}"
     exceptions = "".join(f" || {cel.has_field(field)}" for field in rule.unless)
     yield _validation(f"!({conflict}){exceptions}", rule.problem, FORBIDDEN)
+
+
+@rule_validations.register
+def _(rule: MatchesUnless, model: type[Model]) -> Iterator[Validation]:
+    exempt = f"!{cel.has_field(rule.field)} || {cel.has_field(rule.other)}"
+    yield _validation(f"{exempt} || {cel.matches(f'self.{rule.field}', rule.pattern)}", rule.problem, FORBIDDEN)
 
 
 @rule_validations.register

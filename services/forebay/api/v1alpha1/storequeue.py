@@ -6,7 +6,17 @@ from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
 from forebay.api.queue_settings import DEFAULT_MAX_REDELIVERY_MS, DEFAULT_REDELIVERY_MS
-from forebay.api.rules import AtLeastOne, Distinct, Immutable, NotAbove, RequiredWhen, RequiresFlag, Rule, Transition
+from forebay.api.rules import (
+    AtLeastOne,
+    Distinct,
+    Immutable,
+    MatchesUnless,
+    NotAbove,
+    RequiredWhen,
+    RequiresFlag,
+    Rule,
+    Transition,
+)
 from forebay.api.v1alpha1.metadata import BLANKS, Resource, StoreReference
 from forebay.api.v1alpha1.storeexchange import ExchangeBinding, ShortText, UnreservedName, VirtualHostName
 from forebay.api.values import Duration, Flag, Integer, Size, Text
@@ -14,9 +24,8 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 ADDRESS_WORD = rf"[^{BLANKS}.*#]+"
 BINDING_WORD = rf"({ADDRESS_WORD}|\*|#)"
-Address = Annotated[
-    str, Text(rf"^{ADDRESS_WORD}(\.{ADDRESS_WORD})*$", "dot-separated words without '*' or '#', e.g. orders.eu.new")
-]
+ADDRESS = Text(rf"^{ADDRESS_WORD}(\.{ADDRESS_WORD})*$", "dot-separated words without '*' or '#', e.g. orders.eu.new")
+Address = Annotated[str, ADDRESS]
 """The address that a message is published to."""
 Binding = Annotated[
     str,
@@ -50,12 +59,15 @@ class Overflow(StrEnum):
 class DeadLetterAddress(Model):
     """Destination of dead-lettered messages."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (AtLeastOne(("address", "exchange")),)
+    rules: ClassVar[tuple[Rule, ...]] = (
+        AtLeastOne(("address", "exchange")),
+        MatchesUnless("address", ADDRESS.pattern, ADDRESS.expected, "exchange"),
+    )
 
     address: ShortText | None = None
     """Address to which dead letters are published. Queues of the same Store that are bound to it receive them.
 
-    With `exchange` it is optional, and replaces the routing key of the message. `*` and `#` are not wildcards here.
+    With `exchange` it is optional, and replaces the routing key of the message.
     """
     exchange: ShortText | None = None
     """Exchange of the same virtual host for dead letters. `""` is the default exchange. Default: `amq.topic`."""

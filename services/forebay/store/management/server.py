@@ -1,6 +1,7 @@
 """Serves routes with aiohttp on the connections of a listener: logins, limits and JSON errors."""
 
 import asyncio
+import json
 from base64 import b64decode
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -54,8 +55,9 @@ class ManagementServer:
         for route in routes:
             # A name may contain braces, which aiohttp's default pattern excludes.
             path = route.path.replace("}", ":[^/]+}")
-            for form in (path, f"{path}/"):
+            for form in (path, f"{path}/", f"/{path}"):  # The last results from a base URL that ends with a slash.
                 application.router.add_route(route.method, form, partial(_answer, route))
+        application.on_response_prepare.append(_close_after)
         self._runner = web.AppRunner(application, shutdown_timeout=CLOSE_SECONDS)
 
     async def open(self) -> None:
@@ -101,8 +103,9 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
         if self._received_bytes <= MAX_REQUEST_BYTES:
             super().data_received(data)
         else:
-            self.client.refused("INVALID_ARGUMENT", f"expected an HTTP request of at most {MAX_REQUEST_BYTES} bytes")
-            self.force_close()
+            error = errors.InvalidArgumentError(f"expected an HTTP request of at most {MAX_REQUEST_BYTES} bytes")
+            self.client.refused(error.reason, error.message)
+            self.end(error)
 
     def eof_received(self) -> bool:  # type: ignore[override]
         """Stay open for the response to a request."""
@@ -123,7 +126,11 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
         """Do nothing: HTTP has no heartbeats."""
 
     def end(self, error: errors.ServiceError) -> None:
-        """See `ClientProtocol`."""
+        """See `ClientProtocol`. aiohttp can answer only a complete request, so this writes the response itself."""
+        if not self._output.is_closing():
+            status, value = _describe(error)
+            head = f"HTTP/1.0 {status.value} {status.phrase}\r\nContent-Type: application/json\r\n\r\n"
+            self._output.write((head + json.dumps(value)).encode())
         self.force_close()
 
     def describe(self, status: pb.ConnectionStatus) -> None:
@@ -150,7 +157,8 @@ async def _answer(route: Route, request: web.Request) -> web.Response:
     client = _client_of(request)
     principal = await client.login(*parse_credentials(request.headers.get(hdrs.AUTHORIZATION, "")))
     client.opened(request.match_info.get("host", principal.default_host))
-    return _response(HTTPStatus.OK, route.answer(Request(principal, request.match_info, request.query)))
+    query = {name: value for name, value in request.query.items() if value}
+    return _response(HTTPStatus.OK, route.answer(Request(principal, request.match_info, query)))
 
 
 @web.middleware
@@ -171,8 +179,14 @@ async def _report_errors(request: web.Request, handler: Handler) -> web.StreamRe
         return _refuse(request, to_service_error(failure))
 
 
+async def _close_after(request: web.Request, response: web.StreamResponse) -> None:
+    """Close also after the responses that aiohttp itself creates."""
+    response.force_close()
+
+
 def _malformed() -> errors.InvalidArgumentError:
-    return errors.InvalidArgumentError(f"expected an HTTP request with lines of at most {MAX_LINE_BYTES} bytes")
+    needs = f"a Host header, a percent-encoded path, and lines of at most {MAX_LINE_BYTES} bytes"
+    return errors.InvalidArgumentError(f"expected an HTTP request with {needs}")
 
 
 def _client_of(request: web.BaseRequest) -> Client:
@@ -182,8 +196,12 @@ def _client_of(request: web.BaseRequest) -> Client:
 def _refuse(request: web.BaseRequest, error: errors.ServiceError) -> web.Response:
     if error.reason == error.code.name:  # The listener's errors have their own reasons, and are recorded.
         _client_of(request).refused(error.reason, error.message)
+    return _response(*_describe(error))
+
+
+def _describe(error: errors.ServiceError) -> tuple[HTTPStatus, object]:
     status = STATUSES.get(type(error), HTTPStatus.SERVICE_UNAVAILABLE)
-    return _response(status, {"error": status.phrase, "reason": error.message})
+    return status, {"error": status.phrase, "reason": error.message}
 
 
 def _response(status: HTTPStatus, value: object) -> web.Response:

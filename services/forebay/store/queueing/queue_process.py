@@ -517,6 +517,7 @@ class QueueProcess:
             durable=spec.durable,
             resource=spec.resource_name,
             internal=spec.internal,
+            always_persistent=spec.always_persistent,
             counters=self.counters.to_proto(),
         )
         damage = QueueDamage() if self.backing is None else get_damage(self.backing)

@@ -87,7 +87,7 @@ async def test_configuration_in_progress_does_not_undo_a_quorum_declaration(core
         await core.until(lambda: core.broker.table.values)
         await core.broker.table.flush()
         await core.apply(*specs)
-    assert (await declaring).spec.always_persistent
+    assert (await declaring).status().always_persistent
 
 
 async def test_quorum_declaration_is_forgotten_with_the_data(core):
