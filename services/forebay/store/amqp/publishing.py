@@ -19,13 +19,12 @@ from forebay.store.amqp_codec.properties import Properties, exchange_of, millise
 from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, translate
 from forebay.store.broker.arguments import short_text
 from forebay.store.broker.broker import Broker
+from forebay.store.copy_keys import MAX_COPIES, record_copies
 from forebay.store.queueing.publishing.topology import ExchangeSpec
 
 DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"
 MAX_METHOD_BYTES = 519
 """Size of `basic.publish` with the longest exchange and routing key."""
-MAX_COPIES = 100
-"""Maximum number of routing keys in `CC` and in `BCC`."""
 _DIRECT_REPLY_TO = short_string(DIRECT_REPLY_TO)
 _BODY = pb.Message.BODY_FIELD_NUMBER
 _CONFIRM = Struct(">BHIIQ?c")
@@ -171,6 +170,7 @@ class Publishing:
             properties.change_headers({}, ["BCC"])
             fields = translate(properties.encode())[0]
         message = pb.Message.FromString(route.fields + fields)
+        record_copies(message, copies)
         message.delay_ms = _delay(headers, route.exchange)
         if copies and message.delay_ms:
             raise AmqpError(Code.PRECONDITION_FAILED, "a delayed message cannot have CC or BCC: publish each copy")
@@ -182,7 +182,7 @@ class Publishing:
         route = envelope.route
         targets = route.targets
         if targets is None or route.version != broker.topology.version or envelope.copies or envelope.delayed:
-            targets = self._route(envelope)
+            targets = broker.route(pb.Message.FromString(envelope.serialized))
         self._link.published += len(bodies)
         self._unconfirmed += len(bodies)
         for body in bodies:
@@ -190,13 +190,6 @@ class Publishing:
                 self._return(envelope, body)
             content = envelope.serialized + field_header(_BODY, len(body)) + body
             broker.publisher.publish(self, envelope.attributes, content, targets)
-
-    def _route(self, envelope: Envelope) -> tuple[str, ...]:
-        message = pb.Message.FromString(envelope.serialized)
-        targets = list(self._broker.route(message))
-        for key in envelope.copies:
-            targets += self._broker.topology.route(message.exchange, key, message.headers)
-        return tuple(dict.fromkeys(targets))
 
     def _return(self, envelope: Envelope, body: bytes) -> None:
         link = self._link

@@ -11,10 +11,11 @@ from forebay.runtime.grpc.proto_wire import LENGTH_DELIMITED, field_header, tag,
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG, VALUE_SIZES, Reader
 from forebay.store.amqp_codec.properties import FLAGS, PERSISTENT, SIZES, milliseconds
+from forebay.store.copy_keys import COPIES_HEADER
 from forebay.store.queueing.publishing.topology import header_text
 
 DELAY_HEADER = "x-forebay-delay"
-ROUTING_HEADERS = frozenset({b"CC", b"BCC", b"x-delay", DELAY_HEADER.encode()})
+ROUTING_HEADERS = frozenset({b"CC", b"BCC", b"x-delay", DELAY_HEADER.encode(), COPIES_HEADER.encode()})
 SHORT_ENTRY_BYTES = 128
 """A smaller header has lengths of one byte in protobuf, and is cached, because most repeat from message to message."""
 _TAGS = {

@@ -10,6 +10,7 @@ from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
+from forebay.store.copy_keys import copies_of
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 
@@ -46,6 +47,7 @@ class CheckedBatches:
         routes = {(each.exchange, each.address) for each in messages.read if each.HasField("exchange")}
         if restricted:
             routes |= {(TOPIC_EXCHANGE, each.address) for each in messages.read if not each.HasField("exchange")}
+            routes |= {(each.exchange, key) for each in messages.read for key in copies_of(each)}
         for exchange, address in routes:
             session.check_publish(exchange, address)
         for encoded in {each.amqp_properties for each in messages.read} - {b""}:

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.proto_wire import varint
+from forebay.store.copy_keys import COPIES_HEADER
 from forebay.store.mqtt.fields import (
     MAX_STRING_BYTES,
     P,
@@ -109,7 +110,8 @@ class Publication:
 
 def _mapped_properties(message: pb.Message) -> Properties:
     """Return the properties of another protocol's message, without the values that MQTT cannot carry."""
-    found: Properties = {P.USER: [pair for pair in sorted(message.headers.items()) if all(map(is_valid_text, pair))]}
+    headers = sorted(pair for pair in message.headers.items() if pair[0] != COPIES_HEADER)
+    found: Properties = {P.USER: [pair for pair in headers if all(map(is_valid_text, pair))]}
     if message.content_type and is_valid_text(message.content_type):
         found[P.CONTENT_TYPE] = message.content_type
     if 0 < len(message.correlation_id) <= MAX_STRING_BYTES:

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.copy_keys import record_copies
 
 REJECTED = pb.DEATH_REASON_REJECTED
 EXPIRED = pb.DEATH_REASON_EXPIRED
@@ -22,6 +23,7 @@ def make_dead_letter(
     message = pb.Message.FromString(content)
     message.ClearField("publisher")
     message.ClearField("number")
+    record_copies(message, ())
     if message.mqtt.retain:
         message.mqtt.retain = False
     death = _death(message.deaths, queue, reason, now_ms)

@@ -172,6 +172,21 @@ async def test_the_positions_of_lost_transient_messages_are_not_assigned_again(v
     assert [each.position for each in await volatile.browse("q")] == [3]
 
 
+@pytest.mark.parametrize("clean", [True, False])
+async def test_a_claim_makes_transient_messages_durable_and_counts_earlier_ones_as_expired(volatile, clean):
+    hub = await volatile.open(queue("q"))
+    await volatile.publish("q", *bodies(3), transient=True)
+    token = await hub.queue("q").claim("reader")
+    await positions_of(hub, token)
+    await hub.queue("q").commit_positions(token, [1])
+    await volatile.publish("q", b"small", bytes(200_000), transient=True)
+
+    for _ in range(2):
+        [level] = (await positions_of(await volatile.restart(clean=clean), token)).levels
+        assert [(each.start, each.end) for each in level.expired] == [(1, 3)]
+        assert await volatile.contents("q") == [b"small", bytes(200_000)]
+
+
 async def test_a_position_that_was_never_offered_cannot_be_committed(queues):
     hub = await queues.open(queue("q"))
     token = await hub.queue("q").claim("reader")

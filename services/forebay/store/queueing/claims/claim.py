@@ -18,6 +18,7 @@ from forebay.store.backing.priority_queue import RANK
 from forebay.store.backing.run import Span
 from forebay.store.incarnation import NOT_A_GAP, OWNER_MARK, RESERVED_MARK, Incarnation, Periods
 from forebay.store.queueing.claims.expired_positions import MAX_BLOCKS, ExpiredPositions
+from forebay.store.queueing.claims.transient_backlog import TransientBacklog
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.ranges import intersect, subtract
 
@@ -53,6 +54,8 @@ class QueueClaim:
         self._incarnation = Incarnation(core.backing.mark, {})
         self._periods = Periods(core.backing.mark, {})
         self._expired = ExpiredPositions(core.backing.mark, self._occupied)
+        self._backlog = TransientBacklog(core.backing.mark, {})
+        self._has_had_transients = False
         self._token = 0
         self.owner = ""
         """Empty if the queue is not claimed."""
@@ -72,9 +75,18 @@ class QueueClaim:
         if self._levels and (RECORDING_MARK in marks or self.owner or any(self._reserved)):
             self._core.on_expired = self._add_expired
             self._expired.restore(marks)
+            self._backlog = TransientBacklog(self._core.backing.mark, marks)
+            for positions in self._backlog.ranges:  # what the restart has dropped counts as expired
+                self._expired.add(subtract([positions], self._occupied(positions)))
+            self._backlog.replace(())
             # A restart forgets the numbers of transient messages, and a new message must not pass for an expired one.
             for priority, level in enumerate(self._levels):
                 level.skip_to(self._expired.end_of_level(base := self._base(priority)) - base)
+
+    def admit_transients(self) -> bool:
+        """Note that transient messages arrive, and return whether they must be stored durably for the reader."""
+        self._has_had_transients |= not self.owner
+        return bool(self.owner)
 
     def check_unclaimed(self) -> None:
         """Raise `FailedPreconditionError` if the queue is claimed."""
@@ -96,6 +108,9 @@ class QueueClaim:
         if owner != self.owner:
             self.check_unclaimed()
         self._record_expiries()
+        if self._has_had_transients and not self.owner:
+            levels = (self._describe(priority, level.next_seq, 0) for priority, level in enumerate(self._levels))
+            self._backlog.replace(range(level.first, level.next) for level in levels)
         self.owner, self._token = owner, randbits(63)
         self._core.backing.mark(OWNER_MARK + owner.encode(), self._token)
         log.info("queue claimed", queue=spec.name, owner=owner)
@@ -105,6 +120,7 @@ class QueueClaim:
         """End the claim, if there is one, and return its owner."""
         owner, self.owner = self.owner, ""
         if owner:
+            self._backlog.replace(())
             self._core.backing.mark(OWNER_MARK + owner.encode(), REMOVED)
             log.info("queue released", queue=self._core.spec.name, owner=owner)
         return owner
@@ -232,6 +248,7 @@ class QueueClaim:
         removed = 0
         for position, (priority, seq) in zip(positions, targets, strict=True):
             self._expired.forget_before(position)
+            self._backlog.forget_before(position)
             while (count := remove_before(core.backing, priority, seq)) is not None:
                 removed += count
                 core.counters.delivered += count

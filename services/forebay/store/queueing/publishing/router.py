@@ -8,6 +8,7 @@ from struct import Struct
 from forebay.msgstore import Put
 from forebay.msgstore.queue_index.marks import MAX_MARKS
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.copy_keys import copies_of
 from forebay.store.queueing import dead_letters
 from forebay.store.queueing.dead_letter_publisher import MAX_PARKED_SECONDS, Accepted, Forwarded
 from forebay.store.queueing.group_committer import GroupCommitter
@@ -175,6 +176,9 @@ class MessageRouter:
         """Return the names of the queues that take a message now."""
         exchange = message.exchange if message.HasField("exchange") else None
         targets = self.topology.route(exchange, message.address, message.headers)
+        if exchange is not None and (copies := copies_of(message)):
+            further = (name for key in copies for name in self.topology.route(exchange, key, message.headers))
+            targets = tuple(dict.fromkeys((*targets, *further)))
         if targets == (MQTT_LOG,) and message.deaths:
             return ()  # A dead letter waits for a queue, whoever is watching its topic.
         return (DELAYED,) if targets and message.delay_ms else targets
@@ -210,7 +214,7 @@ class MessageRouter:
                 durable=spec.durable,
                 priorities=spec.max_priority > 0,
                 overdue=admission.overdue,
-                always_persistent=spec.always_persistent,
+                always_persistent=1 in incoming.transients and _stores_transients(queue),
                 delays=spec.delays,
                 expires=not spec.internal,
             )
@@ -223,9 +227,7 @@ class MessageRouter:
         for queue, admission in admitted:
             for position in admission.kept:
                 if not embedded[position]:
-                    persists = queue.spec.durable and (
-                        queue.spec.always_persistent or not incoming.transients[position]
-                    )
+                    persists = queue.spec.durable and (not incoming.transients[position] or _stores_transients(queue))
                     references = durable if persists else transient
                     references[position] = references.get(position, 0) + 1
         for references, persistent in ((durable, True), (transient, False)):
@@ -240,6 +242,11 @@ class MessageRouter:
         first = self._ids
         self._ids += number
         return list(map(_ID.pack, repeat(self._start), range(first, self._ids)))
+
+
+def _stores_transients(queue: QueueProcess) -> bool:
+    """Return whether a queue stores the transient messages that it is about to receive durably."""
+    return queue.spec.always_persistent or (queue.live is not None and queue.live.claim.admit_transients())
 
 
 def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[int]:
