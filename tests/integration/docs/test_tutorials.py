@@ -30,6 +30,7 @@ def test_each_tutorial_starts_in_its_own_directory():
     assert len({start[1] for start in starts if start}) == len(PAGES)
 
 
+@pytest.mark.slow
 def test_manifests_of_the_production_checklist_are_valid(tmp_path):
     command = ["bash", "-ec", shell_script("guides/production", "A starting point")]
     environment = {"PATH": f"{FOREBAY.parent}:/usr/bin:/bin"}

@@ -90,6 +90,7 @@ async def test_confirmed_messages_survive_power_loss_at_every_disk_operation(sce
             check(disk.after_power_loss(random.Random(seed) if seed else None), owner)
 
 
+@pytest.mark.slow
 async def test_confirmed_messages_survive_power_loss_at_every_recovery_step():
     disk = PowerLossDisk()
     owner = Owner(disk)

@@ -90,6 +90,7 @@ def test_sparse_segments_make_a_checkpoint_due_except_the_one_being_consumed(dis
         assert index.stats.compactions == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [None, 1, 2, 3, 4])
 def test_a_power_loss_at_any_step_of_a_compaction_loses_and_revives_nothing(seed):
     for step in range(1, 100):

@@ -134,6 +134,7 @@ index.close()
 """
 
 
+@pytest.mark.slow
 def test_memory_does_not_grow_with_the_number_of_messages(directory, scale):
     """Only anonymous memory counts, because the kernel can reclaim the page cache."""
     count = 512_000 * scale

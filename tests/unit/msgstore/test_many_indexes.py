@@ -104,6 +104,7 @@ def test_one_message_takes_little_memory_wherever_it_is_in_its_segment(disk):
     assert used < 15_000
 
 
+@pytest.mark.slow
 def test_a_long_backlog_takes_less_memory_than_its_columns_and_stays_usable(disk, monkeypatch):
     monkeypatch.setattr("forebay.msgstore.queue_index.segment.ENTRIES", 4096)
     monkeypatch.setattr("forebay.msgstore.queue_index.segment.UNPACKED_SEGMENTS", 0)
@@ -127,6 +128,7 @@ def test_a_long_backlog_takes_less_memory_than_its_columns_and_stays_usable(disk
     assert index.take_expired(range(count), 15) == [4, 5]
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 30), st.lists(st.integers(1, 9), max_size=5))), st.integers(0, 35), st.data())
 def test_a_column_reads_like_a_full_array(writes, start, data):
     numbers, full = Column(array("H", [0])), array("H", [0]) * 40

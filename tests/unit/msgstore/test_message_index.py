@@ -137,6 +137,7 @@ def test_forget_counts_keeps_entries(index):
     assert index.release([IDS[0], IDS[1]]) == [(6, 1)]
 
 
+@pytest.mark.slow
 def test_entries_can_be_released_during_paged_iteration(index):
     ids = [n.to_bytes(16, "big") for n in range(20_000)]
     index.insert(IndexEntry(id, 1, 1, 1) for id in ids)
@@ -148,6 +149,7 @@ def test_entries_can_be_released_during_paged_iteration(index):
     assert len(index) == 0
 
 
+@pytest.mark.slow
 def test_many_entries_survive_growth_and_deletion(index):
     ids = [random.randbytes(16) for _ in range(30_000)]
     index.insert(IndexEntry(id, n, n % 1000, 1) for n, id in enumerate(ids))
@@ -243,6 +245,7 @@ class MessageIndexMachine(RuleBasedStateMachine):
         assert len(self.index) == len(self.model)
 
 
+@pytest.mark.slow
 @pytest.mark.hypothesis
 def test_random_index_operations_match_a_dictionary_model(make):
     options = settings(max_examples=examples(30), stateful_step_count=40, suppress_health_check=list(HealthCheck))

@@ -155,6 +155,7 @@ class NextSeqMachine(RuleBasedStateMachine):
         assert self.index.next_seq >= self.durable
 
 
+@pytest.mark.slow
 @pytest.mark.hypothesis
 def test_durable_sequence_numbers_are_never_reused_after_random_faults(monkeypatch):
     monkeypatch.setattr("forebay.msgstore.queue_index.segment.ENTRIES", 16)

@@ -34,6 +34,7 @@ def stored(levels):
     return {int.from_bytes(entry.id) for level in levels for entry in level.read(range(level.next_seq))}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reverse", [False, True])
 @pytest.mark.parametrize("priorities", [[0], [200], [0, 7], [3, 7, 255]])
 def test_a_commit_costs_one_sync_for_each_level_with_new_messages(priorities, reverse):
@@ -49,6 +50,7 @@ def test_a_commit_costs_one_sync_for_each_level_with_new_messages(priorities, re
     assert open_levels(disk.after_power_loss(), 256)[9].marks() == {NAME: 3}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sync", [True, False])
 def test_after_a_power_loss_a_mark_covers_all_confirmed_and_only_stored_messages(sync):
     for seed in range(150):

@@ -2,10 +2,13 @@
 
 import random
 
+import pytest
+
 from forebay.msgstore.bodies.index import IndexEntry
 from forebay.msgstore.bodies.slab_index import SlabIndex
 
 
+@pytest.mark.slow
 def test_repeated_inserts_and_releases_do_not_grow_the_index():
     index = SlabIndex()
     ids = [random.randbytes(16) for _ in range(20_000)]

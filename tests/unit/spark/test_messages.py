@@ -207,6 +207,7 @@ print("pandas" in sys.modules)
 """
 
 
+@pytest.mark.slow
 def test_reading_tables_for_verification_does_not_import_pandas(directory):
     """Each worker would take a third of a second to load it."""
     done = subprocess.run([sys.executable, "-c", READS_ALL, directory.path], check=True, capture_output=True, text=True)

@@ -83,6 +83,7 @@ async def test_queue_recovers_from_power_loss_at_every_disk_operation():
             await check(disk.after_power_loss(random.Random(seed) if seed else None), workload)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_queue_recovers_from_power_loss_at_every_startup_operation(seed):
     disk = PowerLossDisk()

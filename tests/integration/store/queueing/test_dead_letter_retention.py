@@ -52,6 +52,7 @@ async def test_dead_letters_wait_for_a_detached_target_without_blocking_the_cons
     assert await queues.contents("dead") == BODIES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ttl_ms", "count"), [(0, 3), (1000, 12_000)])
 async def test_pending_dead_letters_survive_power_loss_while_the_target_is_missing(volatile, ttl_ms, count):
     await volatile.open(SOURCE)

@@ -71,6 +71,7 @@ async def test_message_routed_to_a_hundred_queues_is_stored_once(queues):
     await queues.until(lambda: queues.hub.snapshot().persistent.messages == 0)
 
 
+@pytest.mark.slow
 async def test_shared_large_body_stays_readable_after_another_queue_consumes_it(queues):
     await queues.open(queue("idle", bindings=("a",)), queue("busy", bindings=("a",)))
     tap = RecordingConsumer(queues.hub, "busy", credit=1000, no_ack=True)

@@ -143,6 +143,7 @@ async def test_the_depth_of_an_archived_queue_starts_a_run(env, threshold, field
     assert env.status["lastRun"]["trigger"] == "Threshold"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "reason", "message"),
     [
@@ -194,6 +195,7 @@ async def test_only_its_own_pods_can_connect_to_a_run_with_credentials(env):
     assert not selected <= env.kube.get(POD, "shop-store-0")["metadata"]["labels"].items()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "found"), [("eu::Big_Orders", True), ("celery", True), ("renamed", False)])
 async def test_archive_finds_renamed_and_declared_queues_by_their_name_in_the_store(env, name, found):
     env.service("shop", "store").queues = (QueueStatus(name="celery", declaration={}),)

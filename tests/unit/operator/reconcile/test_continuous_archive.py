@@ -117,6 +117,7 @@ async def test_continuous_archive_job_has_no_deadline_and_no_retries(env):
     assert "activeDeadlineSeconds" not in job
 
 
+@pytest.mark.slow
 async def test_restart_delays_double_up_to_five_minutes_and_start_over_after_a_steady_run(env):
     await env.archive()
     delays = []

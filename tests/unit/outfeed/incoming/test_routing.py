@@ -135,6 +135,7 @@ def test_peer_with_several_hash_shares_gets_their_union():
     assert all(bool(peers & 1) == bool(peers & 0b1110) for peers in routed)
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 20), st.none() | st.integers(0, 20)), max_size=8), st.integers(0, 25))
 def test_range_lookup_includes_both_bounds(bounds, number):
     expected = sum(

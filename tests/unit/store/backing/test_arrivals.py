@@ -2,6 +2,7 @@
 
 import itertools
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -23,6 +24,7 @@ arrivals = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(arrivals)
 def test_columnar_arrivals_yield_the_original_messages(given):
     columns = Arrivals.of(given)
@@ -32,6 +34,7 @@ def test_columnar_arrivals_yield_the_original_messages(given):
     assert Arrivals.of(columns) is columns
 
 
+@pytest.mark.slow
 @given(arrivals)
 def test_arrivals_are_split_into_runs_by_persistence_without_loss(given):
     runs = list(Arrivals.of(given).runs(10))

@@ -117,6 +117,7 @@ async def test_internal_state_is_reported_per_level_and_totals_are_summed(stores
     assert (len(queue), queue.octets) == (3, 30)
 
 
+@pytest.mark.slow
 async def test_a_message_and_its_commit_visit_only_the_levels_in_use(stores):
     environment = QueueEnvironment(stores.disk, "queues/q", stores.bodies, stores.transient_bodies, stores.clock)
     queue = await open_queue("variable", environment, 255)

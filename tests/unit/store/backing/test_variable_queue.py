@@ -75,6 +75,7 @@ async def test_transient_messages_are_paged_out_and_gone_after_a_restart(stores,
     queue.close()
 
 
+@pytest.mark.slow
 async def test_zero_memory_target_keeps_a_bounded_number_of_messages_in_memory(stores):
     queue = await stores.open()
     queue.set_target(0)
@@ -166,6 +167,7 @@ async def run_until_power_loss(stores, published, acknowledged):
     queue.close()
 
 
+@pytest.mark.slow
 async def test_power_loss_at_every_operation_loses_nothing_confirmed(stores, monkeypatch):
     shrink(monkeypatch)
     disk = PowerLossDisk()

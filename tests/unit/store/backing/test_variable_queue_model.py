@@ -212,6 +212,7 @@ class VariableQueueMachine(RuleBasedStateMachine):
         assert browsed.next == (expected[count] if len(expected) > count else 0)
 
 
+@pytest.mark.slow
 @pytest.mark.hypothesis
 def test_random_queue_operations_match_the_model(monkeypatch):
     shrink(monkeypatch)

@@ -2,6 +2,7 @@
 
 import itertools
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -29,6 +30,7 @@ NOTES = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(NOTES)
 def test_highest_ranked_outcome_wins_when_queues_disagree(notes):
     batch, expected = pending_confirm(10, 8), [UNROUTED] * 8

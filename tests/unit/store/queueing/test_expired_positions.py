@@ -64,12 +64,14 @@ def run(history):
         return queue
 
 
+@pytest.mark.slow
 @given(histories(Queue.commit, Queue.crash_while_expiring))
 def test_without_a_loss_all_expired_positions_are_found_within_the_limit(history):
     queue = run(history)
     assert queue.found() == queue.expired
 
 
+@pytest.mark.slow
 @given(histories(Queue.commit, lambda queue, _: queue.restart(), Queue.lose, Queue.lose))
 def test_a_lost_position_is_never_reported_as_expired(history):
     queue = run(history)

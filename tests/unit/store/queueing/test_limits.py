@@ -1,5 +1,6 @@
 """Queue length limits: how many messages fit, and how many are in excess."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -43,6 +44,7 @@ def test_unacknowledged_messages_count_toward_limits_only_if_configured():
     assert limits.excess(spec(max_length=1, count_unacked=True), QueueDepth(0, 0, 2, 2), 1) == 0
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.integers(0, 20), max_size=30),
     st.none() | st.integers(0, 10),

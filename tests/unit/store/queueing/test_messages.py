@@ -24,6 +24,7 @@ full = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(st.one_of(plain, full), min_size=1, max_size=6), st.integers(0, (1 << 64) - 1))
 def test_read_batch_matches_the_generated_protobuf_parser(messages, first):
     batch = read_batch(pb.PublishRequest(publisher="p", first=first, messages=messages).SerializeToString())
@@ -32,6 +33,7 @@ def test_read_batch_matches_the_generated_protobuf_parser(messages, first):
     assert [pb.Message.FromString(content) for content in batch.messages.contents] == messages
 
 
+@pytest.mark.slow
 @given(st.lists(st.one_of(plain, full), min_size=1, max_size=4))
 def test_batch_columns_match_the_fields_of_the_messages(messages):
     batch = IncomingBatch(Messages.of(messages), 1000)

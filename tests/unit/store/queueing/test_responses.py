@@ -2,6 +2,7 @@
 
 from array import array
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -17,6 +18,7 @@ def run_of(first, contents, times):
     return Run(first, ids, array("I", map(len, contents)), contents, deliveries=array("H", times) if times else None)
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.tuples(st.integers(0, 1 << 40), bodies, st.booleans()), max_size=3),
     st.one_of(st.just(0), st.integers(1, 1 << 40)),

@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -20,6 +21,7 @@ def matches(pattern, address):
     return re.fullmatch(expression, address + ".") is not None
 
 
+@pytest.mark.slow
 @given(st.lists(st.lists(PATTERNS, max_size=3), max_size=4), st.lists(ADDRESSES, min_size=1, max_size=5))
 def test_address_is_routed_to_the_queues_with_a_matching_pattern(bindings, addresses):
     names = {f"q{index}": patterns for index, patterns in enumerate(bindings)}
@@ -54,6 +56,7 @@ def test_route_cache_size_is_bounded(monkeypatch):
         assert len(routes._cache) <= 3
 
 
+@pytest.mark.slow
 @given(st.lists(PATTERNS, unique=True, max_size=6), ADDRESSES)
 def test_removed_patterns_no_longer_match_and_leave_no_nodes(patterns, address):
     routes = RoutingTable()

@@ -41,6 +41,7 @@ async def damaged_mirror(world):
     return node
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", ["mirror", "primary"])
 @pytest.mark.parametrize("ending", ["stop", "kill"])
 @scenario
@@ -113,6 +114,7 @@ async def test_a_mirror_is_not_ready_until_it_has_caught_up(world):
     assert not world.problems()
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_full_copy_that_does_not_fit_is_reported_and_leaves_the_old_data(world, monkeypatch):
     node = await damaged_mirror(world)

@@ -70,6 +70,7 @@ async def test_a_failover_takes_less_than_eight_seconds(world, silent):
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_an_api_outage_stops_no_primary_whose_mirrors_answer(world):
     primary = world.primary
@@ -140,6 +141,7 @@ async def test_a_replaced_primary_confirms_nothing_even_with_the_name_of_its_suc
     assert await world.publish("plain")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reaches", ["nothing", "mirrors", "api"])
 @scenario
 async def test_a_replaced_primary_confirms_nothing_whatever_it_can_reach(world, reaches):
@@ -186,6 +188,7 @@ async def test_a_running_primary_restores_a_deleted_lease(world):
     assert await failover_seconds(world, Node.kill) < 8
 
 
+@pytest.mark.slow
 @scenario
 async def test_an_empty_first_pod_without_the_lease_is_repaired_from_the_others(world):
     assert await world.publish("both", 20)
@@ -198,6 +201,7 @@ async def test_an_empty_first_pod_without_the_lease_is_repaired_from_the_others(
     await world.check_replicas()
 
 
+@pytest.mark.slow
 @scenario
 async def test_without_the_lease_outdated_pods_wait_for_the_up_to_date_replica(world):
     alone, mirrors = await publish_without_mirrors(world)
@@ -210,6 +214,7 @@ async def test_without_the_lease_outdated_pods_wait_for_the_up_to_date_replica(w
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_volume_restored_from_a_snapshot_is_not_elected(world):
     restored, other = world.mirrors()
@@ -234,6 +239,7 @@ async def test_a_leftover_lease_does_not_stop_a_new_store(world):
     assert await world.publish("plain")
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_promotion_states_the_risk_and_the_better_replica_keeps_its_data(world):
     assert await world.publish("plain", 3)
@@ -295,6 +301,7 @@ async def test_refused_numbers_and_delivery_counts_survive_a_failover(world):
     assert await send(2, 3) == [DUPLICATE, CONFIRMED, DUPLICATE]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ordered", [False, True])
 @scenario
 async def test_origin_numbers_survive_a_failover_to_a_mirror_that_has_caught_up(world, ordered):
@@ -318,6 +325,7 @@ async def test_origin_numbers_survive_a_failover_to_a_mirror_that_has_caught_up(
     assert await send(35) == [DUPLICATE if ordered else CONFIRMED]
 
 
+@pytest.mark.slow
 @scenario
 async def test_claim_changed_during_a_mirror_outage_survives_detachment_and_failover(world):
     async def call(name, *arguments):

@@ -86,6 +86,7 @@ async def test_held_confirms_do_not_delay_a_shutdown(world):
         source.poll()
 
 
+@pytest.mark.slow
 @scenario
 async def test_losing_the_lone_primary_loses_no_confirmed_message(world):
     mirrors, _ = await lose_mirrors(world)
@@ -117,6 +118,7 @@ OPERATIONS = [1, 2]
 """The write of that publish's record, and its sync."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operation", OPERATIONS)
 def test_confirmed_messages_recovered_from_an_interrupted_write_survive_a_power_loss(operation):
     async def run(world):
@@ -134,6 +136,7 @@ def test_confirmed_messages_recovered_from_an_interrupted_write_survive_a_power_
     simulate(run, mirrors=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operation", OPERATIONS)
 def test_the_simulation_counts_exactly_the_copies_that_a_mirror_recovers(operation):
     async def run(world):

@@ -8,10 +8,12 @@ from support.common.environment import SCALE, SEED
 from support.store.simulation import schedule
 from support.store.simulation.world import scenario
 
+pytestmark = pytest.mark.slow
+
 BATCH = 10
 
 
-@pytest.mark.parametrize("batch", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, 6 * SCALE))])
+@pytest.mark.parametrize("batch", range(6 * SCALE))
 def test_random_fault_schedules_lose_no_confirmed_message(batch):
     first = (SEED - 1) * 10_000 + batch * BATCH
     assert sum(schedule.run(seed)["confirmed"] for seed in range(first, first + BATCH)) > BATCH

@@ -7,6 +7,8 @@ import pytest
 from support.store.simulation.node import Node
 from support.store.simulation.world import scenario, simulate
 
+pytestmark = pytest.mark.slow
+
 
 def epoch(world):
     return world.api.lease["spec"]["leaseTransitions"]

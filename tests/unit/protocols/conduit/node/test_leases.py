@@ -17,6 +17,7 @@ def keepalives(node, since=0):
     return [address for kind, address in kinds(node, since) if kind == header.KEEPALIVE]
 
 
+@pytest.mark.slow
 def test_peers_with_different_leases_stay_connected():
     net = SimNet(1, Impairments(0.02, delay=(0.0002, 0.002)), record_sent=True)
     nodes = [net.start(name, lease=lease) for name, lease in (("long", 60.0), ("middle", 10.0), ("short", 1.0))]
@@ -104,6 +105,7 @@ def test_data_copied_to_each_peer_suppresses_keepalives_without_multicast():
     assert keepalives(node, since) == []
 
 
+@pytest.mark.slow
 def test_idle_peers_stay_connected():
     net = SimNet(7)
     one, two = net.start("one", lease=1.0), net.start("two", lease=1.0)

@@ -1,5 +1,6 @@
 """Operations on ranges agree with those on sets."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -18,6 +19,7 @@ def flat(found):
     return [number for each in found for number in each]
 
 
+@pytest.mark.slow
 @given(NUMBERS, NUMBERS)
 def test_range_difference_and_intersection_match_set_operations(ours, theirs):
     assert flat(subtract(as_ranges(ours), as_ranges(theirs))) == sorted(ours - theirs)
