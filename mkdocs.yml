@@ -66,6 +66,8 @@ nav:
       - Users and permissions: store/users.md
       - store/spark.md
       - store/archive.md
+      - store/columns.md
+      - store/shared-tables.md
       - store/replay.md
   - Outfeed:
       - outfeed/index.md
