@@ -5,6 +5,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
+from grpc import StatusCode
 from grpc.aio import AioRpcError
 
 from forebay.client.channels import channel_of, service_errors
@@ -214,12 +215,14 @@ class Publisher:
             await asyncio.wait([batch.settled])
 
     async def _drain(self) -> bool:
-        """Wait for the node's confirmation, and return False if the attachment was lost first."""
+        """Wait for the node's confirmation, and return False if the call timed out or the attachment was lost."""
         await self._until_ready()
         client, accepted = self.client, self._accepted
         try:
             response = await self._stub.DrainPublisher(pb.DrainPublisherRequest(client=client, publisher=self.number))
         except AioRpcError as error:
+            if error.code() is StatusCode.DEADLINE_EXCEEDED:
+                return False
             if not is_lost(error):
                 raise explain(error, channel_of(self._stub)) from error
             if client == self.client:

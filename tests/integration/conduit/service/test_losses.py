@@ -6,6 +6,7 @@ import pytest
 
 from forebay.client.conduitservice import NotFoundError, SamplesLostError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.runtime.grpc.interceptor import CallGuard
 from integration.conduit.service.waiting import collect, numbered
 from support.common.eventually import eventually
 
@@ -110,3 +111,16 @@ async def test_sample_published_to_a_binding_id_arrives_under_the_resource_uri(p
     assert (delivery.uri, delivery.payloads) == (URI, [b"17"])
     with pytest.raises(NotFoundError, match="ID 9999 is not defined"):
         await attachment.binding(9999)
+
+
+async def test_drained_outlasts_the_deadline_of_a_call(press, attach, outside, monkeypatch):
+    subscription = (await outside(press.locator, queue_samples=1)).subscribe(URI)
+    publisher = await (await attach(press)).publisher(URI)
+    await eventually(publisher.matched)
+    await publisher.publish(numbered(5))
+    deadlines = [0.01, 0.01]
+    monkeypatch.setattr(CallGuard, "deadline_seconds", lambda *_: deadlines.pop() if deadlines else 30)
+    draining = asyncio.ensure_future(publisher.drained())
+    await eventually(lambda: not deadlines)
+    subscription.close()
+    await draining

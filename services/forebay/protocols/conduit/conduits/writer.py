@@ -134,6 +134,8 @@ class ConduitWriter:
         write = Write(items, deadline)
         if not self.blocked:
             write.written = self.put(encoder, items, now, origin, large=large)
+            if write.written < len(items):
+                self._full_at = self.conduit.window.free_bytes
         if write.written < len(items):
 
             def resume(later: float) -> int:
@@ -141,8 +143,6 @@ class ConduitWriter:
                 # A peer that has joined since may have a lower size limit.
                 return self.put(encoder, rest, later, origin, large=large and self.check(encoder, rest))
 
-            if not self._blocked:
-                self._full_at = self.conduit.window.free_bytes
             self._blocked.append(_Blocked(write, resume, origin))
         return write
 

@@ -189,3 +189,13 @@ def test_number_of_blocked_publisher_writes_is_limited(writer, monkeypatch):
     with pytest.raises(WindowFullError):
         publish(writer, publisher(Congestion.BLOCK), samples(1), 0.0, None)
     assert writer.write(ENCODER, samples(1), 0.0, large=False).pending == 1
+
+
+def test_a_write_does_not_stall_a_fragmented_sample_whose_window_has_just_emptied():
+    conduit = TransmitConduit(0, SETTINGS, 0, Link(CongestionController(), RLock()), 1 << 20)
+    conduit.join(PEER, 1 << 20)
+    writer = ConduitWriter(conduit)
+    writer.write(ENCODER, [bytes(200_000)], 0.0, large=True)
+    acknowledge(writer, 4)
+    writer.write(ENCODER, samples(1), 1.0, large=False)
+    assert writer.due == -inf
