@@ -5,7 +5,6 @@ from typing import NamedTuple
 
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN
-from forebay_operator.conditions.service import TRANSIENT_REASONS
 
 NORMAL, WARNING = "Normal", "Warning"
 
@@ -80,9 +79,9 @@ def _needs_event(kind: str, before: Mapping[str, Body], after: Mapping[str, Body
     if status == UNKNOWN:
         return False
     if kind != "Ready":
-        known = UNKNOWN if _is_starting(before) or previous in TRANSIENT_REASONS else known
+        known = UNKNOWN if _is_starting(before) else known
         changed = status != known and not (known == UNKNOWN and status == _HEALTHY[kind])
-        return bool(changed) and reason not in TRANSIENT_REASONS and not _is_starting(after)
+        return bool(changed) and not _is_starting(after)
     if reason in _STARTUP_REASONS:
         return bool(known == TRUE)
     return bool(status != known or reason != previous)

@@ -35,10 +35,6 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-TRANSIENT_REASONS = frozenset({"DeletionHeld"})
-"""Degradations that occur at every start and clear without intervention."""
-
-
 def service_ready(
     service: Body, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
 ) -> ConditionState:
@@ -161,7 +157,7 @@ def degraded(views: Sequence["PodView"]) -> ConditionState:
             found.setdefault(each.reason, {})[_text(each)] = None
     if not found:
         return ConditionState(FALSE, "AsExpected", "no problems reported")
-    reason = min(found, key=TRANSIENT_REASONS.__contains__)
+    reason = next(iter(found))
     return ConditionState(
         TRUE, reason, "; ".join(f"{each}: {join_names([*messages])}" for each, messages in found.items())
     )
@@ -175,7 +171,7 @@ def with_warnings(resource: Body, status: Body, warnings: Sequence[ResourceIssue
     reported = find_condition(status["conditions"], "Degraded")
     if reported and reported.status == TRUE:
         # What the pods report, such as data loss, is more urgent.
-        reason = reason if reported.reason in TRANSIENT_REASONS else reported.reason
+        reason = reported.reason
         messages.insert(0, reported.message)
     # The transition time comes from the stored status, which already includes the warnings.
     stored = [each for each in conditions_of(resource) if each["type"] == "Degraded"]

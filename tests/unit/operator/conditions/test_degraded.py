@@ -30,12 +30,6 @@ def test_degraded_message_names_the_first_five_affected_children():
     assert degraded([view(degradations=disabled)]) == ("True", "ForwarderDisabled", message)
 
 
-def test_transient_problem_is_the_degraded_reason_only_if_there_is_no_other():
-    held = Degradation("DeletionHeld", "bodies are kept")
-    assert degraded([view(degradations=[held])])[1] == "DeletionHeld"
-    assert degraded([view(degradations=[held, SPILL_UNAVAILABLE])])[1] == "SpillUnavailable"
-
-
 def test_degraded_is_true_when_certificates_are_unreadable():
     unreadable = Degradation("CertificatesUnreadable", "tls.key does not match tls.crt; the last good ones stay")
     assert degraded([view(degradations=[unreadable])])[:2] == ("True", "CertificatesUnreadable")

@@ -69,13 +69,6 @@ def test_degradation_during_startup_emits_an_event_only_if_it_persists():
     assert events([starting, degraded], [READY, degraded]) == expected
 
 
-def test_transient_degradation_emits_no_event():
-    healthy, transient = ("Degraded", "False", "AsExpected"), ("Degraded", "True", "DeletionHeld")
-    persistent = ("Degraded", "True", "DiskFull")
-    assert events([READY, healthy], [READY, transient]) == events([READY, transient], [READY, healthy]) == []
-    assert events([READY, transient], [READY, persistent]) == [("Warning", "DiskFull")]
-
-
 def test_failure_emits_a_warning_event_with_the_condition_message():
     [event] = transition_events(status(READY), status(("Ready", "False", "Refused")))
     assert event == ("Warning", "Refused", "Ready is False: because of Refused")
