@@ -314,6 +314,11 @@ class Attachment:
             self._beat = True
             self.outlet.wake()
 
+    @property
+    def has_backlog(self) -> bool:
+        """Whether anything waits to be sent to the process, in memory or in the Spill."""
+        return not self.outlet.is_empty or self.outlet.spilling or self.outlet in self._switch.held_broadcasts.processes
+
     def take(self) -> pb.AttachResponse | None:
         """Return the next response, or None."""
         if self.outlet in self._switch.held_broadcasts.processes:

@@ -4,7 +4,6 @@ The rest of their process is not delayed: it gets each broadcast at once, marked
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.message import ENVELOPE_BYTES
@@ -16,10 +15,17 @@ MAX_NAME_BYTES = ENVELOPE_BYTES // 2
 NAME_OVERHEAD = 4
 
 
-@dataclass(slots=True)
-class _Backlog:
-    queue: Outlet
-    is_held: bool = True
+class Backlog(Outlet):
+    """The broadcasts that wait for one thread."""
+
+    is_held = True
+    messages = 0
+    """Their number, including those in the Spill."""
+
+    def end_spilling(self) -> None:
+        """Also wake the process, so that an empty backlog ends."""
+        super().end_spilling()
+        self.wake()
 
 
 class HeldBroadcasts:
@@ -27,13 +33,13 @@ class HeldBroadcasts:
 
     def __init__(self, groups: GroupRoutes, spill: Callable[[pb.Parcel, Outlet], bool]) -> None:
         """`spill` puts a parcel in a queue's overflow, and returns whether that was possible."""
-        self.processes: dict[Outlet, dict[str, _Backlog]] = {}
+        self.processes: dict[Outlet, dict[str, Backlog]] = {}
         self._groups = groups
         self._spill = spill
 
     def queues(self) -> set[Outlet]:
         """Return the queues of all backlogs."""
-        return {backlog.queue for threads in self.processes.values() for backlog in threads.values()}
+        return {backlog for threads in self.processes.values() for backlog in threads.values()}
 
     def set_held(self, process: Outlet, thread: str, *, held: bool) -> None:
         """Stop or resume sending broadcasts to a thread."""
@@ -42,28 +48,29 @@ class HeldBroadcasts:
             threads[thread].is_held = held
             process.wake()
         elif held and sum(len(name.encode()) + NAME_OVERHEAD for name in threads) < MAX_NAME_BYTES:
-            queue = Outlet(f"{process.name}/{thread}", process.limits)
+            queue = Backlog(f"{process.name}/{thread}", process.limits)
             queue.wake = process.wake
-            self.processes.setdefault(process, {})[thread] = _Backlog(queue)
+            self.processes.setdefault(process, {})[thread] = queue
 
-    def split(self, parcel: pb.Parcel, group: str, process: Outlet) -> tuple[list[Outlet], pb.Parcel | None]:
+    def split(self, parcel: pb.Parcel, group: str, process: Outlet) -> tuple[list[Backlog], pb.Parcel | None]:
         """Return the queues of a process's slow members, and the parcel for its other members if it has any."""
         threads = self.processes[process]
         slow = [name for name in threads if self._groups.is_member(group, name)]
-        queues = [threads[name].queue for name in slow]
+        queues = [threads[name] for name in slow]
         if len(slow) == self._groups.members_at(group, process):
             return queues, None
         shared = pb.Parcel(except_threads=slow)
         shared.MergeFrom(parcel)
         return queues, shared
 
-    def put(self, parcel: pb.Parcel, queue: Outlet) -> bool:
+    def put(self, parcel: pb.Parcel, queue: Backlog) -> bool:
         """Add a parcel to a backlog, and return whether there was room for it."""
-        if (queue.spilling or queue.full) and self._spill(parcel, queue):
-            return True
-        if queue.spilling or queue.at_limit:
-            return False
-        queue.parcel(parcel)
+        is_spilled = (queue.spilling or queue.full) and self._spill(parcel, queue)
+        if not is_spilled:
+            if queue.spilling or queue.at_limit:
+                return False
+            queue.parcel(parcel)
+        queue.messages += parcel.count
         return True
 
     def forward(self, process: Outlet) -> None:
@@ -73,17 +80,21 @@ class HeldBroadcasts:
         for thread, backlog in list(self.processes[process].items()):
             if backlog.is_held:
                 continue
-            if freight := backlog.queue.take():
+            if freight := backlog.take():
                 for parcel in freight.parcels:
+                    backlog.messages -= parcel.count
                     parcel.held_for = thread
                     process.parcel(parcel)
-            if backlog.queue.is_empty and not backlog.queue.spilling:
+            if backlog.is_empty and not backlog.spilling:
                 self.remove(process, thread)
 
-    def remove(self, process: Outlet, thread: str) -> None:
-        """Discard a thread's backlog, if it has one."""
+    def remove(self, process: Outlet, thread: str) -> int:
+        """Discard a thread's backlog, if it has one, and return the number of messages in it."""
         threads = self.processes.get(process, {})
-        if thread in threads:
-            threads.pop(thread).queue.close()
-            if not threads:
-                del self.processes[process]
+        if thread not in threads:
+            return 0
+        backlog = threads.pop(thread)
+        backlog.close()
+        if not threads:
+            del self.processes[process]
+        return backlog.messages

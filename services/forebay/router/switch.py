@@ -8,7 +8,7 @@ from typing import Protocol, TypeVar
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import CONFIRM, MULTICAST, NOTIFY_DROP, SENT_ONCE
+from forebay.protocols.router.flags import CONFIRM, MULTICAST, NOTIFY_DROP, SENT_ONCE, URGENT
 from forebay.protocols.router.receipts import receipt_for
 from forebay.protocols.router.skal import (
     ALARM_DROP_TTL,
@@ -251,7 +251,7 @@ class Switch:
 
     def _broadcast(self, parcel: pb.Parcel, group: str, outlet: Outlet) -> bool:
         """Queue a parcel for the members behind an outlet, and return whether there was room for any of them."""
-        if outlet not in self.held_broadcasts.processes or not parcel.count:
+        if outlet not in self.held_broadcasts.processes or not parcel.count or parcel.flags & URGENT:
             return self._send(parcel, outlet)
         queues, shared = self.held_broadcasts.split(parcel, group, outlet)
         accepted = shared is not None and self._send(shared, outlet)
@@ -396,7 +396,7 @@ class Switch:
 
     def remove_thread(self, name: str, outlet: Outlet) -> None:
         """Unregister a local thread, and announce that to peers."""
-        self.held_broadcasts.remove(outlet, name)
+        self.count(DROP_GROUP_FULL, self.held_broadcasts.remove(outlet, name))
         for group in self.groups.drop(name, outlet):
             self._group_changed(group, here=False)
         if self.registry.remove(name, outlet):

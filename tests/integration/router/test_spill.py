@@ -5,9 +5,13 @@ import signal
 from contextlib import AsyncExitStack
 from dataclasses import replace
 
+import grpc
 import pytest
 
-from forebay.client.router import Dropped, Flag, OutboxSettings, Process, ProcessSettings, RouterClient
+from forebay.client.router import Dropped, Flag, OutboxSettings, Process, ProcessSettings, QueueLimits, RouterClient
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.protocols.router.skal import DROP_GROUP_FULL
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.runtime import BackoffSettings
 from forebay.spill import Spill, SpillSettings
@@ -322,7 +326,7 @@ async def spilled(address):
         return (await client.router()).spilled_octets > 1_000_000
 
 
-@pytest.mark.parametrize(("count", "size"), [(200, 500_000), (90_000, 200)])
+@pytest.mark.parametrize(("count", "size"), [(200, 500_000), (100_000, 900)])
 async def test_slow_member_misses_no_broadcast_with_default_limits_and_delays_nobody(
     router, attach, valkey, count, size
 ):
@@ -345,3 +349,46 @@ async def test_slow_member_misses_no_broadcast_with_default_limits_and_delays_no
     assert numbers(slow) == numbers(fast) == list(range(count))
     assert not router.switch.dropped
     await eventually(lambda: not router.switch.held_broadcasts.queues())
+
+
+async def broadcast(sender, count, size):
+    for number in range(count):
+        sender.multicast("viewers", "m", number.to_bytes(4) + bytes(size))
+        await sender.drain()
+
+
+async def test_urgent_broadcast_bypasses_a_backlog_whose_loss_is_counted(router, attach):
+    slow = Inbox(stalled=True)
+    thread = await (await attach("two", ProcessSettings())).thread("slow", slow, queue=QueueLimits(group_messages=9))
+    thread.join("viewers")
+    await eventually(lambda: router.switch.groups.of("slow"))
+    alice = await (await attach("one", ProcessSettings())).thread("alice")
+    await broadcast(alice, 10, 1)
+    (backlog,) = await eventually(router.switch.held_broadcasts.queues)
+    await broadcast(alice, 5, 1)
+    alice.multicast("viewers", "urgent", flags=Flag.URGENT)
+    await eventually(lambda: len(thread.queue) + backlog.messages >= 15)
+    held = backlog.messages
+    assert held in (5, 6)
+    router.switch.remove_thread("slow", router.switch.registry.entries["slow"].outlet)
+    assert router.switch.dropped == {DROP_GROUP_FULL: held}
+    slow.open.set()
+    await eventually(lambda: "urgent" in [message.name for message in slow.messages])
+
+
+async def test_draining_subscriber_receives_its_backlog(router, attach):
+    alice = await (await attach("one", ProcessSettings())).thread("alice")
+    async with grpc.aio.insecure_channel(router.address) as channel:
+        stream = RouterServiceStub(channel).Subscribe()
+        await stream.write(pb.SubscribeRequest(start=pb.Subscription(groups=["viewers"], prefetch=1)))
+        await stream.read()
+        sent = received = 0
+        while not any(backlog.spilling for backlog in router.switch.held_broadcasts.queues()):
+            await broadcast(alice, 1, 50_000)
+            sent += 1
+            await eventually(lambda sent=sent: router.switch.messages == sent)
+        await stream.write(pb.SubscribeRequest(drain=True))
+        while (response := await stream.read()) is not grpc.aio.EOF:
+            received += len(response.deliveries)
+            await stream.write(pb.SubscribeRequest(acks=[pb.Ack(id=each.id) for each in response.deliveries]))
+    assert received == sent

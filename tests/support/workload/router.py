@@ -40,7 +40,7 @@ def _run_stuck_worker(address, name):
 
 
 class RouterWorkload(Workload):
-    bursts = ((10, 10), (20_000, 100), (150, 500_000), (3, 12_000_000))
+    bursts = ((10, 10), (20_000, 100), (200, 500_000), (3, 12_000_000))
     faults = ("kill_worker", "freeze_worker", "long_restart")
     lasting = frozenset({"GroupMessagesLost", "SpillDataLost"})
 

@@ -8,11 +8,9 @@ from typing import Generic, TypeVar
 I = TypeVar("I")  # noqa: E741
 M = TypeVar("M")
 
-HOLD_BYTES = 8 << 20
-"""Size of the queued group messages at which a router with a Spill is asked to hold further ones."""
 IN_FLIGHT_MESSAGES = 500_000
 IN_FLIGHT_BYTES = 64 << 20
-"""What a queue accepts beyond its limits, because it was on its way before that request arrived."""
+"""What a queue accepts beyond its limits, because it was on its way before the router was asked to hold it."""
 
 
 @dataclass(frozen=True)
@@ -103,10 +101,10 @@ class ThreadQueue(Generic[I, M]):
 
     @property
     def broadcast_fill(self) -> float:
-        """The queue's contents as a fraction of the amount at which group messages should wait elsewhere."""
+        """The queue's contents as a fraction of its limits for group messages."""
         length = len(self)
-        by_count = length / min(self._high, self._limits.group_messages)
-        return max(by_count, self._groups.size(length) / min(HOLD_BYTES, self._limits.group_bytes))
+        by_count = length / self._limits.group_messages
+        return max(by_count, self._groups.size(length) / self._limits.group_bytes)
 
     def put_internal(self, item: I) -> None:
         """Add an event."""

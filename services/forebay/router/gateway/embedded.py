@@ -57,6 +57,10 @@ class EmbeddedTransport:
         while (request := self._process.outgoing.take(self._process.clock.monotonic())) is not None:
             self._attachment.handle(request)
 
+    def has_backlog(self) -> bool:
+        """Return whether the router still has something for the process."""
+        return self._attachment.has_backlog
+
     def leave(self) -> None:
         """Let `run` return."""
         self._leaving = True

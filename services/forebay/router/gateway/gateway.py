@@ -114,7 +114,7 @@ class Gateway:
         settings = self._switch.settings
         check_subscription(start, settings.max_groups)
         process = EmbeddedProcess("rpc-subscriber", self._processes, principals, self._switch.clock)
-        subscriber = Subscriber(start, process.outgoing)
+        subscriber = Subscriber(start, process.outgoing, process.transport.has_backlog)
         await process.__aenter__()
         self._subscribers.add(subscriber)
         try:

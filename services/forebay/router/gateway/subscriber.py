@@ -40,7 +40,9 @@ def check_subscription(start: pb.Subscription, max_groups: int) -> None:
 class Subscriber:
     """The handler of a thread with manual acknowledgement, whose messages the caller handles."""
 
-    def __init__(self, start: pb.Subscription, outgoing: RequestBuffer) -> None:
+    def __init__(self, start: pb.Subscription, outgoing: RequestBuffer, has_backlog: Callable[[], bool]) -> None:
+        """`has_backlog` tells whether the router still has messages for the subscriber."""
+        self._has_backlog = has_backlog
         self._prefetch = start.prefetch or DEFAULT_PREFETCH
         self._max_bytes = receive_limit(start.max_response_bytes) - ENVELOPE_BYTES
         self._groups = tuple(start.groups)
@@ -115,7 +117,7 @@ class Subscriber:
                         await write(part)
                 elif not thread.draining:
                     await self._wakeup.wait()
-                elif thread.load or self._unacknowledged:
+                elif thread.load or self._unacknowledged or self._has_backlog():
                     with suppress(TimeoutError):
                         await asyncio.wait_for(self._wakeup.wait(), DRAIN_POLL_SECONDS)
                 else:
@@ -148,7 +150,8 @@ class Subscriber:
     def _start_draining(self, thread: Thread) -> None:
         thread.draining = True
         for group in self._groups:
-            thread.leave(group)
+            # Only at the router, so that the thread still accepts the broadcasts that are held for it.
+            self._outgoing.membership(thread.name, group, leave=True)
         self._wakeup.set()
 
     async def _acknowledge(self, thread: Thread, acks: Iterable[pb.Ack]) -> None:

@@ -185,7 +185,7 @@ class InboundDispatcher:
             thread.gate.wake()
 
     def _answer_as_member(self, probe: pb.Parcel, thread: Thread) -> None:
-        if not thread.ending:
+        if not (thread.ending or thread.draining):
             receipt, member = receipt_for(probe, pb.OUTCOME_MEMBER), thread.settlements.member
             receipt.recipient, receipt.load = thread.address, thread.load
             receipt.prefetch, receipt.concurrent = min(member.prefetch, MAX_RECEIPT_COUNT), member.concurrent
