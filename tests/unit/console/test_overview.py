@@ -117,3 +117,9 @@ def test_scheduled_backup_without_an_operator_is_a_problem():
     backup = Resource(STORE.sibling("ScheduledBackup", "nightly"), {"targetRef": {"kind": "Store", "name": "main"}})
     [problem] = build_snapshot(KINDS, [backup], [running(STORE)], []).problems
     assert (problem.ref, problem.reason) == (backup.ref, "NotScheduled")
+
+
+def test_scheduled_backup_that_no_operator_has_seen_keeps_the_remedy_for_a_cluster():
+    ref = STORE.sibling("ScheduledBackup", "nightly")
+    unseen = Problem(ref, Health.WARNING, "NotSeen", "no operator has reconciled this resource yet")
+    assert build_snapshot(KINDS, [Resource(ref, {}, problems=[unseen])], [], []).problems == [unseen]

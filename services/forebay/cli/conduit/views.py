@@ -147,7 +147,7 @@ def parse_peer_id(where: str, text: str) -> bytes:
         return bytes.fromhex(text)
     except ValueError:
         raise InputError(
-            f"{where} {text!r} is not a valid peer ID", "Use the hexadecimal ID shown by `forebay conduit peers`."
+            f"{where} {text!r} is not a valid peer ID", "Use the hexadecimal ID shown by the command `conduit peers`."
         ) from None
 
 

@@ -82,7 +82,7 @@ class Replay:
         if len(known) < len(letters):
             raise IncompleteError(
                 f"the message at position {letters[len(known)].position} of {self._queue} is not a dead letter",
-                "Give it an address with --to and --limit, or remove it with `forebay store get`.",
+                "Give it an address with --to and --limit, or remove it with the command `store get`.",
             )
 
     async def _publish(self, batch: Sequence[tuple[Delivery, Message]], publisher: Publisher) -> None:

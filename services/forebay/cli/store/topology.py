@@ -81,5 +81,5 @@ def _explaining_unimplemented() -> Iterator[None]:
         yield
     except UnimplementedError as error:
         raise IncompleteError(
-            "the service does not support this command", "Check that --address is a Store, and upgrade it."
+            "the service does not support this command", "Check that it is a Store, and upgrade it."
         ) from error

@@ -15,7 +15,8 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
     run = resource.status.get("lastRun")
     state, health = run_state(run) if run else Badge("no runs", Health.IDLE)
     item = Item(resource.ref, health, state, data=resource.status)
-    if not resource.status:
+    # In a cluster, a resource without a status already has a problem that points to the operator.
+    if not resource.status and not resource.problems:
         remedy = "Run `forebay backup upload` from cron or a systemd timer."
         item.report(Health.WARNING, "NotScheduled", "no backups are taken without the operator", remedy)
     return item
