@@ -53,6 +53,8 @@ class Timetable:
         async with self._lock:
             await self._host.register(self.owner)
             await self.lease_holder.acquire()
+            # Redis may have lost its data during that wait.
+            await self._host.register(self.owner)
             ((_, self.missing),) = check_replies(
                 await self.lease_holder.run([self._call(scripts.TIMETABLE_REPAIR, ())])
             )

@@ -159,3 +159,16 @@ async def test_in_a_cluster_all_keys_of_an_owner_are_in_one_slot():
             await timetable.load()
             await timetable.change(ROWS, [])
             assert await rows(timetable) == ROWS
+
+
+async def test_timetable_can_be_found_if_redis_is_flushed_while_it_waits_for_its_lease(spill, valkey, monkeypatch):
+    timetable = spill.timetable("owner")
+    acquire = timetable.lease_holder.acquire
+
+    async def acquire_after_a_flush():
+        await valkey.command("FLUSHALL")
+        return await acquire()
+
+    monkeypatch.setattr(timetable.lease_holder, "acquire", acquire_after_a_flush)
+    await timetable.load()
+    assert await spill.owners() == ["owner"]
