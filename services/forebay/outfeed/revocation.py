@@ -14,6 +14,7 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
     """Return the last valid Outfeed with the networks, users and TLS that an invalid `spec` states.
 
     An invalid network admits nobody, and an invalid user keeps the previous password. A missing field changes nothing.
+    The listener is removed if a stated list admits nobody.
     """
     listener = previous.spec.listeners.nntp
     stated = _field(_field(spec, "listeners"), "nntp")
@@ -22,12 +23,11 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
     names = [_field(user, "username") for user in _items(stated, "users")]
     users = {user.username: user for user in listener.users or () if user.username in names}
     users |= {user.username: user for user in _valid_items(stated, "users")}
-    rules = {
-        "allow": tuple(_valid_items(stated, "allow")) or listener.allow,
-        "users": tuple(users.values()) or listener.users,
-        "tls": _validated("tls", _field(stated, "tls")) or listener.tls,
-    }
-    listeners = previous.spec.listeners.model_copy(update={"nntp": listener.model_copy(update=rules)})
+    lists = {"allow": tuple(_valid_items(stated, "allow")), "users": tuple(users.values())}
+    rules = {name: items for name, items in lists.items() if isinstance(_field(stated, name), list | tuple)}
+    tls = _validated("tls", _field(stated, "tls")) or listener.tls
+    restricted = listener.model_copy(update={**rules, "tls": tls}) if all(rules.values()) else None
+    listeners = previous.spec.listeners.model_copy(update={"nntp": restricted})
     return previous.model_copy(update={"spec": previous.spec.model_copy(update={"listeners": listeners})})
 
 

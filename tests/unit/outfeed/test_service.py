@@ -302,6 +302,16 @@ async def test_revocations_apply_although_the_outfeed_is_invalid(env, service, m
     assert (access.allows("192.0.2.1"), access.allows("192.0.2.2")) == (True, False)
 
 
+@pytest.mark.parametrize("nntp", [{"allow": []}, {"allow": ["192.0.2.1/99"]}, {"users": []}])
+async def test_the_listener_stops_while_an_invalid_outfeed_admits_nobody(env, service, nntp):
+    valid = outfeed(listeners={"nntp": {"allow": ["192.0.2.0/24"]}})
+    await apply(env, service, spill(), valid)
+    assert violations(await apply(env, service, spill(), outfeed(listeners={"nntp": nntp})))
+    assert service._listener is None
+    await apply(env, service, spill(), valid)
+    assert service._listener
+
+
 async def test_port_in_use_is_reported_and_the_peers_are_still_applied(env, service):
     FakeListener.taken = frozenset({1190})
     results = await apply(env, service, spill(), outfeed(listeners=PORT), peerfeed("a"))
