@@ -167,14 +167,14 @@ class AnnounceHandler:
         return wait.defer(announce, swarm, self.settings.upstream_wait, respond_now) or respond_now()
 
     def _needs_upstream_peers(self, announce: Announce, now: float, wait: UpstreamWait) -> bool:
-        """Return whether the torrent has no upstream peers, and the client is new or no forwarder has been asked."""
+        """Return whether the torrent has no upstream peers, and the client is new or no forwarder has answered yet."""
         swarm = self.table.get(announce.info_hash)
         if swarm is not None:
             if swarm.has_upstream_peers:
                 return False
             is_known = announce.event is not STARTED and swarm.knows(announce)
             # A restart keeps the clients, but not what the forwarders had supplied.
-            if is_known and (swarm.has_upstream_response or not wait.can_ask(announce.info_hash, now)):
+            if is_known and (swarm.has_upstream_response or not wait.can_ask(announce.info_hash, now + FIRST_INTERVAL)):
                 return False
         return self.numwant(announce) > 0
 

@@ -48,10 +48,13 @@ class UpstreamWait:
         """Whether so many jobs are queued that a new one will not run soon."""
         return self._dispatcher.jobs.queue.reaches(self._dispatcher.settings.scale_threshold)
 
-    def can_ask(self, info_hash: bytes, now: float) -> bool:
-        """Return whether a torrent is due at a forwarder that answers."""
-        due = self._dispatcher.eligibility.due(info_hash, self.forwarders, now).forwarders
-        return any(forwarder.timer.pace is not Pace.SILENT for forwarder in due)
+    def can_ask(self, info_hash: bytes, by: float) -> bool:
+        """Return whether a forwarder that answers may be asked for a torrent by this time, also in a retry."""
+        next_announce = self._dispatcher.eligibility.next_announce
+        return any(
+            each.timer.pace is not Pace.SILENT and max(each.blocked_until, next_announce(info_hash, each)) <= by
+            for each in self.forwarders
+        )
 
     def defer(
         self, announce: Announce, swarm: Swarm, seconds: float, respond: Callable[[], _Response]

@@ -101,12 +101,12 @@ def read_announce(query: bytes, address: bytes) -> Announce:
 
 
 def stated_address(query: bytes) -> bytes:
-    """Return the packed address in the `ip` parameter; empty if it names none. Raises `RequestError`."""
+    """Return the packed address in the `ip` parameter; empty if that is missing or a host name."""
     text = percent_decode(parameters(query).get(b"ip", b"")).decode("latin-1")
     try:
         address = packed(text.strip("[]")) if text else b""
     except ValueError:
-        raise RequestError("invalid ip: use an IPv4 or IPv6 address, not a host name") from None
+        return b""
     return address if any(address) else b""
 
 

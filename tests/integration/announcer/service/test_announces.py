@@ -143,7 +143,7 @@ async def test_only_trusted_clients_may_state_their_address(make_announcer, netw
     async with server.client() as client:
         (answer,) = await client.announce([client_announce()])
     assert {peer.port: peer.ip for peer in answer.peers} == {1: advertised, 2: "127.0.0.1", 3: advertised}
-    assert (b"failure reason" in await announce(server, ip="seeder.example")) == (advertised != "127.0.0.1")
+    assert (await announce(server, ip="seeder.example"))[b"external ip"] == socket.inet_aton("127.0.0.1")
 
 
 @pytest.mark.slow
