@@ -13,6 +13,8 @@ A client that has failed for a while waits up to 3.6 s for gRPC to connect, and 
 """
 MAX_STARTUP_SECONDS = 120.0
 """Time that readiness probes and DNS may take to make a new router reachable."""
+BROADCAST_SHARE = 0.7
+"""Fill of the buffer above which it keeps no more broadcasts, so that they leave room for receipts."""
 RECEIPT_BYTES = 256
 """Approximate memory of a receipt."""
 
@@ -108,7 +110,7 @@ class UnknownRecipientBuffer:
 
     def keep_broadcast(self, group: str, parcel: pb.Parcel, *, was_forwarded: bool) -> bool:
         """Keep a broadcast until the recovery ends. Return False if the buffer is full."""
-        if not self._reserve(len(parcel.messages)):
+        if self._nbytes > BROADCAST_SHARE * self._max_bytes or not self._reserve(len(parcel.messages)):
             return False
         self._broadcasts.setdefault(group, []).append(RecentBroadcast(parcel, was_forwarded))
         return True
