@@ -12,7 +12,7 @@ from support.workload.base import RESTARTS, Workload, number_of, numbered, until
 COMMANDS = "/commands/all"
 READINGS = "/readings/all"
 PROBE = 2**32 - 1
-BATCH_BYTES = 200_000
+BATCH_BYTES = 20_000
 
 
 def _device(locator, **options):
@@ -29,7 +29,7 @@ def _run_device(locator, ready, options):
 
 
 class ConduitWorkload(Workload):
-    bursts = ((10, 10), (10_000, 20), (1000, 1000), (4, 500_000))
+    bursts = ((10, 10), (10_000, 20), (60, 20_000), (4, 500_000))
     faults = ("power_off", "power_off_without_lease", "close_session")
     lasting = frozenset({"SamplesLost", "PeerSilent", "SpillDataLost"})
 

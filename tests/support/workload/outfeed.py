@@ -88,7 +88,7 @@ class OutfeedWorkload(Workload):
         assert all(self.healthy.articles[name] == content + b".\r\n" for name, content in self.confirmed.items())
         if not self.unsteady.is_up:
             await self.toggle_peer()
-        await self.compact()
+        await until(self._assert_compaction_sees_backlog)
         small = {name: content for name, content in self.confirmed.items() if len(content) < SMALL}
         await until(partial(self._assert_has, self.unsteady, small))
         for name in ("healthy", "unsteady", "failing"):
@@ -100,6 +100,12 @@ class OutfeedWorkload(Workload):
         await self.server.purge_detached()
         await until(self._assert_space_returns)
         return f"{len(self.confirmed)} articles"
+
+    async def _assert_compaction_sees_backlog(self):
+        seen = sum(
+            each.values["entriesIn"] + each.values["skipped"].get("being-sent", 0) for each in await self.compact()
+        )
+        assert seen, "a compaction has not seen the dead peer's backlog"
 
     async def _assert_space_returns(self):
         with suppress(UnavailableError):
@@ -128,3 +134,4 @@ class OutfeedWorkload(Workload):
         task = CompactionTask(location, CompactionLimits(), 10_000_000)
         results = await asyncio.to_thread(lambda: list(compact_owners(task, seal_owners(location))))
         assert not [failure for each in results for failure in each.failures], results
+        return results
