@@ -34,6 +34,7 @@ async def commit_until_power_loss(operation, body):
     return answered, found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1000, 100_000])
 async def test_all_queues_or_none_have_its_messages_and_nothing_is_lost(monkeypatch, size):
     monkeypatch.setattr(shared_publisher, "MAX_BATCH_BYTES", 2 * size)
