@@ -65,6 +65,11 @@ test-explore: venv ## Run the property tests with new random examples, ten times
 test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
 	$(BIN)/pytest tests/package
 
+.PHONY: test-delta-spark
+test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Java 17 or 21, and Maven Central
+	$(BIN)/uv pip install --quiet --python $(BIN)/python --no-deps --target build/pyspark pyspark==4.0.1
+	PYTHONPATH=$(CURDIR)/build/pyspark:$(CURDIR)/tests $(BIN)/python -m support.programs.applications.delta_spark
+
 .PHONY: conformance
 conformance: venv ## Run the test suites of AMQP clients against a Store (root); SUITES selects, BROKER=rabbitmq compares
 	cd tests && $(abspath $(BIN))/python -m conformance $(if $(BROKER),--broker $(BROKER)) $(ARGS) $(SUITES)

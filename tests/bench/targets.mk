@@ -75,6 +75,10 @@ bench-verify: venv ## Measure verify-messages against a plain read (SCALE=10 for
 bench-pipeline: venv ## Measure archive and replay against version 0.2.0 (SCALE=10 for the full sizes)
 	$(BENCH) bench.pipeline_bench $(ARGS)
 
+.PHONY: bench-tables
+bench-tables: venv ## Measure typed archives and backfills against version 0.3.0 and a pika script
+	$(BENCH) bench.table_bench $(ARGS)
+
 .PHONY: bench-links
 bench-links: venv ## Measure router and conduit through emulated slow and lossy links
 	$(BENCH) bench.link_bench $(ARGS)

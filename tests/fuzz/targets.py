@@ -235,6 +235,17 @@ def table_schemas(data):
     assert parse_schema(format_schema(columns)) == columns
 
 
+@target(b'{"N": "1e2", "total": NaN, "a": [{"at": "2026-03-01 12:00 +01", "m": {"k": "\\ud83d"}}]}')
+def table_bodies(data):
+    import pyarrow as pa  # the other targets start faster without Arrow
+
+    from forebay_spark.bodies.parsing import parse_bodies
+
+    schema = "n INT, f FLOAT FROM n, total DECIMAL(38,18), a ARRAY<STRUCT<at: TIMESTAMP, m: MAP<STRING, STRING>>>"
+    [parsed] = parse_bodies(pa.array([data], pa.binary()), parse_schema(schema))
+    pa.table(parsed.columns).validate(full=True)
+
+
 AMQP_TABLE = {"a": [1, "b", {"c": True}]}
 
 
