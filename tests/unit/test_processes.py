@@ -7,6 +7,8 @@ import pytest
 
 from support.common.processes import Running
 
+pytestmark = pytest.mark.slow
+
 CHILDREN = 60
 """With gRPC fork support enabled, a few out of this many were always aborted before they ran."""
 

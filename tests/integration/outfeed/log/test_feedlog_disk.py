@@ -13,6 +13,8 @@ from forebay.outfeed.log.feed_log import FeedLog
 from support.common.environment import TESTS
 from support.outfeed.feed_logs import key, open_feed_log, record, replayed
 
+pytestmark = pytest.mark.slow
+
 
 async def test_concurrent_append_release_and_maintenance_keep_reference_counts_exact(tmp_path, scale):
     entries, peers = 40_000 * scale, 3
@@ -53,7 +55,6 @@ async def test_concurrent_append_release_and_maintenance_keep_reference_counts_e
         assert log.damage == []
 
 
-@pytest.mark.slow
 async def test_feed_log_loses_no_confirmed_record_when_the_process_is_killed(tmp_path, scale):
     numbers: dict[int, int] = {}
     released: set[int] = set()

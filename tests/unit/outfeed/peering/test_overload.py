@@ -6,6 +6,8 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import SpoolSettings
 from support.outfeed.peerfeed_harness import PeerfeedHarness
 
+pytestmark = pytest.mark.slow
+
 OFFER_RATE, ACCEPT_RATE = 1000, 10
 """Articles per second."""
 SECONDS = 20

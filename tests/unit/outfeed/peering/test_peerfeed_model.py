@@ -4,6 +4,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
@@ -18,6 +19,8 @@ from support.common.environment import examples
 from support.common.fake_clock import settle
 from support.outfeed.peerfeed_harness import MIN_DEFERRED_AGE, PeerfeedHarness
 from support.spill.compacting import article_selector
+
+pytestmark = pytest.mark.slow
 
 TURNS = st.integers(0, 60)
 """Event loop iterations. Most rules run before the tasks have finished with the previous one."""
