@@ -5,6 +5,7 @@ from contextlib import suppress
 from functools import partial
 
 from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
+from forebay.runtime import UnavailableError
 from support.common.processes import Forked
 from support.conduit.server import FAST, ConduitProcess
 from support.workload.base import RESTARTS, Workload, number_of, numbered, until
@@ -65,7 +66,15 @@ class ConduitWorkload(Workload):
         await self.publisher.publish([numbered(PROBE, 4)])
         assert has_arrived(), "a connected device gets no commands"
 
+    async def _assert_recovered(self):
+        """A flush before the node has read Redis would delete the subscription without a trace."""
+        try:
+            await self.client.subscription("archive")
+        except UnavailableError as error:
+            raise AssertionError(error) from None
+
     async def _wait_until_settled(self):
+        await until(self._assert_recovered)
         self.commands.clear()
         await until(partial(self._probe, lambda: PROBE in self.commands))
         with suppress(SamplesLostError):
