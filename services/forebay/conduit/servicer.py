@@ -33,6 +33,7 @@ from forebay.conduit.subscription_handler import SubscriptionHandler
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration, inventory
+from forebay.protocols.conduit.errors import UnknownPublisherError
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.interceptor import caller_of
@@ -158,7 +159,11 @@ class ConduitServicer(GeneratedServicer):
         node, client = self._client(request.client, context)
         publisher = node.attachments.get(client, request.publisher, Publisher)
         with translate_errors("publisher"):
-            await self._unless_ending(publisher.drained())
+            try:
+                await self._unless_ending(publisher.drained())
+            except UnknownPublisherError:
+                self._client(request.client, context)  # Raises the cause if the whole attachment has ended.
+                raise
         return pb.DrainPublisherResponse(lost=publisher.handle.lost)
 
     async def Subscribe(self, request: pb.SubscribeRequest, context: Context) -> AsyncIterator[pb.SubscribeResponse]:

@@ -3,9 +3,12 @@
 import asyncio
 
 import pytest
+from grpc.aio import AioRpcError
 
 from forebay.client.conduitservice import NotFoundError, SamplesLostError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.runtime import from_rpc_error
+from forebay.runtime.grpc.cancellation import failed
 from forebay.runtime.grpc.interceptor import CallGuard
 from integration.conduit.service.waiting import collect, numbered
 from support.common.eventually import eventually
@@ -124,3 +127,18 @@ async def test_drained_outlasts_the_deadline_of_a_call(press, attach, outside, m
     await eventually(lambda: not deadlines)
     subscription.close()
     await draining
+
+
+async def test_a_drain_whose_attachment_ends_says_so(press, outside):
+    (await outside(press.locator, queue_samples=1)).subscribe(URI)
+    async with press.client() as client, client.attach() as attachment:
+        publisher = await attachment.publisher(URI)
+        await eventually(publisher.matched)
+        await publisher.publish(numbered(5))
+        request = pb.DrainPublisherRequest(client=publisher.client, publisher=publisher.number)
+        draining = publisher._stub.DrainPublisher(request)
+        await publisher.matched()
+        publisher._on_stream_lost(publisher.client, failed("cut"))
+        with pytest.raises(AioRpcError) as raised:
+            await draining
+    assert from_rpc_error(raised.value).reason == "NOT_ATTACHED"
