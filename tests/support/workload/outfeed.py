@@ -22,7 +22,7 @@ from support.common.ports import free_port
 from support.outfeed.corpus import synthetic
 from support.outfeed.server import IDENTITY, OutfeedServer
 from support.peers.recording_peer import RecordingPeer
-from support.workload.base import DEADLINE_SECONDS, Workload, until
+from support.workload.base import DEADLINE_SECONDS, Round, Workload, until
 
 VOLUME = 100 << 20
 SMALL = 1000
@@ -102,9 +102,8 @@ class OutfeedWorkload(Workload):
         return f"{len(self.confirmed)} articles"
 
     async def _assert_compaction_sees_backlog(self):
-        seen = sum(
-            each.values["entriesIn"] + each.values["skipped"].get("being-sent", 0) for each in await self.compact()
-        )
+        await self.burst(Round(10, 500, "compact", 0))
+        seen = sum(each.entries_in for each in await self.compact())
         assert seen, "a compaction has not seen the dead peer's backlog"
 
     async def _assert_space_returns(self):
