@@ -15,7 +15,7 @@ MAX_TRIM_PASSES = 500
 class LengthLimiter:
     """Drops or dead-letters the oldest messages of a queue that exceeds its limits."""
 
-    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, demand: Callable[[int], int]) -> None:
+    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, demand: Callable[[int, int], int]) -> None:
         """`demand` is that of `DeliveryDispatcher`."""
         self._demand = demand
         self._core = core
@@ -31,6 +31,7 @@ class LengthLimiter:
                 return
             runs = core.backing.drop(count)
             core.counters.dropped += total(runs)
+            core.on_overflow(runs)
             self._dead_letters.discard(runs, dead_letters_module.MAXLEN)
             if not runs:
                 break
@@ -53,5 +54,6 @@ class LengthLimiter:
         ready = core.depth._replace(ready=len(core.backing), ready_bytes=core.backing.octets)
         excess = limits.excess(core.spec, ready, self.largest)
         if excess and not core.spec.count_unacked:
-            return limits.excess(core.spec, limits.without_demand(ready, self._demand(ready.ready)), self.largest)
+            demand = self._demand(ready.ready, ready.ready_bytes)
+            return limits.excess(core.spec, limits.without_demand(ready, demand), self.largest)
         return excess

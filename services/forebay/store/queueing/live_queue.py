@@ -111,7 +111,7 @@ class LiveQueue:
             on_growth=self._grew,
         )
         self.dead_letters = DeadLetterPublisher(self.core, forward, self._guarded)
-        self._limiter = LengthLimiter(self.core, self.dead_letters, lambda enough: self.dispatcher.demand(enough))
+        self._limiter = LengthLimiter(self.core, self.dead_letters, lambda *ready: self.dispatcher.demand(*ready))
         self.dispatcher: DeliveryDispatcher = DeliveryDispatcher(
             self.core, self.dead_letters, self._limiter.trim, self._guarded, committer.followers
         )
@@ -168,7 +168,8 @@ class LiveQueue:
         if not (known or needs_consumer or spec.overflow != "drop-head"):
             return Admission(positions)
         depth = core.depth
-        demand = self.dispatcher.demand(depth.ready + len(positions))
+        size = sum(map(incoming.sizes.__getitem__, positions))
+        demand = self.dispatcher.demand(depth.ready + len(positions), depth.ready_bytes + size)
         return admission.admit(spec, incoming, positions, known=known, depth=depth, demand=demand)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:

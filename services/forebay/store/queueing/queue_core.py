@@ -59,6 +59,8 @@ class QueueCore:
         self.uncommitted_bytes = 0
         self.on_expired: Callable[[Sequence[Span]], None] | None = None
         """Called with expired messages just before they are removed."""
+        self.on_overflow: Callable[[Sequence[Run]], None] = lambda _: None
+        """Called with the messages that a length limit drops."""
 
     @property
     def now_ms(self) -> int:

@@ -368,3 +368,13 @@ async def test_a_reader_without_a_claim_keeps_a_queue_from_expiring(timed):
         await timed.pass_time(6)
         await positions_of(hub, observe=True)
     assert await timed.contents("q") == [b"unread"]
+
+
+async def test_overflow_behind_a_transient_message_is_still_a_loss_after_a_restart(volatile):
+    hub = await volatile.open(queue("q", max_length=3))
+    await volatile.publish("q", b"transient", transient=True)
+    await volatile.publish("q", *bodies(2))
+    token = await hub.queue("q").claim("reader")
+    await volatile.publish("q", *bodies(2))
+    [level] = (await positions_of(await volatile.reopen(), token)).levels
+    assert (level.first, list(level.expired)) == (2, [])

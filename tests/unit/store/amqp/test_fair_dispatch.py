@@ -154,3 +154,28 @@ async def test_confirm_waits_only_for_the_earlier_messages_of_its_own_channel(co
         assert not peer.transport.unread
     await live.committed()
     assert [await peer.receive() for _ in range(2)] == [Basic.Ack(1), Basic.Ack(2)]
+
+
+async def test_consumer_lifts_a_size_limit_by_one_batch_only(core):
+    await core.apply(queue("orders", max_bytes=1_000_000, overflow="reject-publish"))
+    RecordingConsumer(core.hub, "orders")
+    await core.publish("orders", *[bytes(50_000)] * 80)
+    assert core.status("orders").ready < 20
+
+
+async def test_prefetch_of_a_channel_counts_once_against_a_limit(core, peer):
+    await core.apply(queue("orders", max_length=0, overflow="reject-publish"))
+    await peer.call(Basic.Qos(0, 10, global_qos=True))
+    for number in range(5):
+        await peer.call(Basic.Consume(0, "orders", f"worker{number}"))
+    assert (await core.publish("orders", *numbers(100))).count(CONFIRMED) == 10
+
+
+async def test_limit_spares_a_requeued_message_that_its_channel_has_room_for(core, peer):
+    await core.apply(queue("orders", max_length=0))
+    await peer.call(Basic.Qos(0, 1, global_qos=True))
+    await peer.call(Basic.Consume(0, "orders", "worker"))
+    await core.publish("orders", b"x")
+    await peer.receive()
+    peer.send(Basic.Nack(1))
+    assert (await peer.receive()).redelivered

@@ -15,7 +15,8 @@ from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.store.backing.positions import get_levels, merged, remove_before
 from forebay.store.backing.priority_queue import RANK
-from forebay.store.backing.run import Span
+from forebay.store.backing.protocol import get_damage
+from forebay.store.backing.run import Run, Span
 from forebay.store.incarnation import NOT_A_GAP, OWNER_MARK, RESERVED_MARK, Incarnation, Periods
 from forebay.store.queueing.claims.expired_positions import MAX_BLOCKS, ExpiredPositions
 from forebay.store.queueing.claims.transient_backlog import TransientBacklog
@@ -55,6 +56,7 @@ class QueueClaim:
         self._periods = Periods(core.backing.mark, {})
         self._expired = ExpiredPositions(core.backing.mark, self._occupied)
         self._backlog = TransientBacklog(core.backing.mark, {})
+        core.on_overflow = self._note_overflow
         self._has_had_transients = False
         self._token = 0
         self.owner = ""
@@ -76,12 +78,18 @@ class QueueClaim:
             self._core.on_expired = self._add_expired
             self._expired.restore(marks)
             self._backlog = TransientBacklog(self._core.backing.mark, marks)
-            for positions in self._backlog.ranges:  # what the restart has dropped counts as expired
+            # What the restart has dropped counts as expired, unless damage may have taken it.
+            for positions in () if any(get_damage(self._core.backing)) else self._backlog.ranges:
                 self._expired.add(subtract([positions], self._occupied(positions)))
             self._backlog.replace(())
             # A restart forgets the numbers of transient messages, and a new message must not pass for an expired one.
             for priority, level in enumerate(self._levels):
                 level.skip_to(self._expired.end_of_level(base := self._base(priority)) - base)
+
+    def _note_overflow(self, runs: Sequence[Run]) -> None:
+        """Keep a restart from taking these messages for transient ones, which would hide their loss."""
+        for run in runs if self._backlog.ranges else ():
+            self._backlog.forget_before(self._base(run.level) + run.last + 1)
 
     def admit_transients(self) -> bool:
         """Note that transient messages arrive, and return whether they must be stored durably for the reader."""

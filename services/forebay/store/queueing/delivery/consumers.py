@@ -144,8 +144,8 @@ class ConsumerSet:
         self._heap: list[tuple[int, int, Consumer]] = []
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
-        self.sending: dict[Consumer, float] = {}
-        """Consumers that are about to ask for a batch, with the time at which they got the last one or joined."""
+        self._sending: dict[int, dict[Consumer, float]] = {}
+        """By priority, the consumers that are about to ask for a batch, with the time since when."""
         self.top_priority = 0
         self._priorities: Counter[int] = Counter()
 
@@ -176,8 +176,8 @@ class ConsumerSet:
         """Remove a consumer. If it was the single active consumer, the next one takes over."""
         if consumer in self._all:
             del self._all[consumer]
+            self._sending[consumer.priority].pop(consumer, None)
             self._count_priority(consumer, -1)
-        self.sending.pop(consumer, None)
         self.served(consumer)
         self._set_active(consumer, False)
         if self._all and not self._active:
@@ -187,8 +187,9 @@ class ConsumerSet:
 
     def _count_priority(self, consumer: Consumer, change: int) -> None:
         self._priorities[consumer.priority] += change
+        self._sending.setdefault(consumer.priority, {})
         if not self._priorities[consumer.priority]:
-            del self._priorities[consumer.priority]
+            del self._priorities[consumer.priority], self._sending[consumer.priority]
         self.top_priority = max(self._priorities, default=0)
 
     def set_single(self, single: bool) -> None:
@@ -198,10 +199,15 @@ class ConsumerSet:
             for at, consumer in enumerate(self._all):
                 self._set_active(consumer, not (single and at))
 
+    def expect(self, consumer: Consumer, now: float) -> None:
+        """Note that a consumer has joined or got a batch, and so is about to ask for one."""
+        if consumer in self._all:
+            self._sending[consumer.priority][consumer] = now
+
     def want(self, consumer: Consumer) -> None:
         """Mark a consumer as waiting for its next batch."""
         if consumer in self._all and consumer not in self._waiting and not consumer.batch:
-            self.sending.pop(consumer, None)
+            self._sending[consumer.priority].pop(consumer, None)
             self._waiting[consumer] = next(self._order)
         self.refresh(consumer)
 
@@ -209,6 +215,8 @@ class ConsumerSet:
         """Note that a consumer may have gained capacity."""
         if consumer not in self._waiting or consumer in self._able:
             return
+        if consumer.shared and len(consumer.shared.waiting) == 1:  # If it waits alone, the next turn is its own.
+            consumer.shared.waiting.pop(consumer.name, None)
         if consumer.capacity:
             self._able[consumer] = order = self._waiting[consumer]
             heapq.heappush(self._heap, (-consumer.priority, order, consumer))
@@ -232,9 +240,7 @@ class ConsumerSet:
         capacity = consumer.capacity
         if capacity == 1 or not consumer.splits_bursts:
             return capacity
-        equals = len(self._able)
-        if len(self._priorities) > 1:
-            equals = sum(each.priority == consumer.priority for each in self._able)
+        equals = min(len(self._able), self._priorities[consumer.priority])
         return min(capacity, ceil(ready / equals))
 
     def served(self, consumer: Consumer) -> None:
@@ -244,24 +250,30 @@ class ConsumerSet:
         if self._heap and self._heap[0][2] is consumer:
             heapq.heappop(self._heap)
 
-    def demand(self, enough: int, now: float) -> int:
-        """Return the size of the next batches of all consumers that keep up, or at least `enough`."""
+    def demand(self, enough: int, now: float, message_bytes: int = 1) -> int:
+        """Return how many messages of a size the consumers that keep up take next, or at least `enough`."""
         demand = 0
-        for consumer in chain(self._able, self._keeping_up(now)):
-            demand += consumer.capacity
+        shared_free: dict[SharedPrefetch, int] = {}
+        for consumer in chain(self._able, self._keeping_up(now, -inf)):
+            capacity = min(consumer.capacity, max(1, consumer.capacity_bytes // message_bytes))
+            if capacity and (shared := consumer.shared) and shared.limit:
+                capacity = min(capacity, shared_free.setdefault(shared, shared.free))
+                shared_free[shared] -= capacity
+            demand += capacity
             if demand >= enough:
                 break
         return demand
 
     def is_outranked(self, consumer: Consumer, now: float) -> bool:
         """Return whether a consumer with a higher priority is about to ask for more."""
-        return any(each.priority > consumer.priority and each.capacity for each in self._keeping_up(now))
+        return any(each.capacity for each in self._keeping_up(now, consumer.priority))
 
-    def _keeping_up(self, now: float) -> Iterator[Consumer]:
-        for consumer, since in reversed(self.sending.items()):
-            if now - since >= SENDING_SECONDS:
-                return
-            yield consumer
+    def _keeping_up(self, now: float, above_priority: float) -> Iterator[Consumer]:
+        for priority, sending in self._sending.items():
+            for consumer, since in reversed(sending.items()) if priority > above_priority else ():
+                if now - since >= SENDING_SECONDS:
+                    break
+                yield consumer
 
     def _set_active(self, consumer: Consumer, active: bool) -> None:
         if consumer.active == active:

@@ -103,13 +103,13 @@ class DeliveryDispatcher:
     def attach(self, consumer: Consumer) -> None:
         """Add a consumer, which then calls `want`. Raises like `ConsumerSet.add`."""
         self.consumers.add(consumer)
-        self.consumers.sending[consumer] = self._core.clock.monotonic()
+        self.consumers.expect(consumer, self._core.clock.monotonic())
 
-    def demand(self, enough: int) -> int:
-        """Return the number of messages that consumers are about to take, or at least `enough`."""
+    def demand(self, count: int, size_bytes: int) -> int:
+        """Return how many of `count` messages with this total size consumers are about to take; it may be more."""
         if self.limited and self._mostly_waiting:
             return 0
-        demand = self.consumers.demand(enough, self._core.clock.monotonic())
+        demand = self.consumers.demand(count, self._core.clock.monotonic(), max(1, size_bytes // max(count, 1)))
         if demand:
             self._review_later()
         return demand
@@ -184,7 +184,7 @@ class DeliveryDispatcher:
         backing = self._core.backing
         self.holders[holder] = None
         self.serve()
-        while not (holder.batch or holder.left) and len(backing) > self.demand(len(backing)):
+        while not (holder.batch or holder.left) and len(backing) > self.demand(len(backing), backing.octets):
             leading = asyncio.Event()
             if self._followers and not self._followers.leads(leading.set):
                 await leading.wait()
@@ -228,7 +228,7 @@ class DeliveryDispatcher:
         counters.delivered += count
         self.consumers.served(consumer)
         if consumer.active:
-            self.consumers.sending[consumer] = now
+            self.consumers.expect(consumer, now)
         core.deliveries.hold(consumer, size)
         if consumer.no_ack:
             counters.acked += count
