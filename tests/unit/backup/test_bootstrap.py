@@ -71,7 +71,9 @@ async def start_without_a_primary(directory, index=IndexStorage.MEMORY):
     volume = Volume(directory, ("Store", "shop", "main"), SystemClock(), None)
     volume.index_location = index
     await volume.open()
+    has_data_if_killed = bootstrap.has_data(directory)
     await volume.close()
+    assert not has_data_if_killed
 
 
 @pytest.mark.parametrize("index", IndexStorage)

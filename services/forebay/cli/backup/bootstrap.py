@@ -27,6 +27,7 @@ from forebay.cli.terminal import echo
 from forebay.msgstore import reserve
 from forebay.msgstore.bodies.recovery import kept_name, snapshot_name
 from forebay.msgstore.bodies.store import PERSISTENT, TRANSIENT
+from forebay.msgstore.wal import files as wal_files
 from forebay.pb.store.v1.mirror_pb2 import GetReplicaRequest, ReplicaState, ReplicaStatus
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.runtime.data_directory import LOCK, DataDirectoryLock
@@ -36,9 +37,19 @@ from forebay.store.storage import INDEXES
 
 POLL_SECONDS, ANSWER_SECONDS = 1.0, 5.0
 POLLS_PER_LINE = 30
-EMPTY_STORAGE = (PERSISTENT, TRANSIENT, QUEUES, snapshot_name(PERSISTENT), kept_name(PERSISTENT))
+EMPTY_STORAGE = (
+    PERSISTENT,
+    TRANSIENT,
+    QUEUES,
+    snapshot_name(PERSISTENT),
+    kept_name(PERSISTENT),
+    wal_files.MANIFEST,
+    wal_files.GUARD,
+)
 EMPTY_REPLICA = frozenset({LOCK, state_file.NAME, reserve.NAME, DATA, *(f"{DATA}/{name}" for name in EMPTY_STORAGE)})
-"""The paths that a replica creates when it starts, apart from its indexes."""
+"""The paths that a replica creates when it starts, apart from `PREALLOCATED`."""
+PREALLOCATED = frozenset({f"{DATA}/{INDEXES}", f"{DATA}/{wal_files.DIRECTORY}"})
+"""Directories that have files from the start, which hold no messages as long as there is no catalog and no queue."""
 
 
 async def reason_to_skip(kind: str, name: str, directory: Path, config: Path, tls: Path | None) -> str:
@@ -83,7 +94,7 @@ def _has_only(directory: Path, allowed: Collection[str], prefix: str = "") -> bo
     return all(
         name in allowed and (not path.is_dir() or _has_only(path, allowed, f"{name}/"))
         for path in directory.iterdir()
-        if (name := prefix + path.name) != f"{DATA}/{INDEXES}"
+        if (name := prefix + path.name) not in PREALLOCATED
     )
 
 
