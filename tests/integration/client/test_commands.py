@@ -56,6 +56,7 @@ async def test_replay_returns_dead_letters_to_their_address_in_order(forebay, br
     assert (dict(message.headers), message.ttl_ms, list(message.deaths)) == ({"kind": "mail"}, 3_600_000, [])
 
 
+@pytest.mark.slow
 async def test_replay_leaves_unroutable_dead_letters_in_their_queue(forebay, broker):
     await dead_letter(broker, 3)
     result = await forebay("store", "replay", "failed", "--to", "nowhere")

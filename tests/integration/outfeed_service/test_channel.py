@@ -166,6 +166,7 @@ async def test_channel_stopped_during_an_outfeed_outage_loses_no_article(
     assert set(peer.articles) == set(ids(articles))
 
 
+@pytest.mark.slow
 async def test_channel_offers_article_files_by_path_and_reports_missing_ones(outfeed, peer, tmp_path):
     outfeed.peer("east", peer.port)
     await outfeed.start()
