@@ -117,11 +117,11 @@ async def round_trip(server: StoreServer, rows: int, archive: Path, *options: st
 
 
 @contextmanager
-def released_code() -> Iterator[None]:
+def released_code(commit: str = RELEASED) -> Iterator[None]:
     """Make child processes run the release, which is unpacked from the git history."""
-    command = ["git", "archive", RELEASED, "services", "spark"]
+    command = ["git", "archive", commit, "services", "spark"]
     archive = subprocess.run(command, cwd=CHECKOUT, capture_output=True, check=False)
-    assert not archive.returncode, f"this needs commit {RELEASED} in the git history: {archive.stderr.decode()}"
+    assert not archive.returncode, f"this needs commit {commit} in the git history: {archive.stderr.decode()}"
     with scratch_directory() as directory:
         subprocess.run(["tar", "-x"], input=archive.stdout, cwd=directory, check=True)
         with patch.dict(os.environ, PYTHONPATH=f"{directory}/services:{directory}/spark"):

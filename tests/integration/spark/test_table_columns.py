@@ -117,6 +117,14 @@ def test_backfill_adds_and_corrects_columns_and_keeps_rows_without_a_body(spark,
     ]
 
 
+def test_backfill_keeps_the_nested_values_of_rows_without_a_body(table):
+    table.publish({"a": [{"b": {"x": 1}}], "n": 1}, {"a": [], "n": "two"})
+    schema = "a ARRAY<STRUCT<b: MAP<STRING, INT>>>, n INT"
+    table.archive("--schema", schema, "--drop-bodies")
+    assert not table.backfill("--schema", f"{schema}, text STRING FROM n").failures
+    assert table.rows("a", "text") == [([{"b": [("x", 1)]}], None), ([], "two")]
+
+
 def test_backfill_changes_only_the_selected_columns_and_dates(table):
     table.publish({"n": 1, "email": "a@example.org"})
     table.archive("--schema", "email STRING")

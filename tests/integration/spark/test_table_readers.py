@@ -4,34 +4,14 @@ import random
 import tarfile
 
 import duckdb
-import polars as pl
-import pyarrow as pa
-import pyarrow.dataset as ds
 import pytest
 
 from forebay_spark.archive import read_archive
 from support.common.environment import CHECKOUT, SEED
 from support.spark.archives import committed_files, delta_table, run_archive
-from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows
+from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
 
 pytestmark = pytest.mark.slow
-
-
-def wrong_answers(lake, rows, filters):
-    dataset = delta_table(lake).to_pyarrow_dataset()
-    frame = pl.scan_delta(str(lake))
-    for each in filters:
-        literal = pa.array([each.value], dataset.schema.field(each.column).type)
-        arrow = each.expression(ds.field(each.column), literal[0])
-        polars = each.expression(pl.col(each.column), pl.lit(each.value, frame.collect_schema()[each.column]))
-        answers = {
-            "Arrow": dataset.to_table(["id"], filter=arrow)["id"].to_pylist(),
-            "DuckDB": [n for (n,) in duckdb.from_arrow(dataset).filter(each.sql).select("id").fetchall()],
-            "Polars": frame.filter(polars).select("id").collect()["id"],
-        }
-        for reader, ids in answers.items():
-            if sorted(ids) != each.select(rows, nan_is_largest=reader != "Arrow"):
-                yield f"{reader}: {each.sql[:100]}"
 
 
 def test_readers_agree_on_random_filters_before_and_after_a_merge(spark, store, tmp_path):

@@ -7,6 +7,13 @@ from datetime import UTC, date, datetime
 from decimal import Decimal
 from typing import NamedTuple
 
+import duckdb
+import polars as pl
+import pyarrow as pa
+import pyarrow.dataset as ds
+
+from support.spark.archives import delta_table
+
 NOON = datetime(2026, 3, 1, 12, tzinfo=UTC)
 FLOATS = [-math.inf, -1.5, 0.0, 0.25, 2.0**100, math.inf, math.nan]
 WIDE = "99999999999999999999.99999999999999999"
@@ -99,3 +106,21 @@ def random_filters(generator, comparisons):
         for _ in range(0 if "<" in kind else comparisons):
             filters.append(Filter(name, generator.choice(list(OPERATORS)), generator.choice(literals)))
     return filters
+
+
+def wrong_answers(lake, rows, filters):
+    """Yield the filters that a reader without a JVM gets wrong."""
+    dataset = delta_table(lake).to_pyarrow_dataset()
+    frame = pl.scan_delta(str(lake))
+    for each in filters:
+        literal = pa.array([each.value], dataset.schema.field(each.column).type)
+        arrow = each.expression(ds.field(each.column), literal[0])
+        polars = each.expression(pl.col(each.column), pl.lit(each.value, frame.collect_schema()[each.column]))
+        answers = {
+            "Arrow": dataset.to_table(["id"], filter=arrow)["id"].to_pylist(),
+            "DuckDB": [n for (n,) in duckdb.from_arrow(dataset).filter(each.sql).select("id").fetchall()],
+            "Polars": frame.filter(polars).select("id").collect()["id"],
+        }
+        for reader, ids in answers.items():
+            if sorted(ids) != each.select(rows, nan_is_largest=reader != "Arrow"):
+                yield f"{reader}: {each.sql[:100]}"

@@ -3,6 +3,7 @@ import json
 import sys
 from contextlib import contextmanager
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -39,6 +40,23 @@ def test_last_output_line_has_the_job_stats_and_timings(job, capsys) -> None:
     assert output["job"] == "thing"
     assert output["figures"]["entriesIn"] == 2
     assert {"seconds", "startSeconds"} < output["figures"].keys()
+
+
+@pytest.mark.parametrize(
+    ("words", "required"),
+    [
+        ("archive --store a:1 --queue q --output s3://lake/a", False),
+        ("replay --store a:1 --input s3://lake/a", False),
+        ("replay --store a:1 --input s3://lake/a --where true", True),
+        ("compact-outcomes --outfeed a:1 --to s3://lake/a", True),
+    ],
+)
+def test_hadoop_libraries_are_required_only_where_spark_reads_s3(monkeypatch, tmp_path, words, required) -> None:
+    session = Mock(side_effect=JobError)
+    monkeypatch.setattr(program, "spark_session", session)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    program.main(words.split())
+    assert session.call_args.kwargs["s3"] is required
 
 
 def test_partial_job_failure_is_printed_and_exits_with_status_1(job, capsys) -> None:

@@ -51,9 +51,14 @@ with spark_session("versions", 1) as spark:
         "version": spark.version,
         "full executors": spark.sparkContext.parallelize([0], 1).map(has_server_dependencies).first(),
         "archived": run_job(
-            spark, "archive", "--queue=orders", f"--output={table}", "--format=delta", "--schema=id INT"
+            spark,
+            "archive",
+            "--queue=orders",
+            f"--output={table}",
+            "--format=delta",
+            "--schema=id INT, share INT AS 2 div id",
         ),
-        "replayed": run_job(spark, "replay", f"--input={table}", "--where=id > 0"),
+        "replayed": run_job(spark, "replay", f"--input={table}", "--where=share > 0"),
         "read": bodies(spark),
         "streamed": stream(spark),
     }

@@ -1,0 +1,69 @@
+"""Checks a table with delta-spark as its reader and its owner.
+
+It needs PySpark 4.0, Java 17 or 21, and Maven Central. `make test-delta-spark` runs it.
+"""
+
+import random
+import sys
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from forebay_spark.archive import read_archive
+from forebay_spark.runtime.session import spark_session
+from support.common.environment import SEED
+from support.spark.queues import blocking_store
+from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
+from support.spark.tables import QueueTable
+from support.store.server import StoreServer
+
+SETTINGS = {
+    "spark.jars.packages": "io.delta:delta-spark_2.13:4.0.0",
+    "spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
+    "spark.sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog",
+    "spark.databricks.delta.snapshotPartitions": "1",
+    "spark.sql.shuffle.partitions": "1",
+    "spark.sql.codegen.wholeStage": "false",
+    "spark.driver.defaultJavaOptions": "-XX:ReservedCodeCacheSize=256m",
+}
+
+
+def check(spark, table):
+    def compare(stage, filters):
+        wrong = list(wrong_answers(table.path, rows, filters))
+        frame = spark.read.format("delta").load(str(table.path))
+        for each in filters:
+            ids = sorted(row.id for row in frame.where(each.sql).select("id").collect())
+            if ids != each.select(rows):
+                wrong.append(f"delta-spark: {each.sql[:100]}")
+        sys.stdout.write(f"{stage}: {len(filters)} filters, wrong: {wrong}\n")
+        return not wrong
+
+    generator = random.Random(SEED)
+    rows = random_rows(generator, range(24))
+    table.store.publish(table.queue, encode(rows), headers={"a": "b"}, message_id="7")
+    table.archive("--schema", SCHEMA, "--max-rows-per-batch", 12, "--file-size", "1KiB")
+    results = [compare("written", random_filters(generator, 3))]
+    assert table.archive()["filesCompacted"]
+    results.append(compare("merged", random_filters(generator, 1)))
+
+    name = f"delta.`{table.path}`"
+    spark.sql(f"ALTER TABLE {name} ADD COLUMNS (note STRING, place.zip INT)")
+    spark.sql(f"ALTER TABLE {name} ADD CONSTRAINT known CHECK (id >= 0)")
+    spark.sql(f"DELETE FROM {name} WHERE id = 0")  # noqa: S608
+    rows = [*rows[1:], *random_rows(generator, [24])]
+    table.store.publish(table.queue, encode([rows[-1], {"id": -1}]))
+    figures = table.archive(spark=spark)
+    assert (figures["rowsRejected"], figures["filesCompacted"]) == (1, 2), figures
+    assert not table.backfill("--schema", f"{SCHEMA}, share INT AS 24 div (id - 1)", spark=spark).failures
+    assert read_archive(spark, str(table.path)).where("share is null").count() == 1
+    results.append(compare("rewritten by both", generator.sample(random_filters(generator, 2), 20)))
+    return all(results)
+
+
+if __name__ == "__main__":
+    with (
+        TemporaryDirectory() as directory,
+        blocking_store(StoreServer(Path(directory))) as store,
+        spark_session("delta-spark", 1, conf=SETTINGS) as session,
+    ):
+        sys.exit(0 if check(session, QueueTable(store, Path(directory, "lake"))) else 1)
