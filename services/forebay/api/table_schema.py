@@ -137,6 +137,15 @@ def format_schema(columns: Sequence[Column]) -> str:
     return ", ".join(map(str, columns))
 
 
+def merge_schemas(stored: Sequence[Column], changes: Sequence[Column]) -> tuple[Column, ...]:
+    """Add columns to a schema, or replace those of the same name. Hidden ones that are no longer used are dropped."""
+    merged = list({column.name.lower(): column for column in (*stored, *changes)}.values())
+    if len(merged) == len(changes):  # a complete schema also gives the order of evaluation
+        return tuple(changes)
+    used = {name for column in merged for name in names_in(column.expression)}
+    return tuple(column for column in merged if not column.hidden or column.name.lower() in used)
+
+
 def check_event_time(columns: Sequence[Column], name: str) -> None:
     """Raise `ValueError`, with a remedy in its message, unless a table can be partitioned by the named column."""
     usable = [column.name for column in columns if column.type.name in TIME_TYPES and not column.hidden]

@@ -16,10 +16,11 @@ from forebay_spark.archive.delta_records import record_number
 from forebay_spark.archive.delta_repair import repair_statistics
 from forebay_spark.archive.delta_rewrites import Replacement, Rewrite, in_waves
 from forebay_spark.archive.destination import Count, Destination
-from forebay_spark.archive.files import verify_files
+from forebay_spark.archive.files import open_parquet, verify_files
 from forebay_spark.archive.parts import find_parts, small_neighbors
 from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, QueueLayout, read_progress
 from forebay_spark.archive.table import (
+    OWN_NAME,
     TableFile,
     delta_errors,
     open_table,
@@ -67,6 +68,7 @@ class Maintenance:
         self._root = destination.root
         self._log = log
         self._queues = queues
+        self._checked: set[TableFile] = set()
         self._next_vacuum = -math.inf
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
@@ -86,12 +88,31 @@ class Maintenance:
 
         # One task for each core, so that the batches of the queues wait for one merge at most.
         groups = list(plan_merges(files, self._destination.file_bytes))
+        planned = {file for group in groups for file in group}
+        try:
+            groups += ([file] for file in self._with_string_views(set(files) - planned))
+        except (ForebayError, OSError) as error:
+            failures.append(error)
         failures += (error for _, error in in_waves(groups, self._destination.cores, merge))
         if time.monotonic() >= self._next_vacuum and not stopping():
             self._vacuum(count, stopping)
             self._next_vacuum = time.monotonic() + VACUUM_SECONDS
         if failures:
             raise failures[0]
+
+    def _with_string_views(self, files: set[TableFile]) -> Iterator[TableFile]:
+        """Yield the files that deltalake has rewritten in a layout in which its Arrow reader cannot filter strings."""
+        self._checked &= files
+        access = self._destination.arrow_files()
+        file_system = access.open()
+        for file in files - self._checked:
+            if file.is_replaceable and file.rows != 0 and not OWN_NAME.fullmatch(file.location.name):
+                with open_parquet(access, file_system, file.location) as parquet:
+                    has_views = pa.string_view() in parquet.schema_arrow.types
+                if has_views:
+                    yield file
+                else:
+                    self._checked.add(file)
 
     def _merge(self, groups: Sequence[list[TableFile]], schema: pa.Schema) -> int:
         """Merge each group in a task of its own, and return the number of files that were replaced."""

@@ -1,10 +1,12 @@
 """Reconciles the options of a run with the columns and properties of its Delta table."""
 
+import logging
 from argparse import ArgumentTypeError
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import lru_cache
 from typing import TypeVar
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -26,6 +28,8 @@ from forebay_spark.archive.table import (
 )
 from forebay_spark.connector.pages import ARROW_PROPERTIES
 from forebay_spark.errors import OptionError
+
+log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
@@ -143,7 +147,13 @@ def current_rules(table: DeltaTable, options: TableOptions, started_with: Sequen
         is_extension = set(options.columns) <= set(rules.columns) and all(each.name in names for each in started_with)
         if is_extension and len(rules.schema) == len(table.schema().fields):
             return rules
+        _warn_once(format_schema(rules.columns))
     return replace(options, columns=tuple(started_with)).rows(table)
+
+
+@lru_cache(maxsize=1)
+def _warn_once(schema: str) -> None:
+    log.warning("this job keeps its own schema; if the table's is a correction, restart it with that: %s", schema)
 
 
 def add_properties_column(table: DeltaTable, name: str) -> None:

@@ -1,5 +1,7 @@
 """Evaluates a table's computed columns and constraints as DataFrames, between the two halves of its tasks."""
 
+import math
+import operator
 import pickle
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -12,6 +14,7 @@ from pyspark import TaskContext
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as sql
 from pyspark.sql.pandas.types import from_arrow_schema
+from pyspark.sql.types import DataType, FractionalType, IntegralType
 
 from forebay.api.table_schema import TIME_TYPES, ColumnType, names_in
 from forebay_spark.archive.columns import conform
@@ -19,6 +22,7 @@ from forebay_spark.archive.delta_protocol import quoted
 from forebay_spark.archive.rows import REJECTED, TableRows
 from forebay_spark.archive.tasks import RowTask, task_errors
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR
+from forebay_spark.bodies.values import INTEGER_BITS
 from forebay_spark.connector.pages import ARROW_PROPERTIES
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
@@ -36,6 +40,7 @@ SETTINGS = {
     "spark.sql.codegen.wholeStage": "false",
 }
 _RESULT = "#result"
+_CURRENT_TIME = re.compile(r"\b(current_date|current_timestamp|localtimestamp|now)\(")
 _BODY = "#body"
 
 
@@ -74,8 +79,11 @@ class RowEvaluator:
         computed = self._rules.computed
         for index, column in enumerate(computed):
             with _invalid(f"the expression of column {column.name}", "correct the schema"):
-                value = sql.expr(column.expression).cast(str(column.type))
-                _check_per_row(rows.drop("date", *(later.name for later in computed[index:])), value)
+                inputs = rows.drop("date", *(later.name for later in computed[index:]))
+                source = sql.expr(column.expression)
+                if _CURRENT_TIME.search(_check_per_row(inputs, source.cast(str(column.type)))):
+                    raise ValueError("it must not depend on the current time, so use the column timestamp")
+                value = _cast(source, inputs.select(source).schema[0].dataType, column.type)
                 # The struct tells a null result from a failure.
                 self._values[column.name] = self._attempt(sql.struct(value.alias("value")))
         for name, condition in self._rules.constraints.items():
@@ -95,16 +103,18 @@ class RowEvaluator:
         rules = self._rules
         has_body = sql.col("body").isNotNull()
         result = sql.col(_RESULT)
-        from_body = {"body", *(field.name.lower() for field in rules.hidden_fields)}
         for column in rules.computed:
             fits = result.isNotNull() & _is_readable(result["value"], column.type)
             value = sql.when(fits, result["value"])
             stored = sql.col(column.name)
-            # Without its body, a row keeps what cannot be computed again.
-            without_body = stored if names_in(column.expression) & from_body else sql.coalesce(value, stored)
-            changes = {"body_error": _with_error(has_body & ~fits, f"column {column.name}: its expression failed")}
+            # Without the body, a null input may be a field that was never read, so the row keeps what it has.
+            used = names_in(column.expression)
+            inputs = [each.name for each in rules.columns if each.name.lower() in used and each is not column]
+            present = (sql.col(name).isNotNull() for name in inputs)
+            is_known = has_body | reduce(operator.and_, present, sql.lit("body" not in used))
+            changes = {"body_error": _with_error(is_known & ~fits, f"column {column.name}: its expression failed")}
             if column.name not in rules.preserved:
-                changes[column.name] = sql.when(has_body, value).otherwise(without_body)
+                changes[column.name] = sql.when(has_body | (is_known & fits), value).otherwise(stored)
             rows = rows.withColumn(_RESULT, self._values[column.name]).withColumns(changes)
         if rules.event_time in self._values:
             day = sql.col(rules.event_time).cast("date")
@@ -129,7 +139,7 @@ class RowEvaluator:
             subject = f"column {', '.join(cleared)}:" if cleared else "the row"
             changes["body_error"] = _with_error(violated, f"{subject} violates the constraint {name}")
             rows = rows.withColumn(_RESULT, violation).withColumns(changes)
-        rejected = reduce(lambda first, second: first | second, self._violations.values())
+        rejected = reduce(operator.or_, self._violations.values())
         rows = rows.withColumn("body", stored_body).withColumn(REJECTED, rejected)
         return rows.withColumn("body", body).drop(_BODY, _RESULT)
 
@@ -166,7 +176,23 @@ def _own_task(tasks: Sequence[RowTask[T]]) -> RowTask[T]:
 
 def _with_error(failed: Column, problem: str) -> Column:
     errors = sql.col("body_error")
-    return sql.when(failed, sql.concat_ws(ERROR_SEPARATOR, errors, sql.lit(problem))).otherwise(errors)
+    is_new = ~errors.contains(problem).eqNullSafe(True)
+    return sql.when(failed & is_new, sql.concat_ws(ERROR_SEPARATOR, errors, sql.lit(problem))).otherwise(errors)
+
+
+def _cast(source: Column, source_type: DataType, kind: ColumnType) -> Column:
+    """Convert a result to its column's type, and fail where `CAST` would silently give another number."""
+    value = source.cast(str(kind))
+    is_float = kind.name in ("FLOAT", "DOUBLE")
+    if isinstance(source_type, IntegralType) and is_float:
+        has_changed = value.cast(source_type) != source
+    elif isinstance(source_type, FractionalType) and kind.name in INTEGER_BITS:
+        has_changed = value != source
+    elif isinstance(source_type, FractionalType) and is_float:
+        has_changed = sql.abs(value).isin(0.0, math.inf) & (value != source)
+    else:
+        return value
+    return sql.when(has_changed, sql.raise_error("the result does not fit")).otherwise(value)
 
 
 def _is_readable(value: Column, kind: ColumnType) -> Column:
@@ -194,14 +220,15 @@ def _with_backquotes(condition: str, names: Sequence[str]) -> str:
     )
 
 
-def _check_per_row(rows: DataFrame, value: Column) -> None:
-    """Raise Spark's error for an invalid expression, or `ValueError` unless it depends on one row alone."""
+def _check_per_row(rows: DataFrame, value: Column) -> str:
+    """Return a resolved expression. Raises Spark's error, or `ValueError` unless it depends on one row alone."""
     execution = rows.select(value.alias(_RESULT))._jdf.queryExecution()
     plan = execution.analyzed()
     is_projection = plan.nodeName() == "Project" and plan.child().equals(rows._jdf.queryExecution().analyzed())
     if not is_projection or plan.subqueries().nonEmpty() or not plan.deterministic():
         raise ValueError("it must follow from one row, without aggregates, windows, subqueries or random values")
     execution.optimizedPlan()  # evaluates its constant parts
+    return str(plan.projectList().toString())
 
 
 @contextmanager

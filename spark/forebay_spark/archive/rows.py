@@ -1,8 +1,10 @@
 """How messages become the rows of a Delta table, apart from the steps that need Spark SQL."""
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, timedelta
+from functools import reduce
 from zoneinfo import ZoneInfo
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -10,12 +12,13 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column
 from forebay_spark.archive.columns import arrow_type, conform_array, properties_column, utc_dates, with_columns
-from forebay_spark.bodies.parsing import parse_bodies
+from forebay_spark.bodies.parsing import ERROR_SEPARATOR, NOTHING_READ, parse_bodies
 
 DEFAULT_MAX_EVENT_AGE = timedelta(days=365)
 DEFAULT_MAX_EVENT_LEAD = timedelta(days=1)
 REJECTED = "#rejected"
 """The temporary column that marks the rows which the table's constraints do not admit."""
+_ERROR_BOUNDARY = re.compile(f"{ERROR_SEPARATOR}(?=column |the row )")
 
 
 @dataclass(frozen=True)
@@ -76,10 +79,35 @@ class TableRows:
 
     def _fill(self, rows: pa.RecordBatch, parsed: Mapping[str, pa.Array]) -> pa.RecordBatch:
         columns = {name: values for name, values in parsed.items() if name not in self.preserved}
-        for name in columns.keys() & rows.schema.names if rows["body"].null_count else ():
-            stored = rows[name]
-            columns[name] = pc.if_else(rows["body"].is_valid(), conform_array(columns[name], stored.type), stored)
-        return with_columns(rows, columns)
+        if "body_error" not in rows.schema.names:  # they are new
+            return with_columns(rows, columns)
+        errors = columns.pop("body_error")
+        stored = {name: rows[name] for name in columns if name in rows.schema.names}
+        # Values that the schema cannot have read come from another job's schema.
+        has_values = reduce(pc.or_, (values.is_valid() for values in stored.values()), pa.repeat(False, len(rows)))
+        is_foreign = pc.and_(pc.equal(errors, NOTHING_READ).fill_null(False), has_values)
+        unchanged = pc.or_(rows["body"].is_null(), is_foreign)
+        for name, values in stored.items() if unchanged.true_count else ():
+            columns[name] = pc.if_else(unchanged, values, conform_array(columns[name], values.type))
+        return with_columns(rows, {**columns, "body_error": self._errors(rows["body_error"], errors, unchanged)})
+
+    def _errors(self, stored: pa.Array, found: pa.Array, unchanged: pa.Array) -> pa.Array:
+        """Combine the errors that were found with the stored ones of the columns that are not filled."""
+        filled = {column.name for column in self.columns} - self.preserved
+        computed = filled & {column.name for column in self.computed}
+        errors = pc.if_else(unchanged, None, found).to_numpy(zero_copy_only=False)
+        for row in pc.indices_nonzero(stored.is_valid()).to_pylist():
+            is_unchanged = unchanged[row].as_py()
+            parts = _ERROR_BOUNDARY.split(errors[row]) if errors[row] else []
+            for part in _ERROR_BOUNDARY.split(stored[row].as_py()):
+                if named := re.match(r"column (\w+)", part):
+                    stands = named[1] not in (computed if is_unchanged else filled)
+                else:
+                    stands = is_unchanged or (bool(self.preserved) and part != NOTHING_READ)
+                if stands and part not in parts:
+                    parts.append(part)
+            errors[row] = ERROR_SEPARATOR.join(parts) or None
+        return pa.array(errors, pa.string())
 
     def _dates(self, rows: pa.RecordBatch) -> pa.Array:
         events = utc_dates(rows[self.event_time])

@@ -28,9 +28,9 @@ DEFAULT_RETENTION = timedelta(days=7)
 MIN_RETENTION = timedelta(hours=1)
 MAX_ERROR_LENGTH = 500
 _DESCRIBED = ("position", "timestamp", "store", "incarnation")
-_REPLACEABLE_PATH = re.compile(
-    r"\w([\w=./-]|%2[05])*|queue=[^/]+/date=[\d-]+/part-([0-9a-f]{32}|[\dto-]+)\.parquet", re.ASCII
-)
+OWN_NAME = re.compile(r"part-([0-9a-f]{32}|[\dto-]+)\.parquet")
+"""Matches the names of the job's own files, also of converted ones."""
+_REPLACEABLE_PATH = re.compile(rf"\w([\w=./-]|%2[05])*|queue=[^/]+/date=[\d-]+/{OWN_NAME.pattern}", re.ASCII)
 """Matches the paths that deltalake encodes as their writer did. An action must name a file exactly as the log does."""
 
 

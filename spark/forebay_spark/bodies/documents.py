@@ -18,7 +18,7 @@ NULL = b"null"
 JSON_ERRORS = (msgspec.DecodeError, ValueError, RecursionError)
 
 _GZIP = b"\x1f\x8b"
-_STRING_OR_NON_FINITE = re.compile(rb'"(?:[^"\\]++|\\.)*+"?|(-?(?:nan|inf(?:inity)?))', re.IGNORECASE)
+_STRING_OR_NON_FINITE = re.compile(rb'"(?>(?:[^"\\]+|\\.)*)"?|(-?(?:nan|inf(?:inity)?))', re.IGNORECASE)
 _ESCAPE = re.compile(rb"\\ud[89ab]\w\w\\ud[c-f]\w\w|(\\ud[89a-f]\w\w)|\\.", re.IGNORECASE)
 _REPAIRABLE = re.compile(rb"nan|inf|\\ud", re.IGNORECASE)
 _validate = msgspec.json.Decoder(msgspec.Raw).decode
@@ -65,14 +65,17 @@ def _decompress(body: bytes) -> bytes:
     return text
 
 
-def to_json(body: bytes) -> bytes:
-    """Return a body as one JSON value. Plain text, such as `ON`, becomes a string. Raises `ValueError`."""
+def to_json(body: bytes, *, any_text: bool = False) -> bytes:
+    """Return a body as one JSON value. Plain text, such as `ON`, becomes a string. Raises `ValueError`.
+
+    Text that starts with a bracket must be valid JSON, unless `any_text` is set.
+    """
     try:
         if body.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
             body = body.decode("utf-16").encode()
         # Programs in C often send the terminator of their string.
         text = body.removeprefix(codecs.BOM_UTF8).removesuffix(b"\0").strip()
-        if not text.startswith((b"{", b"[")):
+        if any_text or not text.startswith((b"{", b"[")):
             with suppress(*JSON_ERRORS):
                 return bytes(_validate(text or NULL))
             return msgspec.json.encode(text.decode())

@@ -58,9 +58,10 @@ def _documents(part: Expanded, columns: Sequence[Column]) -> tuple[Nodes, Proble
     """Return the bodies as JSON, and the problems of those that are unreadable as a whole."""
     texts, errors = part
     objects, others = decode_each(decode_object, texts)
+    any_text = all(not column.path and column.type.name == "STRING" for column in columns)
     for row in others:
         try:
-            texts[row] = to_json(texts[row])
+            texts[row] = to_json(texts[row], any_text=any_text)
         except ValueError as error:
             texts[row] = NULL
             errors[row] = str(error)
@@ -71,7 +72,10 @@ def _documents(part: Expanded, columns: Sequence[Column]) -> tuple[Nodes, Proble
         return Nodes([text.strip() for text in texts]), errors
     nodes = Nodes(texts)
     nodes.objects = objects, {}
-    return nodes, errors | {others[index]: "the body is not a JSON object" for index in failed}
+    for row in (others[index] for index in failed):
+        is_object = texts[row].startswith(b"{")
+        errors[row] = "a name in the body is not UTF-8" if is_object else "the body is not a JSON object"
+    return nodes, errors
 
 
 class _Converter:

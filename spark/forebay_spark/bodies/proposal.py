@@ -57,6 +57,8 @@ def propose_schema(bodies: pa.Array) -> tuple[Column, ...]:
 
 def _columns(values: Sequence[Any], path: JsonPath, level: int) -> Iterator[Column]:
     if not (texts := [text for text in map(bytes, values) if text != NULL]):
+        if path:  # text can hold whatever the field gets later
+            yield Column("", _STRING, path)
         return
     kinds = Counter(map(_kind, texts))
     kind, count = kinds.most_common(1)[0]
@@ -138,8 +140,9 @@ def _named(columns: Sequence[Column], reserved: Sequence[str]) -> tuple[Column, 
     named: dict[str, Column] = {}
     for column in columns[:MAX_COLUMNS]:
         name = column_name("_".join(map(str, column.path)) or "value").lower()
+        name = name if name.strip("_") else f"field_{len(named) + 1}"
         name = f"json_{name}" if name in reserved else name
         while name in named:
-            name += "_"
+            name += f"_{len(named) + 1}"
         named[name] = replace(column, name=name)
     return tuple(named.values())

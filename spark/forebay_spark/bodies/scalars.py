@@ -89,7 +89,7 @@ def _usual_forms(kind: ColumnType, zone: tzinfo) -> Iterator[tuple[str, tuple[pa
         if zone is UTC:
             yield rf'"{_TIME}(\.\d{{1,6}})?"', (pa.timestamp("us"),)
         if form := _EPOCH_FORMS.get(kind.epoch_unit or "SECONDS"):
-            yield rf"\d{{1,{form[0]}}}", (pa.int64(), pa.timestamp(form[1]))
+            yield rf"\d{{9,{form[0]}}}", (pa.int64(), pa.timestamp(form[1]))
         yield rf'"{_TIME}\.\d{{7,9}}{_OFFSET}"', (pa.timestamp("ns", "UTC"),)
 
 

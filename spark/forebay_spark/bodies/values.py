@@ -13,12 +13,13 @@ from forebay.api.table_schema import EPOCH_UNITS, TIME_TYPES, ColumnType
 INTEGER_BITS = {"TINYINT": 8, "SMALLINT": 16, "INT": 32, "BIGINT": 64}
 
 _NUMBER = re.compile(r"[-+]?(\d{1,400}(\.\d{0,400})?|\.\d{1,400})([eE][-+]?\d{1,3})?", re.ASCII)
-_NON_FINITE = re.compile(r"[-+]?(nan|inf|infinity)", re.IGNORECASE)
+_NON_FINITE = re.compile(r"[-+]?(nan|inf|infinity)", re.IGNORECASE | re.ASCII)
 _DATE = re.compile(r"\d{4}-\d\d-\d\d")
 _TIME = re.compile(
     rf"({_DATE.pattern}(?:[T ]\d\d(?::\d\d(?::\d\d(?:[.,]\d+)?)?)?|$)) ?(?:(Z|UTC|GMT)|([-+]\d\d(?::?[0-5]\d)?))?"
 )
-_COMPACT_DATE = re.compile(rb'"\s*(\d{4}|\d{6}|\d{8})\s*"')
+_DOUBTFUL_SECONDS = re.compile(rb'"(?!\s*\d{9,10}(\.\d*)?\s*").*|(19|20)\d\d[01]\d[0-3]\d(\d{4})?')
+"""Matches numbers that may be written times, such as `"12.30"` and `20260301`."""
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _EXACT = Context(prec=1000, traps=[Inexact, InvalidOperation])
 _decode_string = msgspec.json.Decoder(str).decode
@@ -42,9 +43,11 @@ def convert_value(token: bytes, kind: ColumnType, zone: tzinfo) -> object:
             raise MisfitError
         return text.lower() == "true"
     if kind.name in TIME_TYPES:
-        if not kind.epoch_unit and _COMPACT_DATE.fullmatch(token):  # "20260301" is no time in 1970
-            raise MisfitError
-        return _epoch_time(Decimal(text), kind) if _NUMBER.fullmatch(text) else _written_time(text, kind, zone)
+        if not _NUMBER.fullmatch(text):
+            return _written_time(text, kind, zone)
+        if kind.name == "TIMESTAMP" and not kind.epoch_unit and _DOUBTFUL_SECONDS.fullmatch(token):
+            raise MisfitError("if it counts from 1970, state its unit, e.g. EPOCH MILLISECONDS")
+        return _epoch_time(Decimal(text), kind)
     return _float(text, kind) if kind.name in ("FLOAT", "DOUBLE") else _exact_number(text, kind)
 
 

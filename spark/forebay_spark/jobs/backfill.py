@@ -10,6 +10,7 @@ from dataclasses import replace
 from datetime import date
 from typing import TYPE_CHECKING
 
+from forebay.api.table_schema import merge_schemas
 from forebay_spark.archive.arguments import add_schema_arguments
 from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_archive import has_commits
@@ -66,14 +67,21 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
     root = destination.root
     if not has_commits(destination):
         raise OptionError(f"{root} is not a Delta table: check --output, or run convert-archive first")
-    check_queues(root, options.queue, destination.storage.directories(root / WORK))
+    queues = destination.storage.directories(root / WORK)
+    check_queues(root, options.queue, queues)
     destination.storage.check_fencing(root)
-    settings = TableOptions(options.schema or (), time_zone=options.source_time_zone or "")
     log = DeltaLog(destination)
     with log.latest() as table:
         if table.metadata().configuration.get("delta.appendOnly", "").lower() == "true":
             raise OptionError(f"the table {root} has delta.appendOnly: unset that property for the backfill")
+        stored = TableOptions().rows(table).columns
+        settings = TableOptions(merge_schemas(stored, options.schema or ()), time_zone=options.source_time_zone or "")
         rules = settings.rows(table)
+    if options.queue and set(options.queue) != set(queues):  # corrections must not reach the other queues
+        names = {column.name.lower() for column in stored}
+        settings = TableOptions(
+            merge_schemas(stored, [each for each in rules.columns if each.name.lower() not in names])
+        )
     rules = replace(rules, preserved=_preserved(rules, options.column))
     destination.check_rules(rules)
     log.update(lambda latest: apply_options(latest, settings))

@@ -11,7 +11,7 @@ from forebay_spark.errors import OptionError
 from support.common.commands import run_command
 from support.spark.archives import Killed, committed_files
 from support.spark.jobs import run_job
-from support.spark.tables import before_first_commit
+from support.spark.tables import QueueTable, before_first_commit
 
 pytestmark = pytest.mark.slow
 
@@ -57,6 +57,7 @@ def test_computed_columns_are_written_once_and_a_failure_affects_only_its_value(
         "explode(array(n))",
         "lag(n) over (order by n)",
         "rand()",
+        "year(now())",
         "(select 1)",
         "headers",
     ],
@@ -123,6 +124,38 @@ def test_backfill_keeps_the_nested_values_of_rows_without_a_body(table):
     table.archive("--schema", schema, "--drop-bodies")
     assert not table.backfill("--schema", f"{schema}, text STRING FROM n").failures
     assert table.rows("a", "text") == [([{"b": [("x", 1)]}], None), ([], "two")]
+
+
+def test_backfill_invents_no_value_for_a_row_without_a_body(spark, table):
+    table.publish({"total": 150, "discount": 30})
+    table.archive("--schema", "total INT", "--drop-bodies")
+    schema = """discount INT, net INT AS total - coalesce(discount, 0), half INT AS total / 2,
+        cut INT AS total / 100, huge FLOAT AS total * 1e300"""
+    table.backfill("--schema", schema, spark=spark)
+    errors = "column cut: its expression failed; column huge: its expression failed"
+    assert table.rows("net", "half", "cut", "huge", "body_error") == [(None, 75, None, None, errors)]
+
+
+def test_backfill_of_one_column_keeps_the_others_and_their_errors(table):
+    table.publish({"id": 1, "at": 1772366400000, "note": "a"})
+    table.archive("--schema", "id INT, at TIMESTAMP")
+    [(error,)] = table.rows("body_error")
+    table.backfill("--schema", "note STRING, at TIMESTAMP EPOCH MILLISECONDS", "--column", "note")
+    table.publish({"id": 2, "note": "b"})
+    table.archive("--drop-bodies")
+    assert table.rows("id", "note", "body_error") == [(1, "a", error), (2, "b", None)]
+
+
+def test_backfill_respects_the_schema_of_another_job(table):
+    other = QueueTable(table.store, table.path)
+    other.publish({"order": {"id": 1}})
+    other.archive("--schema", "id INT FROM order.id")
+    table.archive("--schema", "id INT")
+    assert table.backfill().values["filesUnchanged"] == 1
+    table.backfill("--queue", other.queue, "--schema", "id INT FROM order.id")
+    table.publish({"id": 2})
+    table.archive()
+    assert sorted(table.rows("id")) == [(1,), (2,)]
 
 
 def test_backfill_changes_only_the_selected_columns_and_dates(table):

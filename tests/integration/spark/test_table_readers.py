@@ -35,6 +35,16 @@ def test_readers_agree_on_random_filters_before_and_after_a_merge(spark, store, 
         delta_table(tmp_path).create_checkpoint()
 
 
+def test_readers_agree_after_a_delete_and_the_next_run(table):
+    generator = random.Random(SEED)
+    rows = random_rows(generator, range(12))
+    table.store.publish(table.queue, encode(rows))
+    table.archive("--schema", SCHEMA)
+    table.delta.delete("id = 0")
+    table.archive()
+    assert list(wrong_answers(table.path, rows[1:], random_filters(generator, 2))) == []
+
+
 def test_the_next_run_repairs_a_table_of_release_0_3(store, tmp_path):
     def counts():
         table = duckdb.from_arrow(delta_table(tmp_path).to_pyarrow_dataset())

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:b148afea348bf6c72ee6d79a881be20c74e43f8fd4b301936326fb88e0480d05
+    forebay.dev/checksum: sha256:43d45f6c95ca6d916e75cd05e1a09a3f20bc77724e2ca0be67ef7f6ebf79d38e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -390,7 +390,7 @@ spec:
                 type: object
                 properties:
                   bodySchema:
-                    description: New schema of the table, as in `archive.bodySchema`. Defaults to the one that the table has.
+                    description: Columns to add to the table's schema or to correct, written as in `archive.bodySchema`.
                     type: string
                     maxLength: 16384
                   sourceTimeZone:

@@ -306,7 +306,7 @@ class BackfillOptions(Model):
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("queues"),)
 
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
-    """New schema of the table, as in `archive.bodySchema`. Defaults to the one that the table has."""
+    """Columns to add to the table's schema or to correct, written as in `archive.bodySchema`."""
     source_time_zone: Zone | None = None
     """Time zone of the times in bodies that have no offset. Defaults to that of the table, or to UTC."""
     columns: Annotated[Items[Annotated[str, PlainText(253)]], Field(max_length=100)] = ()

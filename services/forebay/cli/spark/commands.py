@@ -247,7 +247,7 @@ def backfill(
 ) -> None:
     """Fill new or corrected columns of a table's earlier rows from their stored bodies.
 
-    `--schema` replaces the table's schema, which is the default. The archive can keep running.
+    `--schema` adds columns to the table's schema, or corrects them. The archive can keep running.
     """
     table = {"--output": location, "--schema": schema, "--source-time-zone": source_time_zone}
     selection = {"--column": columns, "--queue": queues, "--from": since, "--until": until}

@@ -93,6 +93,10 @@ def test_a_value_is_converted_to_its_column_type(kind, value, expected):
         ("TIMESTAMP", b"1772366400000", "EPOCH MILLISECONDS"),
         ("TIMESTAMP", b'"0001-01-01T00:00+01:00"', "years 1 to 9999"),
         ("DATE", b'"2026-02-29"', "2026-02-29"),
+        ("TIMESTAMP", b'"12.30"', "state its unit"),
+        ("TIMESTAMP", b"202603011200", "state its unit"),
+        ("TIMESTAMP", b"20260301", "state its unit"),
+        ("DOUBLE", b'"\\u0131nf"', "expected DOUBLE"),
         ("DATE", b"20513", "EPOCH DAYS"),
         ("ARRAY<INT>", b"{}", "expected an array"),
         ("STRUCT<b: INT>", b"1", "expected an object"),
@@ -147,6 +151,7 @@ def test_a_name_that_another_column_reads_exactly_does_not_match_in_another_case
 def test_bare_values_are_read_from_the_root():
     rows = [row for row, _ in parse("n DOUBLE FROM $, text STRING FROM $", [b"21.5\n", b"ON", b'"7"', b" null "])]
     assert [tuple(row.values()) for row in rows] == [(21.5, "21.5"), (None, "ON"), (7, "7"), (None, None)]
+    assert parse("line STRING FROM $", [b"[INFO] started"]) == [({"line": "[INFO] started"}, None)]
 
 
 def test_the_source_time_zone_applies_only_to_times_without_an_offset():

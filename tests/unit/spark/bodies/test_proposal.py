@@ -34,8 +34,9 @@ PRODUCERS = {
         "specversion STRING, time TIMESTAMP, data STRING",
     ),
     "Celery": (
-        [[[2, "b"], {"retry": True}, {"callbacks": None, "chain": None}]],
-        "_0_0 BIGINT FROM $[0][0], _0_1 STRING FROM $[0][1], _1_retry BOOLEAN FROM $[1].retry",
+        [[[2, "b"], {"retry": True}, {"callbacks": None}]],
+        "_0_0 BIGINT FROM $[0][0], _0_1 STRING FROM $[0][1], _1_retry BOOLEAN FROM $[1].retry, "
+        "_2_callbacks STRING FROM $[2].callbacks",
     ),
     "bare values": ([21.5, 22], "value DOUBLE FROM $"),
     "names as data": ([{"stock": {f"sku-{n}": n}} for n in range(20)], "stock MAP<STRING, BIGINT>"),
@@ -53,7 +54,7 @@ def test_the_proposed_schema_reads_every_body(producer):
     assert format_schema(propose_schema(encode(documents))) == schema
     [(columns, errors)] = parse_bodies(encode(documents), parse_schema(schema))
     assert errors.null_count == len(documents)
-    assert all(values.null_count < len(values) for values in columns.values())
+    assert {name for name, values in columns.items() if values.null_count == len(values)} <= {"_2_callbacks"}
 
 
 NAMES = st.sampled_from(["a", "A", "body", "from", "1", "", "`", "é.", "ts"])
