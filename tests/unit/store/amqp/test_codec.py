@@ -26,7 +26,7 @@ def containers(values):
 
 
 TEXTS = st.binary(max_size=8) | st.text(max_size=8).map(str.encode) | st.integers(0, 255).map(b"x".__mul__)
-WIDTHS = {"V": 0, "tbB": 1, "su": 2, "Iif": 4, "D": 5, "lLdT": 8}
+WIDTHS = {"V": 0, "tbB": 1, "su": 2, "Iif": 4, "D": 5, "lLdT": 8}  # codespell:ignore
 NUMBERS = st.sampled_from([(kind.encode(), size) for kinds, size in WIDTHS.items() for kind in kinds]).flatmap(
     lambda pair: fixed(pair[1]).map(pair[0].__add__)
 )
