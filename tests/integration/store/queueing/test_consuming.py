@@ -336,7 +336,7 @@ class StalledFollowers:
 async def test_no_ack_and_get_deliver_only_after_the_mirrors_have_stored_the_removal(queues):
     await queues.open(queue("q"))
     await queues.publish("q", b"consumed", b"fetched")
-    queues.hub._committer._followers = followers = StalledFollowers()
+    queues.hub._committer.followers = followers = StalledFollowers()
     consumer = RecordingConsumer(queues.hub, "q", credit=1, no_ack=True)
     get = asyncio.ensure_future(queues.hub.queue("q").get(1))
     await queues.until(lambda: queues.status("q").counters.acked == 2)
