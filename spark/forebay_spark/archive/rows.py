@@ -12,6 +12,7 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column
 from forebay_spark.archive.columns import arrow_type, conform_array, properties_column, utc_dates, with_columns
+from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR, NOTHING_READ, parse_bodies
 
 DEFAULT_MAX_EVENT_AGE = timedelta(days=365)
@@ -38,6 +39,8 @@ class TableRows:
     constraints: Mapping[str, str] = field(default_factory=dict)
     preserved: frozenset[str] = frozenset()
     """The columns whose stored values a backfill must not change."""
+    may_be_shared: bool = False
+    """Whether a backfill may meet rows that another job has written with its own schema."""
 
     @property
     def computed(self) -> list[Column]:
@@ -83,13 +86,22 @@ class TableRows:
             return with_columns(rows, columns)
         errors = columns.pop("body_error")
         stored = {name: rows[name] for name in columns if name in rows.schema.names}
-        # Values that the schema cannot have read come from another job's schema.
-        has_values = reduce(pc.or_, (values.is_valid() for values in stored.values()), pa.repeat(False, len(rows)))
-        is_foreign = pc.and_(pc.equal(errors, NOTHING_READ).fill_null(False), has_values)
-        unchanged = pc.or_(rows["body"].is_null(), is_foreign)
+        unchanged = rows["body"].is_null()
+        if self.may_be_shared:
+            unchanged = pc.or_(unchanged, self._foreign(rows, errors))
         for name, values in stored.items() if unchanged.true_count else ():
             columns[name] = pc.if_else(unchanged, values, conform_array(columns[name], values.type))
         return with_columns(rows, {**columns, "body_error": self._errors(rows["body_error"], errors, unchanged)})
+
+    def _foreign(self, rows: pa.RecordBatch, errors: pa.Array) -> pa.Array:
+        """Find the rows with values that the schema cannot have read. Raises `ArchiveError` if SQL would alter them."""
+        filled = [each for each in self.columns if not each.hidden and each.name not in self.preserved]
+        has_values = reduce(pc.or_, (rows[each.name].is_valid() for each in filled), pa.repeat(False, len(rows)))
+        was_unread = pc.match_substring(rows["body_error"], NOTHING_READ).fill_null(False)
+        is_foreign = pc.and_not(pc.and_(pc.equal(errors, NOTHING_READ).fill_null(False), has_values), was_unread)
+        if is_foreign.true_count and any(each.expression for each in filled):
+            raise ArchiveError("its rows seem to have another job's schema: specify --queue, and that job's --schema")
+        return is_foreign
 
     def _errors(self, stored: pa.Array, found: pa.Array, unchanged: pa.Array) -> pa.Array:
         """Combine the errors that were found with the stored ones of the columns that are not filled."""

@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import date
 from typing import TYPE_CHECKING
 
-from forebay.api.table_schema import merge_schemas
+from forebay.api.table_schema import Column, merge_schemas, names_in
 from forebay_spark.archive.arguments import add_schema_arguments
 from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_archive import has_commits
@@ -82,7 +82,9 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
         settings = TableOptions(
             merge_schemas(stored, [each for each in rules.columns if each.name.lower() not in names])
         )
-    rules = replace(rules, preserved=_preserved(rules, options.column))
+    rules = replace(
+        rules, preserved=_preserved(rules, options.column, stored), may_be_shared=len(queues) > 1 and not options.queue
+    )
     destination.check_rules(rules)
     log.update(lambda latest: apply_options(latest, settings))
 
@@ -96,10 +98,15 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
     return result
 
 
-def _preserved(rules: TableRows, selected: Sequence[str]) -> frozenset[str]:
+def _preserved(rules: TableRows, selected: Sequence[str], stored: Sequence[Column]) -> frozenset[str]:
     names = {column.name.lower(): column.name for column in rules.columns if not column.hidden}
     if not names:
         raise OptionError("the table has no typed columns: specify them with --schema")
     if unknown := [name for name in selected if name.lower() not in names]:
         raise OptionError(f"--column {unknown[0]!r} is not in the schema: use one of {', '.join(names.values())}")
-    return frozenset(names.values()) - {names[name.lower()] for name in selected or names}
+    filled = {name.lower() for name in selected or names}
+    changed = {column.name.lower() for column in rules.columns if column not in stored}
+    for column in reversed(rules.computed):  # an input that is not filled yet would give a wrong result
+        if column.name.lower() in filled:
+            filled |= changed.intersection(names_in(column.expression))
+    return frozenset(name for key, name in names.items() if key not in filled)

@@ -158,6 +158,30 @@ def test_backfill_respects_the_schema_of_another_job(table):
     assert sorted(table.rows("id")) == [(1,), (2,)]
 
 
+def test_backfill_does_not_compute_the_rows_of_another_job(spark, table):
+    other = QueueTable(table.store, table.path)
+    other.publish({"meter": {"w": 5}})
+    other.archive("--schema", "w INT FROM meter.w, kw INT FROM meter.w")
+    table.archive("--schema", "w INT, kw INT")
+    [failure] = table.backfill("--schema", "kw INT AS w * 1000", spark=spark).failures
+    assert "specify --queue" in failure
+    assert table.rows("kw") == [(5,)]
+
+
+def test_backfill_clears_a_value_that_was_read_from_the_wrong_field(table):
+    table.publish({"humidity": 40})
+    table.archive("--schema", "temperature INT FROM humidity")
+    table.backfill("--schema", "temperature INT")
+    assert table.rows("temperature") == [(None,)]
+
+
+def test_backfill_of_one_column_fills_its_new_inputs(spark, table):
+    table.publish({"total": 100, "discount": 30})
+    table.archive("--schema", "total INT")
+    table.backfill("--schema", "discount INT, net INT AS total - coalesce(discount, 0)", "--column", "net", spark=spark)
+    assert table.rows("net") == [(70,)]
+
+
 def test_backfill_changes_only_the_selected_columns_and_dates(table):
     table.publish({"n": 1, "email": "a@example.org"})
     table.archive("--schema", "email STRING")
