@@ -179,3 +179,10 @@ async def test_limit_spares_a_requeued_message_that_its_channel_has_room_for(cor
     await peer.receive()
     peer.send(Basic.Nack(1))
     assert (await peer.receive()).redelivered
+
+
+async def test_zero_ttl_spares_large_messages_within_the_prefetch(core):
+    await core.apply(queue("orders", ttl_ms=0))
+    consumer = RecordingConsumer(core.hub, "orders", prefetch=100)
+    await core.publish("orders", *[bytes(50_000)] * 80)
+    assert len(await consumer.deliveries(80)) == 80

@@ -109,7 +109,9 @@ class DeliveryDispatcher:
         """Return how many of `count` messages with this total size consumers are about to take; it may be more."""
         if self.limited and self._mostly_waiting:
             return 0
-        demand = self.consumers.demand(count, self._core.clock.monotonic(), max(1, size_bytes // max(count, 1)))
+        # A size limit may be exceeded by one batch of each consumer only.
+        message_bytes = 1 if self._core.spec.max_bytes is None else max(1, size_bytes // max(count, 1))
+        demand = self.consumers.demand(count, self._core.clock.monotonic(), message_bytes)
         if demand:
             self._review_later()
         return demand
