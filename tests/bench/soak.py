@@ -52,8 +52,8 @@ VALKEY_OPTIONS = ("--auto-aof-rewrite-min-size", "1mb")
 TOLERANCE = 0.1
 SLACK = {"memory": 4 * MIB, "disk": 4 * MIB, "descriptors": 4}
 """A value may exceed the earlier one by `TOLERANCE` or by this much."""
-RETAINED = {"history": "keeps message-ids for 10 days", "outcomes": "keeps up to 1 GiB"}
-"""Directories of an Outfeed that grow by design for longer than a run. They are listed, and not judged."""
+RETAINED = {"history": "keeps message-ids for 10 days", "outcomes": "keeps up to 1 GiB", "wal": "is emptied at 32 MiB"}
+"""Directories that grow by design for longer than a run. They are listed, and not judged."""
 
 
 class Watched(NamedTuple):

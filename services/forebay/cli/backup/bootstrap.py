@@ -92,7 +92,7 @@ def _is_blank(directory: Path) -> bool:
 def _has_only(directory: Path, allowed: Collection[str], prefix: str = "") -> bool:
     """Return whether a tree has no other paths. Unlike `rglob`, it takes no unreadable directory for an empty one."""
     return all(
-        name in allowed and (not path.is_dir() or _has_only(path, allowed, f"{name}/"))
+        name.removesuffix(".new") in allowed and (not path.is_dir() or _has_only(path, allowed, f"{name}/"))
         for path in directory.iterdir()
         if (name := prefix + path.name) not in PREALLOCATED
     )
