@@ -15,6 +15,8 @@ from support.common.ports import free_port
 from support.outfeed.articles import compose_article
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 NEWSFEEDS = "ME:*,!junk::\nforebay!:*,!control,!control.*:{flags}:{script}\n"
 SCRIPT = """\
 #!/bin/sh
@@ -166,7 +168,6 @@ async def test_channel_stopped_during_an_outfeed_outage_loses_no_article(
     assert set(peer.articles) == set(ids(articles))
 
 
-@pytest.mark.slow
 async def test_channel_offers_article_files_by_path_and_reports_missing_ones(outfeed, peer, tmp_path):
     outfeed.peer("east", peer.port)
     await outfeed.start()
@@ -184,7 +185,6 @@ async def test_channel_offers_article_files_by_path_and_reports_missing_ones(out
 
 
 @pytest.mark.parametrize("form", ["wire", "unix"])
-@pytest.mark.slow
 async def test_channel_article_option_reads_one_article_from_stdin(outfeed, peer, form):
     outfeed.peer("east", peer.port)
     await outfeed.start()

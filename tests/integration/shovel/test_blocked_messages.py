@@ -17,6 +17,8 @@ from integration.shovel.conftest import DEAD_LETTER, bodies, depth, messages, nu
 from support.common.eventually import eventually
 from support.shovel.server import ShovelProcess
 
+pytestmark = pytest.mark.slow
+
 OWN_ADDRESS = {"store": {"name": "target"}}
 
 
@@ -38,7 +40,6 @@ async def set_alarm(store, *, raised):
     await eventually(is_set)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("count", "size"), [(MAX_PREFETCH + 3000, 0), (12, 500_000)], ids=["many", "large"])
 async def test_a_source_with_an_alarm_is_drained_past_any_number_of_dead_letters(deployment, count, size):
     source = await deployment.store("source", {"in": {"bindings": ["in.#"], "deliveryLimit": 1}, "dead": {}})
@@ -56,7 +57,6 @@ async def test_a_source_with_an_alarm_is_drained_past_any_number_of_dead_letters
     assert (await depth(source, "dead"), await depth(target, "out")) == (count, 10)
 
 
-@pytest.mark.slow
 async def test_the_largest_messages_of_a_default_store_fit_in_the_default_memory(deployment, source):
     target = await deployment.store("target", {"out": {"bindings": ["in"]}})
     for address in ("in.unbound", "in") * 4:
@@ -89,7 +89,6 @@ async def test_remaining_message_ttl_is_forwarded_but_the_queue_ttl_is_not(deplo
     assert not none.HasField("ttl_ms")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("obstacle", "ttl"), [("alarm", "message"), ("down", "queue")])
 async def test_a_message_that_expires_while_it_waits_is_counted_and_not_delivered(
     deployment, target, obstacle, ttl, capsys
@@ -119,7 +118,6 @@ async def test_messages_from_before_the_queue_had_a_ttl_are_delivered_and_not_re
     assert (view.expired, await depth(target, "out")) == (0, 3)
 
 
-@pytest.mark.slow
 async def test_delayed_message_that_predates_the_queue_ttl_is_still_delivered(deployment, target):
     source = await deployment.store("source", {"in": {}})
     await target.stop()
@@ -166,7 +164,6 @@ async def test_a_dead_letter_is_not_dead_lettered_again_at_twice_the_hop_limit(d
     assert "spec.maxHops" in view.dead_letter.problem
 
 
-@pytest.mark.slow
 async def test_a_cycle_of_two_shovels_stops_at_the_hop_limit(deployment, source, target):
     await publish(source, [b"round"], headers={"x-shovel-hops": "not a number"})
     back = {"store": {"name": "target", "queue": "out"}}, {"store": {"name": "source", "address": "in"}}

@@ -8,6 +8,8 @@ from integration.spill.conftest import contents, drain
 from support.common.eventually import eventually
 from support.spill.damage import on_keys, snapshot
 
+pytestmark = pytest.mark.slow
+
 ENTRIES = [b"%020d" % number for number in range(20)]
 
 
@@ -95,7 +97,6 @@ async def test_a_deleted_registry_is_rebuilt(valkey, spill, filled):
     assert await spill.owners() == ["peer"]
 
 
-@pytest.mark.slow
 async def test_an_idle_spool_is_verified_in_the_background(valkey, clients):
     spool = (await clients()).spool("idle")
     await spool.load()

@@ -8,6 +8,8 @@ from support.common.eventually import eventually
 from support.peers.valkey import run_cluster
 from support.spill.timing import overridden
 
+pytestmark = pytest.mark.slow
+
 KEYS = "forebay:{outfeed/uid/owner}:"
 ROWS = [Row(b"soon", 1_700_000_000_000_001, b"s"), Row(b"later", 1_700_000_000_000_002, b"l" * 100)]
 
@@ -151,7 +153,6 @@ async def test_purge_also_deletes_timetables(timetable, valkey):
     assert await valkey.command("DBSIZE") == 0
 
 
-@pytest.mark.slow
 async def test_in_a_cluster_all_keys_of_an_owner_are_in_one_slot():
     async with run_cluster() as cluster, connect(cluster.url) as spill:
         for number in range(8):

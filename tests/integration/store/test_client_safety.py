@@ -18,6 +18,8 @@ from support.common.eventually import eventually
 from support.common.forwarder import forwarder
 from support.store.server import run_store
 
+pytestmark = pytest.mark.slow
+
 MIB = 1 << 20
 QUEUES = {
     "q": {"maxPriority": 1},
@@ -60,7 +62,6 @@ async def publish(client, address, *bodies):
         await publisher.send([make_message(address, body) for body in bodies])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [7 * MIB, 66 * MIB])
 async def test_oversized_publish_fails_without_affecting_concurrent_publishes(client, size):
     calls = (client.publish("q", body) for body in (b"before", bytes(size), b"after"))
@@ -111,7 +112,6 @@ async def test_flush_is_false_while_a_dead_letter_waits(client):
         await eventually(jobs.flush)
 
 
-@pytest.mark.slow
 async def test_a_consumer_resumes_after_an_ack_timeout(client):
     await publish(client, "timed", b"stuck")
     async with client.consume("timed") as jobs:
@@ -141,7 +141,6 @@ async def test_get_and_browse_batches_fit_the_default_grpc_size_limit(client, de
     assert received == 102
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", ["get", "no_ack", "consume"])
 async def test_message_above_the_default_grpc_size_limit_stays_queued(client, default_stub, how):
     await publish(client, "once", bytes(5 * MIB))
@@ -157,7 +156,6 @@ async def test_message_above_the_default_grpc_size_limit_stays_queued(client, de
     assert [len(each.message.body) for each in await client.get("once")] == [5 * MIB]
 
 
-@pytest.mark.slow
 async def test_the_keepalive_timeout_ends_a_silent_connection(server, monkeypatch):
     monkeypatch.setattr(channel, "MIN_PING_SECONDS", 1)
     async with forwarder(server.address) as relay:

@@ -14,6 +14,8 @@ from forebay.runtime.grpc.handlers import LOCAL
 from support.common.eventually import eventually
 from support.store.calls import SECONDS, numbered, publish, queues, take
 
+pytestmark = pytest.mark.slow
+
 
 async def test_calls_and_their_errors_pass_through_a_mirror(pods):
     mirror = pods.mirrors()[0]
@@ -50,7 +52,6 @@ async def test_a_mirror_that_stops_still_returns_the_messages_of_a_get(pods):
     assert await entry.ended() == 0
 
 
-@pytest.mark.slow
 async def test_a_stream_through_a_mirror_ends_when_its_frozen_primary_is_replaced(short_leased):
     pods, old = short_leased, short_leased.primary
     async with insecure_channel(pods.mirrors()[1].address) as channel:

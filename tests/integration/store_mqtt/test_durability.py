@@ -15,6 +15,8 @@ from support.common.eventually import eventually
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 LARGE = bytes(50_000)
 
 
@@ -50,7 +52,6 @@ async def test_sessions_retained_messages_and_wills_survive_a_restart(server, po
     assert "DetachedData" not in {each.reason for each in await server.degradations()}
 
 
-@pytest.mark.slow
 async def test_sessions_retained_messages_and_wills_survive_a_restore(server, port, tmp_path_factory):
     restored = StoreServer(tmp_path_factory.mktemp("restored"))
     restored.enable_mqtt(reconnectGracePeriod="1s")
@@ -65,7 +66,6 @@ async def test_sessions_retained_messages_and_wills_survive_a_restore(server, po
         await restored.close()
 
 
-@pytest.mark.slow
 async def test_sessions_retained_messages_and_wills_survive_a_failover(tmp_path):
     pods = StorePods(tmp_path, mirrors=1)
     pods.enable_mqtt(reconnectGracePeriod="1s")
@@ -108,7 +108,6 @@ async def test_qos_2_deliveries_continue_at_their_step_after_a_crash(server, pah
     reader.assert_idle()
 
 
-@pytest.mark.slow
 async def test_qos_2_messages_are_stored_once_whenever_the_store_is_killed(server, raw):
     moments, sent = random.Random(1), []
     for _ in range(8):

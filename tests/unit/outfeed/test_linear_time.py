@@ -18,6 +18,8 @@ from forebay.outfeed.migration.migration import kind_of, migrate
 from forebay.outfeed.peering.reply_counter import normalized
 from forebay.outfeed.sending.replies import ReplyBuffer, split
 
+pytestmark = pytest.mark.slow
+
 FEEDS = "ME:::\ninnfeed!:!*:Tc,Wnm*:innfeed"
 
 

@@ -7,10 +7,11 @@ from hypothesis import strategies as st
 
 from forebay_spark.jobs import compact_spill
 
+pytestmark = pytest.mark.slow
+
 SIZES = st.dictionaries(st.text(max_size=3), st.integers(0, 1000), max_size=20)
 
 
-@pytest.mark.slow
 @given(SIZES, st.integers(1, 8))
 def test_balance_groups_assigns_every_owner_to_exactly_one_group(sizes: dict[str, int], number: int) -> None:
     groups = compact_spill.balance_groups(sizes, number)

@@ -9,6 +9,8 @@ from support.announcer.persisted_jobs import loaded, name, run_incarnation
 from support.common.eventually import eventually
 from support.spill.damage import on_keys
 
+pytestmark = pytest.mark.slow
+
 
 async def wait_until_loaded(instance):
     await eventually(loaded(instance))
@@ -166,7 +168,6 @@ async def test_jobs_of_a_removed_or_changed_forwarder_are_retained(valkey, clock
         assert third.core.jobs.pending.count == 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keys", ["*", "*:T", "*:V"])
 async def test_jobs_that_a_running_redis_lost_are_written_again(valkey, clock, keys):
     async def rewritten():
@@ -217,7 +218,6 @@ async def test_jobs_of_a_disabled_forwarder_are_not_restored(valkey, clock):
         assert second.core.jobs.pending.count == 0
 
 
-@pytest.mark.slow
 async def test_jobs_spanning_several_batches_are_all_restored_and_deleted(valkey, clock):
     async with run_incarnation(valkey.url, clock, clean=False) as first:
         await wait_until_loaded(first)

@@ -11,6 +11,8 @@ from support.announcer.dispatcher_harness import RESPONSE, failure, spec
 from support.announcer.persisted_jobs import loaded, name, run_incarnation
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 STREAM = "forebay:{announcer/uid/overflow}:"
 
 
@@ -56,7 +58,6 @@ async def test_spilled_count_includes_only_jobs_confirmed_by_redis(valkey, clock
 NO_THROTTLING = {"rate_limit_burst": 100_000, "throttle_threshold": 100}
 
 
-@pytest.mark.slow
 async def test_overflow_jobs_spill_to_redis_and_run_in_order(valkey, clock):
     async with run_incarnation(valkey.url, clock, overflow=True, queue_size=20, **NO_THROTTLING) as instance:
         torrents = await overfill_queue(instance, extra=1500)

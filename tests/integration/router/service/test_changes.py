@@ -9,6 +9,8 @@ from support.common.ports import free_port
 from support.router.server import KEY, RouterServer
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def pair(make_router):
@@ -246,7 +248,6 @@ async def test_router_is_unavailable_until_its_configuration_is_valid(make_route
     assert (await router.view()).domain == "x"
 
 
-@pytest.mark.slow
 async def test_router_ignores_its_own_address_in_the_peer_list(make_router):
     one, two = make_router("one", domain="x"), make_router("two", domain="x")
     for each in (one, two):

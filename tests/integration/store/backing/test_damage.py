@@ -11,6 +11,8 @@ from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from support.store.backing_queues import contents, deliveries, fetch
 from support.store.queues import arrivals, content, numbers
 
+pytestmark = pytest.mark.slow
+
 ALL = set(range(30))
 SIZE = 100
 ENTRY = HEAD_SIZE + 16
@@ -178,7 +180,6 @@ async def test_recovery_does_not_mistake_message_bodies_for_records(harness, cra
     assert numbers(await harness.drain()) == [100, 102]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("embedded", [True, False], ids=["embedded", "stored"])
 async def test_five_megabyte_messages_survive_paging_and_power_loss(harness, embedded):
     """The backing queue does not depend on the size limits of higher layers."""

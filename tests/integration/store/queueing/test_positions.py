@@ -10,6 +10,8 @@ from forebay.store import incarnation
 from support.common.environment import DATA
 from support.store.hub import RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 LOWER = 1 << 48
 """First position of the second highest priority level."""
 
@@ -49,7 +51,6 @@ async def test_commit_removes_the_messages_before_a_position_once(queues):
     assert queues.status("q").counters.acked == 7
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [10, 5000])
 async def test_a_queue_on_disk_is_read_in_pages_and_committed(queues, size):
     await queues.open(queue("q"))
@@ -323,7 +324,6 @@ async def test_expired_positions_are_distinguished_from_dropped_ones_after_a_cra
     assert pairs((await positions_of(hub)).levels[1].expired) == expired[1:]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("claimed_first", [True, False])
 async def test_read_range_reports_all_expired_ranges_beyond_the_listing_limit(timed, claimed_first):
     timed.checked = False
