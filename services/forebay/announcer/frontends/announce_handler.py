@@ -174,7 +174,7 @@ class AnnounceHandler:
                 return False
             is_known = announce.event is not STARTED and swarm.knows(announce)
             # A restart keeps the clients, but not what the forwarders had supplied.
-            if is_known and (swarm.has_upstream_response or not wait.can_ask(announce.info_hash, now + FIRST_INTERVAL)):
+            if is_known and (swarm.has_upstream_response or not wait.can_ask(announce.info_hash, now, FIRST_INTERVAL)):
                 return False
         return self.numwant(announce) > 0
 

@@ -48,11 +48,13 @@ class UpstreamWait:
         """Whether so many jobs are queued that a new one will not run soon."""
         return self._dispatcher.jobs.queue.reaches(self._dispatcher.settings.scale_threshold)
 
-    def can_ask(self, info_hash: bytes, by: float) -> bool:
-        """Return whether a forwarder that answers may be asked for a torrent by this time, also in a retry."""
+    def can_ask(self, info_hash: bytes, now: float, within: float) -> bool:
+        """Return whether a working forwarder may be asked for a torrent within some seconds, also in a retry."""
         next_announce = self._dispatcher.eligibility.next_announce
         return any(
-            each.timer.pace is not Pace.SILENT and max(each.blocked_until, next_announce(info_hash, each)) <= by
+            each.timer.pace is not Pace.SILENT
+            and each.blocked_until <= now
+            and next_announce(info_hash, each) <= now + within
             for each in self.forwarders
         )
 
