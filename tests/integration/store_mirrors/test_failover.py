@@ -62,7 +62,8 @@ async def test_a_claim_with_its_incarnation_and_positions_survives_a_failover(po
         assert [(each.start, each.end) for each in page.positions] == [(4, 10), (11, 12)]
         assert [message.body for message in page.messages] == [*numbered(6, 4), b"new"]
         assert await store.commit("ranked", token, [11]) == 6
-        assert [each.end - each.start for level in after.levels for each in level.expired] == [1]
+        # The transient message from before the claim counts as expired too.
+        assert [each.end - each.start for level in after.levels for each in level.expired] == [1, 1]
 
 
 async def test_graceful_primary_shutdown_fails_over_with_all_messages(pods):
