@@ -14,7 +14,7 @@ from forebay.announcer.frontends.http_connection import HttpConnection
 from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
 from forebay.announcer.wire.addresses import packed
 from forebay.runtime.errors import AddressError
-from forebay.runtime.network.acceptor import Acceptor, bind
+from forebay.runtime.network.acceptor import Acceptor, bind_in_thread
 
 if TYPE_CHECKING:
     import socket
@@ -53,7 +53,7 @@ class HttpServer:
     async def start(self, address: Address) -> int:
         """Start listening and return the port. Raises `AddressError` if the address cannot be bound."""
         try:
-            listeners = await asyncio.to_thread(bind, address)
+            listeners = await bind_in_thread(address)
         except OSError as error:
             raise AddressError(f"cannot listen on {address} for HTTP announces: {error.strerror}") from error
         self._acceptor = Acceptor(listeners, self._accept, self._refusals.record)

@@ -20,7 +20,7 @@ from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer, Re
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
-from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS, Acceptor, attach, bind, peer_name
+from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS, Acceptor, attach, bind_in_thread, peer_name
 from forebay.runtime.network.address import Address
 
 MAX_PENDING_BYTES = 4 << 20
@@ -465,7 +465,7 @@ class Listener:
 
     async def start(self) -> None:
         """Start listening. Raises `OSError` if the address is unavailable."""
-        listeners = await asyncio.to_thread(bind, Address(self.settings.address, self.port))
+        listeners = await bind_in_thread(Address(self.settings.address, self.port))
         self._acceptor = Acceptor(listeners, self._accept, self._context.refused)
         self.port = self._acceptor.port
 

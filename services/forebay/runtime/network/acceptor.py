@@ -10,6 +10,7 @@ from typing import Any
 from forebay.runtime.grpc.connections import descriptor_limit
 from forebay.runtime.network.address import Address
 from forebay.runtime.network.dual_stack import EVERYWHERE
+from forebay.runtime.tasks import finished
 
 BACKLOG = 4096
 BATCH = 32
@@ -46,6 +47,18 @@ def bind(address: Address) -> list[socket.socket]:
         opened.pop_all()
     if not listeners:
         raise unavailable
+    return listeners
+
+
+async def bind_in_thread(address: Address) -> list[socket.socket]:
+    """Like `bind`, without blocking. If the caller is cancelled, the port does not stay bound."""
+    listeners: list[socket.socket] = []
+    try:
+        await finished(asyncio.to_thread(lambda: listeners.extend(bind(address))))
+    except asyncio.CancelledError:
+        for listener in listeners:
+            listener.close()
+        raise
     return listeners
 
 

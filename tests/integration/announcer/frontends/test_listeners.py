@@ -11,6 +11,7 @@ from forebay.announcer.frontends.listeners import BIND_BACKOFF, ListenAddresses,
 from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.runtime import Address
 from forebay.runtime.grpc.refusals import Refusals
+from forebay.runtime.network.acceptor import bind_in_thread
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 from support.common.ports import free_port
@@ -86,3 +87,13 @@ async def test_stopped_listeners_do_not_retry_binding(listeners, occupied, clock
     occupied.close()
     await clock.run(2 * BIND_BACKOFF.longest)
     assert (listeners.problems, listeners.http_port, listeners.udp_port) == ({}, None, None)
+
+
+async def test_cancelled_bind_releases_its_port():
+    address = Address("127.0.0.1", free_port())
+    binding = asyncio.ensure_future(bind_in_thread(address))
+    await asyncio.sleep(0)
+    binding.cancel()
+    await asyncio.wait([binding])
+    with socket.create_server((address.host, address.port)):
+        assert binding.cancelled()
