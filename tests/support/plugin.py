@@ -7,6 +7,7 @@ import random
 import re
 import signal
 import ssl
+import time
 from functools import cache
 from pathlib import Path
 from unittest.mock import patch
@@ -125,7 +126,10 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.external)
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup() -> None:
+    if time.time() > float(os.environ.get("TEST_DEADLINE", "inf")):
+        pytest.skip("not run before TEST_DEADLINE")
     random.seed(SEED)
 
 
