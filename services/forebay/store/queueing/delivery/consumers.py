@@ -141,6 +141,7 @@ class ConsumerSet:
         """The order in which consumers asked for their next batch."""
         self._able: dict[Consumer, int] = {}
         """Those of `_waiting` that are in `_heap`, because they had capacity when they were last seen."""
+        self._able_by_priority: Counter[int] = Counter()
         self._heap: list[tuple[int, int, Consumer]] = []
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
@@ -174,11 +175,11 @@ class ConsumerSet:
 
     def remove(self, consumer: Consumer) -> None:
         """Remove a consumer. If it was the single active consumer, the next one takes over."""
+        self.served(consumer)
         if consumer in self._all:
             del self._all[consumer]
             self._sending[consumer.priority].pop(consumer, None)
             self._count_priority(consumer, -1)
-        self.served(consumer)
         self._set_active(consumer, False)
         if self._all and not self._active:
             self._set_active(max(self._all, key=lambda each: each.priority), True)
@@ -190,6 +191,7 @@ class ConsumerSet:
         self._sending.setdefault(consumer.priority, {})
         if not self._priorities[consumer.priority]:
             del self._priorities[consumer.priority], self._sending[consumer.priority]
+            self._able_by_priority.pop(consumer.priority, None)
         self.top_priority = max(self._priorities, default=0)
 
     def set_single(self, single: bool) -> None:
@@ -219,6 +221,7 @@ class ConsumerSet:
             consumer.shared.waiting.pop(consumer.name, None)
         if consumer.capacity:
             self._able[consumer] = order = self._waiting[consumer]
+            self._able_by_priority[consumer.priority] += 1
             heapq.heappush(self._heap, (-consumer.priority, order, consumer))
         else:
             consumer.wait_for_turn()
@@ -231,6 +234,7 @@ class ConsumerSet:
                 if consumer.capacity:
                     return consumer
                 del self._able[consumer]
+                self._able_by_priority[consumer.priority] -= 1
                 consumer.wait_for_turn()
             heapq.heappop(self._heap)
         return None
@@ -240,13 +244,13 @@ class ConsumerSet:
         capacity = consumer.capacity
         if capacity == 1 or not consumer.splits_bursts:
             return capacity
-        equals = min(len(self._able), self._priorities[consumer.priority])
-        return min(capacity, ceil(ready / equals))
+        return min(capacity, ceil(ready / self._able_by_priority[consumer.priority]))
 
     def served(self, consumer: Consumer) -> None:
         """Mark a consumer as no longer waiting."""
         self._waiting.pop(consumer, None)
-        self._able.pop(consumer, None)
+        if self._able.pop(consumer, None) is not None:
+            self._able_by_priority[consumer.priority] -= 1
         if self._heap and self._heap[0][2] is consumer:
             heapq.heappop(self._heap)
 
