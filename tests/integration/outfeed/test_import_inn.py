@@ -75,4 +75,9 @@ async def test_imported_peerfeeds_select_the_same_articles_as_innd(inn, me):
         assert routing.route(article).bit_count() == len(chosen)
         if different := chosen ^ set(logged[message_id][1:]):
             differences.append((sorted(different), headers))
-    assert differences == []
+    # Unlike innd, a Peerfeed does not take the last entry of Path, which the poster chooses, for its site.
+    assert differences == [(["x"], {"Path": path}) for path in PATHS if _ends_with_site_x(path)]
+
+
+def _ends_with_site_x(path):
+    return path.rstrip("!").endswith("x") and "B.Example" not in path  # that name excludes the site anyway
