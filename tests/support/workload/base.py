@@ -44,6 +44,7 @@ class Workload:
         self.redis = redis
         self.stack = stack
         self.redis_is_down = False
+        self._earlier_reports = []
 
     async def start(self) -> None:
         """Start the service and its participants."""
@@ -81,6 +82,7 @@ class Workload:
     async def _run(self, plan: list[Round]) -> str:
         await self.start()
         for step in plan:
+            self._earlier_reports = await self.server.degradations()
             async with deadline(f"the burst of {step}"), asyncio.TaskGroup() as tasks:
                 tasks.create_task(self.burst(step))
                 await asyncio.sleep(step.delay)
@@ -98,6 +100,13 @@ class Workload:
 
     async def assert_reported(self, reason: str) -> None:
         assert reason in await self.reasons(), f"the status does not show {reason}"
+
+    async def new_reasons(self) -> set[str]:
+        """Return the reasons whose message has changed in this round. An earlier report excuses no later loss."""
+        return {each.reason for each in await self.server.degradations() if each not in self._earlier_reports}
+
+    async def assert_newly_reported(self, reason: str) -> None:
+        assert reason in await self.new_reasons(), f"the status does not show {reason} for this round"
 
     async def _assert_healthy(self) -> None:
         unexpected = [each for each in await self.server.degradations() if each.reason not in self.lasting]
@@ -150,7 +159,7 @@ async def until(check: Callable[[], Awaitable[None]]) -> None:
         await check()
         return True
 
-    await eventually(passes, within=0.75 * DEADLINE_SECONDS, every=0.05)
+    await eventually(passes, within=0.75 * DEADLINE_SECONDS, every=0.2)
 
 
 @asynccontextmanager

@@ -124,7 +124,7 @@ class AnnounceHandler:
         if announce.via and self._is_loop(announce.via):
             return respond(announce, self._looped(announce), -1, self.settings)
         wait = self._upstream_wait
-        if wait is None or not self.forwarders or not self._needs_upstream_peers(announce, now, wait):
+        if wait is None or not self.forwarders or not self._needs_upstream_peers(announce, now):
             swarm, index = self.register(announce, now)
             return respond(announce, swarm, index, self.settings)
         return self._handle_first(announce, now, respond, wait)
@@ -166,15 +166,22 @@ class AnnounceHandler:
 
         return wait.defer(announce, swarm, self.settings.upstream_wait, respond_now) or respond_now()
 
-    def _needs_upstream_peers(self, announce: Announce, now: float, wait: UpstreamWait) -> bool:
+    def expects_first_response(self, info_hash: bytes, swarm: Swarm, now: float) -> bool:
+        """Return whether no forwarder has answered for a torrent yet, but one may do so soon.
+
+        This concerns known clients too: a restart keeps them, but not what the forwarders had supplied.
+        """
+        wait = self._upstream_wait
+        return wait is not None and not swarm.has_upstream_response and wait.can_ask(info_hash, now, FIRST_INTERVAL)
+
+    def _needs_upstream_peers(self, announce: Announce, now: float) -> bool:
         """Return whether the torrent has no upstream peers, and the client is new or no forwarder has answered yet."""
         swarm = self.table.get(announce.info_hash)
         if swarm is not None:
             if swarm.has_upstream_peers:
                 return False
             is_known = announce.event is not STARTED and swarm.knows(announce)
-            # A restart keeps the clients, but not what the forwarders had supplied.
-            if is_known and (swarm.has_upstream_response or not wait.can_ask(announce.info_hash, now, FIRST_INTERVAL)):
+            if is_known and not self.expects_first_response(announce.info_hash, swarm, now):
                 return False
         return self.numwant(announce) > 0
 

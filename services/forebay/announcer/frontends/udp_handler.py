@@ -70,6 +70,7 @@ class UdpHandler:
         )
         interval, default, maximum = handler.settings.interval, handler.settings.numwant, handler.settings.max_numwant
         trusted = handler.trusted_clients
+        has_forwarders = bool(handler.forwarders)
         unpack, pack = REFRESH.unpack_from, ANNOUNCED.pack
         responses: list[bytes | None] = []
         append = responses.append
@@ -88,6 +89,7 @@ class UdpHandler:
                 and info_hash not in changing
                 and permits(info_hash)
                 and not is_due(info_hash, now)
+                and not (has_forwarders and handler.expects_first_response(info_hash, swarm, now))
                 and (size == MIN_ANNOUNCE_BYTES or _is_from_client(packet))
                 and not (trusted and stated_address(packet, address))
             ):

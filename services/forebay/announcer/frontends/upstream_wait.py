@@ -49,7 +49,7 @@ class UpstreamWait:
         return self._dispatcher.jobs.queue.reaches(self._dispatcher.settings.scale_threshold)
 
     def can_ask(self, info_hash: bytes, now: float, within: float) -> bool:
-        """Return whether a working forwarder may be asked for a torrent within some seconds, also in a retry."""
+        """Return whether a working forwarder's next announce or retry of a torrent is due in `within` seconds."""
         next_announce = self._dispatcher.eligibility.next_announce
         return any(
             each.timer.pace is not Pace.SILENT
@@ -93,7 +93,8 @@ class UpstreamWait:
 
     def _expects_peers(self, announce: Announce, seconds: float) -> bool:
         """Return whether the announce is on its way to a forwarder that usually answers within `seconds`."""
-        jobs, forwarders = self._dispatcher.jobs, self._dispatcher.forwarders
+        jobs = self._dispatcher.jobs
+        forwarders = self._dispatcher.forwarders
         return any(
             (forwarder := forwarders.get(name)) is not None
             and forwarder.timer.pace is not Pace.SILENT

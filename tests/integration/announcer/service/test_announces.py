@@ -7,6 +7,7 @@ import struct
 import pytest
 
 from forebay.runtime import InvalidArgumentError, UnavailableError
+from support.announcer import announce_client
 from support.announcer.announce_requests import announce, client_announce, get, padded_id
 from support.announcer.trackers import V4
 from support.common.eventually import eventually
@@ -157,3 +158,14 @@ async def test_client_gets_upstream_peers_after_one_that_wanted_none_and_after_a
     await server.stop()
     await server.start()
     assert (await announce(server, port=1))[b"peers"] == V4
+
+
+@pytest.mark.slow
+async def test_udp_refresh_gets_a_short_interval_while_a_retry_waits(make_announcer, tracker):
+    server = make_announcer(announces={"upstreamWait": "10s"})
+    server.forwarder("public", tracker.url("/503"))
+    await server.start()
+    client = (server.url("udp"), padded_id("torrent"), padded_id("peer"), 6881, 1)
+    for event in ("started", "", ""):
+        response = await asyncio.to_thread(announce_client.udp_announce, *client, event)
+        assert response["interval"] == 60
