@@ -1,6 +1,6 @@
 """The names under which a Store knows the resources of other namespaces: it serves only those of its own."""
 
-from forebay.api.store_names import TEAM_SUFFIX
+from forebay.api.store_names import TEAM_SUFFIX, team_of
 from forebay_operator.body import Body, name_of, referenced_namespace
 
 
@@ -16,8 +16,7 @@ def configured_name(child: Body) -> str:
 
 def home_namespace(manifest: Body) -> str:
     """Return the namespace that a manifest of the configuration comes from; empty for the Store's own."""
-    name = name_of(manifest)
-    return name.removesuffix(TEAM_SUFFIX).rpartition(".")[2] if name.endswith(TEAM_SUFFIX) else ""
+    return team_of(name_of(manifest))
 
 
 def home_name(manifest: Body) -> str:

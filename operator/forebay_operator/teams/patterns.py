@@ -1,15 +1,12 @@
 """Sets of names, each written as a name or as a prefix and `*`. Unlike regular expressions, they can be intersected."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
-ALL = "*"
+from forebay.api.v1alpha1.store_grant import ALL as ALL
+from forebay.api.v1alpha1.store_grant import covers as covers
+
 _ALTERNATIVE = re.compile(r"\^((?:[-\w]|\\[-.]|\[\.\])*)(\$|\.\*\$?)?", re.ASCII)
-
-
-def covers(patterns: Iterable[str], name: str) -> bool:
-    """Return whether a name, or all names of another pattern, match one of the patterns."""
-    return any(name.startswith(each[:-1]) if each.endswith(ALL) else name == each for each in patterns)
 
 
 def narrowed(expression: str, granted: Sequence[str]) -> str:

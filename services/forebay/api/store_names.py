@@ -51,3 +51,8 @@ def _virtual_hosts(child: Child) -> Iterator[tuple[Path, str]]:
             yield ("spec", "permissions", position, "virtualHost"), permission.virtual_host
     else:
         yield ("spec", "virtualHost"), child.spec.virtual_host
+
+
+def team_of(name: str) -> str:
+    """Return the namespace that a resource of a Store's configuration comes from; empty for the Store's own."""
+    return name.removesuffix(TEAM_SUFFIX).rpartition(".")[2] if name.endswith(TEAM_SUFFIX) else ""

@@ -158,6 +158,11 @@ class StoreService(BaseService[Store, Selection]):
         if selection.present:
             previous = self._authenticator.users
             self._authenticator.replace(self._read_users(selection))
+            tenants = self._connections.quotas.tenants
+            users = self._authenticator.users.by_name.values()
+            tenants.with_users = frozenset(host for user in users for host in user.hosts)
+            if selection.resource:
+                tenants.set_limits(selection.resource.spec.virtual_hosts)
             self._callers.end_changed(previous)
             self._connections.tick()
 

@@ -31,7 +31,7 @@ class ServingStore:
         self, hub: QueueHub, lifecycle: LifecycleManager, connections: Connections, tasks: Supervisor, clock: Clock
     ) -> None:
         self.hub = hub
-        self.broker = Broker(hub, lifecycle, clock)
+        self.broker = Broker(hub, lifecycle, clock, connections.quotas)
         self.mqtt = MqttServer(self.broker, clock, connections.authenticator.principal, connections.refusals.record)
         self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
         self.started = False

@@ -10,6 +10,7 @@ from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.server import MqttServer
+from forebay.store.quotas import Quotas
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import SECONDS, HubHarness
 
@@ -53,6 +54,9 @@ class FakeClient:
 
     def refused(self, reason, problem):
         self.refusals.append(reason)
+
+    def count_channels(self, count):
+        pass
 
     def opened(self, virtual_host):
         pass
@@ -122,7 +126,7 @@ class BrokerHarness(HubHarness):
 
     async def open(self, *specs):
         hub = await super().open(*specs)
-        self.broker = Broker(hub, self.lifecycle, self.clock)
+        self.broker = Broker(hub, self.lifecycle, self.clock, Quotas())
         self.routes = Routes(self.broker.topology)
         self.mqtt = MqttServer(self.broker, self.clock, lambda *_: FakeUser(), lambda *_: None)
         await self.broker.load(self.tasks)

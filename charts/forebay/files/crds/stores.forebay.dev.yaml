@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:45615049c3be81bd84a0acae2556e1ce522915e4fde65dd930b6004af9ad107e
+    forebay.dev/checksum: sha256:31e6579f43ca51e66096f69f34078d75b313061165ebb414030bd856d569c98c
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1319,7 +1319,7 @@ spec:
                         required:
                         - secretRef
                   management:
-                    description: Plain HTTP listener for the queue statistics of RabbitMQ's management API. Disabled if omitted.
+                    description: HTTP listener for RabbitMQ's management API. Disabled if omitted.
                     type: object
                     properties:
                       address:
@@ -1335,6 +1335,24 @@ spec:
                         minimum: 1
                         maximum: 65535
                         default: 15672
+                      tls:
+                        description: Serves HTTPS instead of plain HTTP. `{}` uses the certificate of the gRPC server.
+                        type: object
+                        properties:
+                          secretRef:
+                            description: 'Secret with a custom certificate. Default: the certificate of the gRPC server.'
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
+                            required:
+                            - name
                   relay:
                     description: Listener through which mirrors relay the optional listeners to the primary. Only used with
                       mirrors.
@@ -1471,7 +1489,7 @@ spec:
                   relay:
                     port: 7673
               virtualHosts:
-                description: Virtual hosts in addition to `/`, which always exists.
+                description: Virtual hosts in addition to `/`, which always exists. List `/` to give it limits.
                 type: array
                 items:
                   type: object
@@ -1483,6 +1501,43 @@ spec:
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x1f\\x7f:]+$")
                         message: expected a name without ':', e.g. / or billing
+                    limits:
+                      description: Limits on what its clients use.
+                      type: object
+                      properties:
+                        maxConnections:
+                          description: AMQP and MQTT connections.
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        maxQueues:
+                          description: Queues that clients declare. StoreQueues are not counted.
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        maxStoredBytes:
+                          description: Size of its messages, counted once for each queue. Above it, its publishers are stopped.
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          x-kubernetes-int-or-string: true
+                          maxLength: 40
+                          x-kubernetes-validations:
+                          - rule: 'type(self) == int ? self >= 1048576 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
+                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1048576''))
+                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                            message: expected 1MiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
+                        maxSessions:
+                          description: MQTT sessions, connected or not.
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        maxRetainedMessages:
+                          description: Retained MQTT messages.
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                      default: {}
                   required:
                   - name
                 maxItems: 1000

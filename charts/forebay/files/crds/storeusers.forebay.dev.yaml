@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a8d0a1502121f811bbc073e604968e3e9b4be740a2e8de74b8f0b4ea0385b8b3
+    forebay.dev/checksum: sha256:d6ee6aca536026cdf0266274c14a98eb75ce1516eb93b7a6490f4a4bd3a3ced3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -118,6 +118,34 @@ spec:
                 - secretRef
               passwordHashFrom:
                 description: 'Source of a salted password hash: the `password_hash` of a user in RabbitMQ''s exported definitions.'
+                type: object
+                properties:
+                  secretRef:
+                    description: Secret key that contains the password.
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
+                      key:
+                        description: Key within the Secret's data.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                          message: expected letters, digits, '-', '_' and '.'
+                    required:
+                    - name
+                    - key
+                required:
+                - secretRef
+              secondPasswordFrom:
+                description: Source of a password that is also accepted, during a rotation.
                 type: object
                 properties:
                   secretRef:
@@ -285,6 +313,32 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - virtualHost
+              tags:
+                description: '`monitoring` lists all objects and connections of the user''s virtual hosts. `administrator`
+                  can also close those connections. Neither gives access to messages.'
+                type: array
+                items:
+                  type: string
+                  enum:
+                  - monitoring
+                  - administrator
+                maxItems: 2
+                x-kubernetes-list-type: atomic
+              limits:
+                description: Limits on connections and channels. A change ends none of them.
+                type: object
+                properties:
+                  maxConnections:
+                    description: AMQP and MQTT connections.
+                    type: integer
+                    minimum: 0
+                    maximum: 10000000
+                  maxChannels:
+                    description: AMQP channels on all connections.
+                    type: integer
+                    minimum: 0
+                    maximum: 10000000
+                default: {}
             required:
             - storeRef
             x-kubernetes-validations:

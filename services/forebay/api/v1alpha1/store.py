@@ -92,13 +92,22 @@ class MqttsListener(Model):
     """Custom certificate. Default: the certificate of the gRPC server."""
 
 
+class ManagementTls(Model):
+    """TLS settings of the management listener."""
+
+    secret_ref: CertificateSecret | None = None
+    """Secret with a custom certificate. Default: the certificate of the gRPC server."""
+
+
 class ManagementListener(Model):
-    """Plain HTTP listener for the queue statistics of RabbitMQ's management API."""
+    """HTTP listener for RabbitMQ's management API."""
 
     address: BindAddress | None = None
     """Address to listen on. Defaults to 127.0.0.1, and in Kubernetes to all addresses."""
     port: Port = 15672
     """Port to listen on."""
+    tls: ManagementTls | None = None
+    """Serves HTTPS instead of plain HTTP. `{}` uses the certificate of the gRPC server."""
 
 
 class RelayListener(Model):
@@ -136,7 +145,7 @@ class StoreListeners(Model):
     mqtts: MqttsListener | None = None
     """MQTT listener with TLS. Disabled if omitted."""
     management: ManagementListener | None = None
-    """Plain HTTP listener for the queue statistics of RabbitMQ's management API. Disabled if omitted."""
+    """HTTP listener for RabbitMQ's management API. Disabled if omitted."""
     relay: RelayListener = RelayListener()
     """Listener through which mirrors relay the optional listeners to the primary. Only used with mirrors."""
 
@@ -166,11 +175,28 @@ class StoreExternalService(ServiceOptions):
     """Listeners to expose. Default: `grpc`, and `amqps` and `mqtts` if they are enabled."""
 
 
+class VirtualHostLimits(Model):
+    """Limits of one virtual host. Without one, it may use all that is not reserved for other virtual hosts."""
+
+    max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
+    """AMQP and MQTT connections."""
+    max_queues: Annotated[int, Integer(0, 10_000_000, "queues")] | None = None
+    """Queues that clients declare. StoreQueues are not counted."""
+    max_stored_bytes: Annotated[int, Size("1MiB", "64TiB")] | None = None
+    """Size of its messages, counted once for each queue. Above it, its publishers are stopped."""
+    max_sessions: Annotated[int, Integer(0, 10_000_000, "sessions")] | None = None
+    """MQTT sessions, connected or not."""
+    max_retained_messages: Annotated[int, Integer(0, 10_000_000, "messages")] | None = None
+    """Retained MQTT messages."""
+
+
 class VirtualHost(Model):
     """A namespace for queues, exchanges and permissions."""
 
     name: VirtualHostName
     """Name of the virtual host."""
+    limits: VirtualHostLimits = VirtualHostLimits()
+    """Limits on what its clients use."""
 
 
 class MqttSettings(Model):
@@ -301,7 +327,7 @@ class StoreSpec(ServiceSpec):
     listeners: StoreListeners = StoreListeners()
     """Network listeners."""
     virtual_hosts: Items[VirtualHost] = ()
-    """Virtual hosts in addition to `/`, which always exists."""
+    """Virtual hosts in addition to `/`, which always exists. List `/` to give it limits."""
     mqtt: MqttSettings = MqttSettings()
     """Logins and limits of MQTT clients."""
     tls: ServerTls | None = None

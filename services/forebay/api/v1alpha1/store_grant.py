@@ -1,5 +1,6 @@
 """The grants with which a Store admits the queues, exchanges and users of other namespaces."""
 
+from collections.abc import Iterable
 from typing import Annotated
 
 from pydantic import Field
@@ -10,6 +11,7 @@ from forebay.api.v1alpha1.storeexchange import RESERVED_PREFIX, VirtualHostName
 from forebay.api.values import Integer, UnreservedText
 from forebay.util.qualified_names import DEFAULT_HOST
 
+ALL = "*"
 MAX_GRANTS = 200
 # A prefix ends with a separator, so that only `*` covers the built-in exchanges.
 NamePattern = Annotated[
@@ -39,3 +41,8 @@ class Grant(Model):
     """Further names that it may publish to."""
     max_resources: Annotated[int, Integer(1, 5000, "resources")] = 100
     """Number of resources that are admitted. Their specs may take 2 KiB each on average."""
+
+
+def covers(patterns: Iterable[str], name: str) -> bool:
+    """Return whether a name, or all names of another pattern, match one of the patterns."""
+    return any(name.startswith(each[:-1]) if each.endswith(ALL) else name == each for each in patterns)

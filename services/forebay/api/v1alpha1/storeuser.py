@@ -1,5 +1,6 @@
 """The StoreUser resource: an account of a Store, with its credentials and permissions."""
 
+from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
@@ -9,7 +10,7 @@ from forebay.api.rules import AtMostOne, Distinct, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Resource, SecretReference, StoreReference
 from forebay.api.v1alpha1.peer_settings import PasswordSource
 from forebay.api.v1alpha1.storeexchange import AmqpName, VirtualHostName
-from forebay.api.values import Flag, RegularExpression
+from forebay.api.values import Flag, Integer, RegularExpression
 from forebay.util.qualified_names import DEFAULT_HOST
 
 Pattern = Annotated[str, RegularExpression()]
@@ -62,6 +63,22 @@ class Devices(Model):
     """Names of the devices that may not connect. A change does not affect the other devices."""
 
 
+class UserLimits(Model):
+    """Limits of one user, in all virtual hosts together. The devices of a fleet share them."""
+
+    max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
+    """AMQP and MQTT connections."""
+    max_channels: Annotated[int, Integer(0, 10_000_000, "channels")] | None = None
+    """AMQP channels on all connections."""
+
+
+class UserTag(StrEnum):
+    """Further rights of a user within its virtual hosts."""
+
+    MONITORING = "monitoring"
+    ADMINISTRATOR = "administrator"
+
+
 class StoreUserSpec(Model):
     """Desired state of a StoreUser."""
 
@@ -79,6 +96,8 @@ class StoreUserSpec(Model):
     """Source of the password. For a user without any credentials, the operator generates one."""
     password_hash_from: PasswordSource | None = None
     """Source of a salted password hash: the `password_hash` of a user in RabbitMQ's exported definitions."""
+    second_password_from: PasswordSource | None = None
+    """Source of a password that is also accepted, during a rotation."""
     certificate_name: AmqpName | None = None
     """Name in a client certificate that identifies the user, over AMQPS (mechanism `EXTERNAL`), MQTTS and gRPC."""
     devices: Devices | None = None
@@ -87,6 +106,11 @@ class StoreUserSpec(Model):
     """Whether the user may only connect from a loopback address."""
     permissions: Annotated[Items[Permission], Field(max_length=100)] = ()
     """Permissions by virtual host. The user has no access to other virtual hosts."""
+    tags: Annotated[Items[UserTag], Field(max_length=len(UserTag))] = ()
+    """`monitoring` lists all objects and connections of the user's virtual hosts. `administrator` can also close those
+    connections. Neither gives access to messages."""
+    limits: UserLimits = UserLimits()
+    """Limits on connections and channels. A change ends none of them."""
 
     @property
     def has_credentials(self) -> bool:

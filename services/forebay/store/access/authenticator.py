@@ -33,20 +33,21 @@ class Authenticator:
                 user.revoke()
         for user in users.by_name.values():
             user.limit_to(users.hosts)
+            user.login = users.logins[user.name]
             user.revoked_devices = users.revoked_devices.get(user.name, frozenset())
         self.users = users
 
     def by_password(self, name: str, password: bytes, peer: Address) -> User:
         """Return the user with this password. Raises `UnauthenticatedError`."""
         user = self.users.by_name.get(name)
-        if user is None or user.password is None:
+        if user is None or not user.login.passwords:
             raise _failed(f"no valid StoreUser with a password has the name {name[:255]!r}")
         _check_origin(user, peer.is_loopback)
         key, now = (peer.host, name), self._clock.monotonic()
         until, last = self._failures.get(key, (now, None))
         if until - now > (FREE_GUESSES - 1) * GUESS_SECONDS:
             raise _failed(f"{peer.host} has tried too many passwords for {name!r}: stop that client", "LOGIN_THROTTLED")
-        if user.password.accepts(password):
+        if user.login.matching(password):
             return user
         # A client that repeats an outdated password is not guessing, and may share its address with others.
         if hash(password) != last:

@@ -2,7 +2,7 @@
 
 from enum import StrEnum
 
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.util.qualified_names import DEFAULT_HOST, split
 
 
 class Permission(StrEnum):
@@ -20,6 +20,8 @@ class Principal:
     """The login name."""
     device = ""
     """Its name within a fleet."""
+    team = ""
+    """The namespace whose grant admits it; empty in the Store's own namespace."""
     restricted = False
 
     @property
@@ -30,6 +32,22 @@ class Principal:
     def may(self, permission: Permission, resource: str) -> bool:
         """Return whether it has a permission on the queue or exchange with this qualified name."""
         return True
+
+    def may_enter(self, host: str) -> bool:
+        """Return whether it has access to a virtual host."""
+        return not self.restricted
+
+    def may_monitor(self, host: str) -> bool:
+        """Return whether it may list all objects and connections of a virtual host."""
+        return not self.restricted
+
+    def may_administer(self, host: str) -> bool:
+        """Return whether it may close the connections of other users in a virtual host."""
+        return not self.restricted
+
+    def may_see(self, resource: str) -> bool:
+        """Return whether listings show it the queue or exchange with this qualified name."""
+        return self.may_monitor(split(resource)[0]) or any(self.may(each, resource) for each in Permission)
 
     def may_use_topic(self, permission: Permission, exchange: str, routing_key: str) -> bool:
         """Return whether it may publish (write) or bind (read) with a routing key on a topic exchange."""

@@ -9,7 +9,7 @@ from typing import Any
 
 import re2
 
-from forebay.api.v1alpha1.storeuser import StoreUserSpec
+from forebay.api.v1alpha1.storeuser import StoreUserSpec, UserLimits, UserTag
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.store.access.principal import Permission, Principal
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
@@ -50,16 +50,40 @@ class PasswordHash:
         return compare_digest(digest, self.digest) and bool(password)
 
 
+@dataclass(frozen=True)
+class LoginSettings:
+    """The settings of a user that can change while it stays connected."""
+
+    passwords: tuple[PasswordHash, ...] = ()
+    limits: UserLimits = field(default_factory=UserLimits)
+
+    def matching(self, password: bytes) -> PasswordHash | None:
+        """Return the hash that accepts a password."""
+        return next((each for each in self.passwords if each.accepts(password)), None)
+
+    def continues(self, previous: "LoginSettings") -> bool:
+        """Return False if all passwords were replaced at once, which ends every login."""
+        return not previous.passwords or any(each in self.passwords for each in previous.passwords)
+
+
 class User(Principal):
-    """One version of a StoreUser. A change revokes it, and creates another."""
+    """One version of a StoreUser. A change other than of `login` revokes it, and creates another."""
 
     restricted = True
 
     def __init__(
-        self, name: str, spec: StoreUserSpec, password: PasswordHash | None, authorities: frozenset[bytes] = frozenset()
+        self,
+        name: str,
+        spec: StoreUserSpec,
+        login: LoginSettings,
+        authorities: frozenset[bytes] = frozenset(),
+        team: str = "",
     ) -> None:
         """Raises `ValueError` if a pattern is too complex."""
-        self.name, self.spec, self.password = name, spec, password
+        self.name = name
+        self.spec = spec
+        self.team = team
+        self.login = login
         self.authorities = authorities
         """The CA certificates of its fleet, in DER."""
         self.revoked_devices: frozenset[str] = frozenset()
@@ -100,6 +124,18 @@ class User(Principal):
         host, name = split(resource)
         granted = self.hosts.get(host)
         return granted is not None and matches(getattr(granted, permission), name)
+
+    def may_enter(self, host: str) -> bool:
+        """See `Principal`."""
+        return host in self.hosts
+
+    def may_monitor(self, host: str) -> bool:
+        """See `Principal`."""
+        return bool(self.spec.tags) and host in self.hosts
+
+    def may_administer(self, host: str) -> bool:
+        """See `Principal`."""
+        return UserTag.ADMINISTRATOR in self.spec.tags and host in self.hosts
 
     def may_forward_to(self, exchange: str) -> bool:
         """See `Principal`."""

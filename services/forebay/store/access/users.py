@@ -7,15 +7,19 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from forebay.api import read_objects
+from forebay.api.store_names import team_of
 from forebay.api.v1alpha1 import Store, StoreUser
+from forebay.api.v1alpha1.peer_settings import PasswordSource
 from forebay.runtime.base_service import NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.security.peer_certificates import der_certificates
-from forebay.store.access.user import PasswordHash, User
+from forebay.store.access.user import LoginSettings, PasswordHash, User
 from forebay.util.qualified_names import DEFAULT_HOST
 
 KIND = "StoreUser"
+LIVE_FIELDS = ("devices", "password_from", "password_hash_from", "second_password_from", "limits")
+"""A change of these does not by itself end the user's connections."""
 
 
 @dataclass
@@ -29,6 +33,8 @@ class Users:
     """The users with a fleet, by CA certificate in DER."""
     revoked_devices: dict[str, frozenset[str]] = field(default_factory=dict)
     """By login name."""
+    logins: dict[str, LoginSettings] = field(default_factory=dict)
+    """By login name. A user gets its settings when the configuration is applied."""
     hosts: set[str] = field(default_factory=lambda: {DEFAULT_HOST})
     violations: dict[str, FieldViolation] = field(default_factory=dict)
     """By resource name."""
@@ -61,29 +67,50 @@ class Users:
             try:
                 if shared := next((key for key in _unique_fields(each) if counts[key] > 1), None):
                     raise FieldError(shared[0], f"another StoreUser has {shared[1]!r} too: change or remove one")
-                user = self._user(each, _password(each, document), _authorities(each, document))
+                login = LoginSettings(users._passwords(each, document), each.spec.limits)
+                user = self._user(each, login, _authorities(each, document))
                 if not user.authorities.isdisjoint(users.by_authority):
                     raise FieldError("spec.devices.caFrom", "another StoreUser has this authority: use one per fleet")
                 if name := each.spec.certificate_name:
                     check_certificate(name)
                     users.by_certificate[name] = user
                 users.by_name[user.name] = user
+                users.logins[user.name] = login
                 users.by_authority |= dict.fromkeys(user.authorities, user)
                 users.revoked_devices[user.name] = frozenset(each.spec.devices.revoked if each.spec.devices else ())
             except FieldError as error:
                 users.violations[each.metadata.name] = error.violation
         return users
 
+    def _passwords(self, user: StoreUser, document: ConfigDocument) -> tuple[PasswordHash, ...]:
+        spec = user.spec
+        found = []
+        if spec.password_from:
+            found.append(_password(user, document, spec.password_from, "passwordFrom"))
+        if spec.password_hash_from:
+            found.append(_password(user, document, spec.password_hash_from, "passwordHashFrom"))
+        if spec.second_password_from:
+            try:
+                found.append(_password(user, document, spec.second_password_from, "secondPasswordFrom"))
+            except FieldError as error:  # Deleting the old Secret too early must not lock out the new password.
+                self.violations[user.metadata.name] = error.violation
+        return tuple(found)
+
     def _has_fleet(self, name: str) -> bool:
         return name in self.by_name and bool(self.by_name[name].authorities)
 
-    def _user(self, resource: StoreUser, password: PasswordHash | None, authorities: frozenset[bytes]) -> User:
-        spec = resource.spec.model_copy(update={"devices": None})  # Revoking a device must not disconnect the others.
+    def _user(self, resource: StoreUser, login: LoginSettings, authorities: frozenset[bytes]) -> User:
+        spec = resource.spec.model_copy(update=dict.fromkeys(LIVE_FIELDS))
+        team = team_of(resource.metadata.name)
         known = self.by_name.get(resource.username)
-        if known and (known.spec, known.password, known.authorities) == (spec, password, authorities):
+        if (
+            known
+            and (known.spec, known.authorities, known.team) == (spec, authorities, team)
+            and login.continues(known.login)
+        ):
             return known
         try:
-            return User(resource.username, spec, password, authorities)
+            return User(resource.username, spec, login, authorities, team)
         except ValueError as error:
             raise FieldError("spec.permissions", str(error)) from None
 
@@ -112,17 +139,14 @@ def _authorities(user: StoreUser, document: ConfigDocument) -> frozenset[bytes]:
         raise FieldError(path, "expected PEM certificates: fix the Secret") from None
 
 
-def _password(user: StoreUser, document: ConfigDocument) -> PasswordHash | None:
-    spec = user.spec
-    if (source := spec.password_from or spec.password_hash_from) is None:
-        return None
-    path = f"spec.{'passwordFrom' if spec.password_from else 'passwordHashFrom'}.secretRef"
+def _password(user: StoreUser, document: ConfigDocument, source: PasswordSource, field_name: str) -> PasswordHash:
+    path = f"spec.{field_name}.secretRef"
     value = document.referenced(user.metadata.namespace, source.secret_ref.name, source.secret_ref.key, path)
     # `echo` and editors add a line end or a byte order mark that is not part of the password.
     text = value.reveal().removeprefix("\ufeff").rstrip("\r\n")
     if not text or "\0" in text:
         raise FieldError(path, "the value is empty or contains a zero byte: fix the Secret")
     try:
-        return PasswordHash.of(text) if spec.password_from else PasswordHash.parse(text)
+        return PasswordHash.parse(text) if field_name == "passwordHashFrom" else PasswordHash.of(text)
     except ValueError:
         raise FieldError(path, "expected RabbitMQ's salted SHA-256, SHA-512 or MD5 hash, in base64") from None

@@ -20,6 +20,7 @@ from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import FRAME, METHOD, Method
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.util.qualified_names import DEFAULT_HOST
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -38,6 +39,8 @@ class AmqpConnection(ClientProtocol):
 
     def __init__(self, broker: Broker, routes: Routes, client: Client) -> None:
         self._broker = broker
+        self._gate = broker.gates[DEFAULT_HOST]
+        """That of its virtual host, from the first channel on."""
         self._routes = routes
         self._client = client
         self._link: Link
@@ -199,27 +202,33 @@ class AmqpConnection(ClientProtocol):
         elif method.startswith(_CLOSE_OK):
             self._closing_channels.discard(number)
         elif method.startswith(_OPEN) and not self._handshake.expected and number not in self._channels:
-            if number > (limit := self._handshake.channel_max):
-                raise AmqpError(Code.NOT_ALLOWED, f"channel {number} exceeds channel_max {limit}: close unused ones")
-            self._closing_channels.discard(number)
-            self._channels[number] = Channel(
-                self._link, self._broker, self._routes, number, partial(self._fail, number, 0)
-            )
-            self._link.send(number, Method.CHANNEL_OPEN_OK, b"")
+            self._open_channel(number)
         elif number not in self._closing_channels:
             raise AmqpError(
                 Code.CHANNEL_ERROR, f"channel {number} is {'already' if number in self._channels else 'not'} open"
             )
         return None
 
+    def _open_channel(self, number: int) -> None:
+        if number > (limit := self._handshake.channel_max):
+            raise AmqpError(Code.NOT_ALLOWED, f"channel {number} exceeds channel_max {limit}: close unused ones")
+        try:
+            self._client.count_channels(len(self._channels) + 1)
+        except ServiceError as error:
+            raise AmqpError(Code.NOT_ALLOWED, error.message, error.reason) from None
+        self._gate = self._broker.gates[self._link.virtual_host]
+        self._closing_channels.discard(number)
+        self._channels[number] = Channel(self._link, self._broker, self._routes, number, partial(self._fail, number, 0))
+        self._link.send(number, Method.CHANNEL_OPEN_OK, b"")
+
     # Flow control
     def _check_capacity(self) -> bool:
         """Return whether the client may publish now, or else start to wait."""
-        if not self._broker.publisher.congested:
+        if not self._gate.congested:
             return True
         self._congested = True
-        self._broker.publisher.wait(self._resume)
-        self._report_blocked(self._broker.blocked)
+        self._gate.wait(self._resume)
+        self._report_blocked(self._gate.blocked)
         return False
 
     def _resume(self) -> None:
@@ -242,8 +251,8 @@ class AmqpConnection(ClientProtocol):
                 link.transport.abort()
             return
         if self._congested:
-            self._report_blocked(self._broker.blocked)
-            self._broker.publisher.resume()
+            self._report_blocked(self._gate.blocked)
+            self._gate.resume()
         if self._has_read or self._pending or self._congested:
             self._has_read = False
             self._read_at = now
@@ -272,6 +281,7 @@ class AmqpConnection(ClientProtocol):
             self._close(error, method)
         elif channel := self._channels.pop(number, None):
             channel.close()
+            self._client.count_channels(len(self._channels))
             self._closing_channels.add(number)
             self._link.send(number, Method.CHANNEL_CLOSE, error.code, str(error), method)
 
@@ -301,6 +311,7 @@ class AmqpConnection(ClientProtocol):
         if channel := self._channels.get(number):
             await channel.finish()
             self._channels.pop(number, None)
+            self._client.count_channels(len(self._channels))
         if not self._closing:
             self._link.send(number, Method.CHANNEL_CLOSE_OK)
 
@@ -320,10 +331,11 @@ class AmqpConnection(ClientProtocol):
     def _release(self) -> None:
         """Stop serving. It may be called again."""
         self._closing = True
-        self._broker.publisher.cancel_wait(self._resume)
+        self._gate.cancel_wait(self._resume)
         self._broker.publisher.flush()
         channels = self._channels.values()
         self._channels = {}
+        self._client.count_channels(0)
         for channel in channels:
             channel.consuming.stop()
         for channel in channels:

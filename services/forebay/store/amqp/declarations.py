@@ -113,7 +113,7 @@ class Declarations:
         """Delete the ready messages of a queue."""
         queue = self._session.queue(self.queue_name(name))
         await queue.catch_up()
-        removed = await queue.purge()
+        removed = await self._session.purge(queue)
         return None if no_wait else (Method.QUEUE_PURGE_OK, removed)
 
     async def queue_delete(self, name: str, if_unused: bool, if_empty: bool, no_wait: bool) -> Reply:

@@ -63,7 +63,8 @@ class Handshake:
         if isinstance(capabilities := properties.get("capabilities"), dict):
             link.capabilities = frozenset(filter(capabilities.get, CLIENT_CAPABILITIES))
         try:
-            link.session = Session(self._broker, await link.client.login(*_credentials(mechanism, response)))
+            user = await link.client.login(*_credentials(mechanism, response))
+            link.session = Session(self._broker, user, link.client.peer)
         except ServiceError as error:
             raise AmqpError(Code.ACCESS_REFUSED, error.message) from None
         self.expected = Method.CONNECTION_TUNE_OK

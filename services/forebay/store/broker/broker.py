@@ -1,6 +1,7 @@
 """The state that all clients of a Store share: its queues, exchanges, bindings and delayed messages."""
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -13,13 +14,15 @@ from forebay.lifecycle.manager import LifecycleManager
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import Supervisor
-from forebay.store.access.principal import Permission, Principal
+from forebay.store.access.principal import Principal
 from forebay.store.broker import arguments
+from forebay.store.broker.binding_owners import BindingOwners
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.loop_pass import LoopPass
 from forebay.store.broker.payloads import Payloads
+from forebay.store.broker.publish_gate import PublishGate
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
 from forebay.store.broker.shared_publisher import SharedPublisher
@@ -34,6 +37,7 @@ from forebay.store.queueing.publishing.session import HubPublisher
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
+from forebay.store.quotas import Quotas
 from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
@@ -52,8 +56,9 @@ CLOSE_SECONDS = 5.0
 class Broker:
     """The core of a Store that serves clients. They act through a `Session`."""
 
-    def __init__(self, hub: QueueHub, lifecycle: LifecycleManager, clock: Clock) -> None:
+    def __init__(self, hub: QueueHub, lifecycle: LifecycleManager, clock: Clock, quotas: Quotas) -> None:
         self._hub = hub
+        self.quotas = quotas
         self.topology = hub.router.topology
         self.route = hub.router.route
         """Returns the names of the queues that take a message now."""
@@ -65,14 +70,19 @@ class Broker:
         self.loop_pass = LoopPass()
         self.publisher = SharedPublisher(hub, self.loop_pass)
         """The publisher of the protocols other than gRPC."""
+        self.gates = defaultdict[str, PublishGate](partial(PublishGate, self.publisher, lambda: hub.blocked))
+        """By virtual host."""
         self.payloads = Payloads()
         self.table = Table(InternalQueue(hub, DEFINITIONS_QUEUE, lifecycle.allow_unmanaged), clock)
         self.delayed = InternalQueue(hub, DELAYED_QUEUE, lifecycle.allow_unmanaged)
         self.mqtt_state = Table(InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged), clock)
         self.mqtt_log = InternalQueue(hub, MQTT_LOG_QUEUE, lifecycle.allow_unmanaged)
         self.quorum_queues = QuorumQueues(self.table)
-        self.exchanges = Exchanges(hub, self.table)
-        self.queues = DeclaredQueues(hub, self.table, self.exchanges, self.quorum_queues, lifecycle, clock)
+        self.exchanges = Exchanges(hub, self.table, quotas.definitions)
+        self.binding_owners = BindingOwners(self.exchanges, self.topology)
+        self.queues = DeclaredQueues(
+            hub, self.table, self.exchanges, self.quorum_queues, lifecycle, clock, quotas.queues
+        )
         self._clock = clock
         self._delays: dict[str, RequeueDelays] = {}
         self._running: list[asyncio.Task[None]] = []
@@ -185,11 +195,11 @@ class Broker:
     def list_queues(self, principal: Principal) -> list[pb.QueueStatus]:
         """Return the queues on which a principal has any permission, sorted by name."""
         statuses = (each for each in self._hub.list() if not (each.internal and principal.restricted))
-        return [self.with_declaration(each) for each in statuses if _may_see(principal, each.name)]
+        return [self.with_declaration(each) for each in statuses if principal.may_see(each.name)]
 
     def list_exchanges(self, principal: Principal, offset: int) -> Iterator[pb.Exchange]:
         """Like `list_queues`, from an offset."""
-        for name in sorted(name for name in self.topology.exchanges if _may_see(principal, name))[offset:]:
+        for name in sorted(name for name in self.topology.exchanges if principal.may_see(name))[offset:]:
             exchange = arguments.exchange_message(self.topology.exchanges[name])
             exchange.configured = self.exchanges.is_configured(name)
             yield exchange
@@ -197,7 +207,7 @@ class Broker:
     def list_bindings(self, principal: Principal, offset: int, queue: str = "") -> Iterator[pb.Binding]:
         """Yield the bindings whose destination a principal may see, or only those of one queue."""
         found: Iterable[Binding] = self.topology.bindings_to(queue) if queue else self.topology.bindings
-        for each in sorted(each for each in found if _may_see(principal, each.destination))[offset:]:
+        for each in sorted(each for each in found if principal.may_see(each.destination))[offset:]:
             yield pb.Binding(
                 exchange=each.source,
                 destination=each.destination,
@@ -205,6 +215,7 @@ class Broker:
                 routing_key=each.key,
                 arguments=each.arguments,
                 configured=self.topology.bindings[each] > (each in self.exchanges.bindings),
+                suspended=self.topology.is_suspended(each),
             )
 
     def collect(self) -> Iterator[Metric]:
@@ -218,7 +229,3 @@ class Broker:
         for cause in CAUSES:
             erased.add_metric([cause], self.queues.erased[cause])
         yield from (declared, erased)
-
-
-def _may_see(principal: Principal, name: str) -> bool:
-    return not principal.restricted or any(principal.may(permission, name) for permission in Permission)

@@ -4,7 +4,7 @@ import asyncio
 import json
 from collections import Counter
 from collections.abc import Coroutine, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Literal
 from uuid import uuid4
@@ -27,12 +27,15 @@ from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
+from forebay.store.quotas import Quota
+from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
 
 QUEUE = "queue/"
 """Prefix of the table's keys. A value is a JSON object with `id` and `declaration`."""
+UNDO_COPY = "deletedByClient"
+"""A key in the spec of a catalog entry."""
 DEAD_LETTER_POLL_SECONDS = 0.01
 Cause = Literal["deleted", "auto-delete", "exclusive", "expired"]
 CAUSES: tuple[Cause, ...] = ("deleted", "auto-delete", "exclusive", "expired")
@@ -66,6 +69,16 @@ def saved_declaration(record: Settings | None) -> pb.QueueDeclaration | None:
     return ParseDict(record["declaration"], pb.QueueDeclaration()) if record and "declaration" in record else None
 
 
+def is_undo_copy(entry: CatalogEntry) -> bool:
+    """Return whether detached data is only kept in case a client has deleted its queue by mistake."""
+    return entry.state in (DataState.DELETED, DataState.REPLACED) and UNDO_COPY in (entry.spec or ())
+
+
+def _counted(name: str) -> int:
+    """Return 0 for the queue behind direct reply-to, which is none to its client, and 1 for any other."""
+    return int(not name.startswith("amq.rabbitmq.reply-to"))
+
+
 class DeclaredQueues:
     """The declared queues of a Store. Each name has one operation at a time, which outlasts a cancelled caller."""
 
@@ -77,6 +90,7 @@ class DeclaredQueues:
         quorum_queues: QuorumQueues,
         lifecycle: LifecycleManager,
         clock: Clock,
+        quota: Quota,
     ) -> None:
         self.by_name: dict[str, DeclaredQueue] = {}
         self.reserved: set[str] = set()
@@ -93,8 +107,9 @@ class DeclaredQueues:
         self._clock = clock
         self._busy: dict[str, asyncio.Task[None]] = {}
         self._opening: set[asyncio.Event] = set()
-        self._levels = 0
-        """Priority levels of all queues, which is what their memory depends on."""
+        self._quota = quota
+        """A queue costs its priority levels, which is what its memory depends on."""
+        quota.budget = lambda: hub.memory.shares.declared_levels
 
     async def load(self, configured: Sequence[QueueSpec]) -> None:
         """Start the durable queues in the table."""
@@ -110,7 +125,7 @@ class DeclaredQueues:
                     self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name))
         processes = await self._hub.add([spec for _, spec in found])
         for (declaration, spec), process in zip(found, processes, strict=True):
-            self._levels += spec.max_priority + 1
+            self._charge(spec, 1)
             self._register(DeclaredQueue(declaration, process))
 
     async def idle(self, name: str) -> None:
@@ -188,12 +203,12 @@ class DeclaredQueues:
     ) -> DeclaredQueue | None:
         """Create the data, then its definition, and only then route to it. Returns the queue that had the name."""
         self._check_can_open(spec)
-        self._levels += spec.max_priority + 1
+        self._charge(spec, 1)
         self._opening.add(opened := asyncio.Event())
         try:
             (process,) = await self._hub.add([spec])
             if not process.live:
-                self._levels -= spec.max_priority + 1
+                self._charge(spec, -1)
                 await self._hub.remove(process)
                 if spec.durable and not adopting:
                     await self._hub.erase(spec.uid)
@@ -214,10 +229,17 @@ class DeclaredQueues:
         if self.stopping or spec.name in self.reserved:
             cause = "the store is shutting down" if self.stopping else f"the StoreQueue {spec.name} is starting"
             raise UnavailableError(f"{cause}: try again", retry_after=1.0)
-        if self._levels + spec.max_priority >= (limit := self._hub.memory.shares.declared_levels):
+        host, name = split(spec.name)
+        if problem := self._quota.refusal(host, _counted(name), spec.max_priority + 1):
+            raise ResourceExhaustedError(problem, reason="TOO_MANY_DECLARATIONS")
+        if self._quota.total_cost + spec.max_priority >= (limit := self._quota.budget()):
             problem = f"clients may declare {limit} queues, counting each priority level as one"
             remedy = "delete some, or raise spec.memory.limit of the Store"
             raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_DECLARATIONS")
+
+    def _charge(self, spec: QueueSpec, change: int) -> None:
+        host, name = split(spec.name)
+        self._quota.add(host, change * _counted(name), change * (spec.max_priority + 1))
 
     def _register(self, queue: DeclaredQueue) -> None:
         self.by_name[queue.declaration.name] = queue
@@ -230,7 +252,7 @@ class DeclaredQueues:
 
     def _unregister(self, queue: DeclaredQueue) -> None:
         del self.by_name[queue.declaration.name]
-        self._levels -= queue.process.spec.max_priority + 1
+        self._charge(queue.process.spec, -1)
         if queue.owned is not None:
             queue.owned.remove(queue)
         if queue.timer:
@@ -284,7 +306,10 @@ class DeclaredQueues:
         retained = spec.durable and bool(valuable)
         await self._hub.remove(process)
         if retained:
-            await self._lifecycle.retain(queue.entry())
+            entry = queue.entry()
+            if key and cause == "deleted":  # Without a key, reattached data has only displaced it.
+                entry = replace(entry, spec={**(entry.spec or {}), UNDO_COPY: True})
+            await self._lifecycle.retain(entry)
         else:
             self.erased[cause] += messages
         if spec.durable:

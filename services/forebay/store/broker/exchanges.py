@@ -10,9 +10,11 @@ from forebay.store.broker import arguments
 from forebay.store.broker.table import Table
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
+from forebay.store.quotas import Quota
+from forebay.util.qualified_names import split
 
 EXCHANGE, BINDING = "exchange/", "binding/"
-"""Prefixes of the table's keys. An exchange's value is its `Exchange`; a binding is all in its key."""
+"""Prefixes of the table's keys. An exchange's value is its `Exchange`, and a binding's has its owners."""
 RECORD_BYTES, WORD_BYTES = 2000, 400
 """Estimated memory of an exchange or binding, and of each further word of a pattern."""
 
@@ -27,15 +29,15 @@ class ConfiguredExchange(NamedTuple):
 class Exchanges:
     """Changes take effect at once. Those that are durable are stored by the next flush of the table."""
 
-    def __init__(self, hub: QueueHub, table: Table) -> None:
+    def __init__(self, hub: QueueHub, table: Table, quota: Quota) -> None:
         self.declared: dict[str, ExchangeSpec] = {}
-        self.bindings: set[Binding] = set()
-        """Those that clients have created."""
-        self._hub = hub
+        self.bindings: dict[Binding, bytes] = {}
+        """Those that clients have created, each with its record of `BindingOwners`."""
         self._topology = hub.router.topology
         self._table = table
         self._configured: dict[str, ConfiguredExchange] = {}
-        self._used_bytes = 0
+        self._quota = quota
+        quota.budget = lambda: hub.memory.shares.definitions
 
     def load(self) -> None:
         """Restore the durable declarations from the table."""
@@ -43,7 +45,7 @@ class Exchanges:
             if key.startswith(EXCHANGE):
                 self._add_exchange(arguments.exchange_spec(pb.Exchange.FromString(value)))
             elif key.startswith(BINDING):
-                self._add_binding(Binding(*json.loads(key.removeprefix(BINDING))))
+                self._add_binding(Binding(*json.loads(key.removeprefix(BINDING))), value)
 
     def configure(self, resources: Mapping[str, ConfiguredExchange]) -> dict[str, FieldViolation]:
         """Apply the StoreExchanges, and return the violations. Both are by resource name."""
@@ -76,7 +78,7 @@ class Exchanges:
 
     def create(self, spec: ExchangeSpec) -> None:
         """Add an exchange with a new name."""
-        self._check_limit(RECORD_BYTES)
+        self._check_limit(spec.name, RECORD_BYTES)
         self._add_exchange(spec)
         if spec.durable:
             self._table.put(EXCHANGE + spec.name, arguments.exchange_message(spec).SerializeToString())
@@ -88,10 +90,16 @@ class Exchanges:
     def bind(self, binding: Binding, *, durable: bool) -> None:
         """Add a binding, unless a client has already."""
         if binding not in self.bindings:
-            self._check_limit(_size(binding))
+            self._check_limit(binding.source, _size(binding))
             self._add_binding(binding)
         if durable:
-            self._table.put(_key(binding), b"")
+            self._table.put(_key(binding), self.bindings[binding])
+
+    def set_owners(self, binding: Binding, record: bytes) -> None:
+        """Change the record of a declared binding's owners."""
+        self.bindings[binding] = record
+        if _key(binding) in self._table.values:
+            self._table.put(_key(binding), record)
 
     def unbind(self, bindings: Iterable[Binding]) -> None:
         """Remove declared bindings, and the auto-delete exchanges that this leaves unused."""
@@ -99,8 +107,9 @@ class Exchanges:
         while pending:
             if (binding := pending.pop()) not in self.bindings:
                 continue
-            self.bindings.remove(binding)
-            self._used_bytes -= _size(binding)
+            del self.bindings[binding]
+            self._topology.suspend(binding, False)
+            self._quota.add(split(binding.source)[0], -1, -_size(binding))
             self._topology.unbind(binding)
             self._table.delete(_key(binding))
             source = self.declared.get(binding.source)
@@ -109,23 +118,25 @@ class Exchanges:
 
     def _add_exchange(self, spec: ExchangeSpec) -> None:
         self.declared[spec.name] = spec
-        self._used_bytes += RECORD_BYTES
+        self._quota.add(split(spec.name)[0], 1, RECORD_BYTES)
         self._topology.set_exchange(spec)
 
     def _remove_exchange(self, name: str) -> list[Binding]:
         del self.declared[name]
-        self._used_bytes -= RECORD_BYTES
+        self._quota.add(split(name)[0], -1, -RECORD_BYTES)
         self._topology.remove_exchange(name)
         self._table.delete(EXCHANGE + name)
         return [*self._topology.bindings_from(name), *self._topology.bindings_to(name, exchange=True)]
 
-    def _add_binding(self, binding: Binding) -> None:
-        self.bindings.add(binding)
-        self._used_bytes += _size(binding)
+    def _add_binding(self, binding: Binding, owners: bytes = b"") -> None:
+        self.bindings[binding] = owners
+        self._quota.add(split(binding.source)[0], 1, _size(binding))
         self._topology.bind(binding)
 
-    def _check_limit(self, size: int) -> None:
-        if self._used_bytes + size > self._hub.memory.shares.definitions:
+    def _check_limit(self, exchange: str, size: int) -> None:
+        if problem := self._quota.refusal(split(exchange)[0], 1, size):
+            raise ResourceExhaustedError(problem, reason="TOO_MANY_DECLARATIONS")
+        if self._quota.total_cost + size > self._quota.budget():
             problem = f"{len(self.declared)} exchanges and {len(self.bindings)} bindings use their share of the memory"
             remedy = "delete some, or raise spec.memory.limit of the Store"
             raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_DECLARATIONS")

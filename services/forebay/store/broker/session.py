@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, PermissionDeniedError
+from forebay.runtime.monitoring.audit import record_action
 from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.arguments import describe
@@ -27,9 +28,12 @@ RESERVED = "amq."
 class Session:
     """A connection or a gRPC call. Methods raise `ServiceError`s, which each protocol translates."""
 
-    __slots__ = ("_owned", "broker", "principal")
+    __slots__ = ("_certificate", "_owned", "_peer", "broker", "principal")
 
-    def __init__(self, broker: Broker, principal: Principal) -> None:
+    def __init__(self, broker: Broker, principal: Principal, peer: str = "", certificate: str = "") -> None:
+        """The client's address and the name in its certificate identify it in the log."""
+        self._peer = peer
+        self._certificate = certificate
         self.broker = broker
         self.principal = principal
         self._owned: set[DeclaredQueue] = set()
@@ -38,6 +42,10 @@ class Session:
         """Delete its exclusive queues."""
         for queue in list(self._owned):
             self.broker.queues.delete(queue, "exclusive")
+
+    def record(self, action: str, **facts: object) -> None:
+        """Log a destructive action of this client."""
+        record_action(action, self.principal.name or self._certificate, self._peer, **facts)
 
     def check(self, permission: Permission, kind: str, name: str) -> None:
         """Raise `PermissionDeniedError` unless the client has a permission."""
@@ -168,8 +176,19 @@ class Session:
         if status.durable and self.broker.disk_full:
             problem = f"the disk is full, and deleting {subject} would retain its messages: purge it first"
             raise FailedPreconditionError(problem, reason="DISK_FULL")
+        self.record("queue deleted", queue=name, messages=status.ready + status.unacked)
         await asyncio.shield(queues.delete(queues.by_name[name], "deleted"))
         return status.ready
+
+    async def purge(self, queue: QueueProcess) -> int:
+        """Delete the ready messages of a queue from `queue` or `inspect`, and return their number."""
+
+        async def purge_and_record() -> int:
+            removed = await queue.purge()
+            self.record("queue purged", queue=queue.spec.name, messages=removed)
+            return removed
+
+        return await asyncio.shield(purge_and_record())  # A client that hangs up is logged too.
 
     # Exchanges
     async def declare_exchange(self, exchange: pb.Exchange) -> None:
@@ -204,6 +223,7 @@ class Session:
             if if_unused and self.broker.topology.bindings_from(name):
                 raise FailedPreconditionError(f"{subject} is in use: remove its bindings first", reason="IN_USE")
             self.broker.exchanges.delete(name)
+            self.record("exchange deleted", exchange=name)
         await self.broker.table.flush()
 
     # Bindings
@@ -223,6 +243,7 @@ class Session:
             if queue.live and binding not in exchanges.bindings:
                 queue.live.sequences.interrupt()
         exchanges.bind(binding, durable=durable and source.durable)
+        self.broker.binding_owners.add(binding, self.principal)
         if durable and source.durable:
             await self.broker.table.flush()
 
@@ -231,6 +252,8 @@ class Session:
         binding = self._checked_binding(request)
         if not binding.to_exchange and self.broker.has_queue(binding.destination):
             self.queue(binding.destination, None)
+        if binding in self.broker.exchanges.bindings:
+            self.record("binding deleted", exchange=binding.source, destination=binding.destination, key=binding.key)
         self.broker.exchanges.unbind([binding])
         await self.broker.table.flush()
         if binding in self.broker.topology.bindings and binding not in self.broker.exchanges.bindings:

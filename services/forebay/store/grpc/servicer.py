@@ -227,10 +227,8 @@ class StoreServicer(GeneratedServicer):
     async def ListConnections(self, request: pb.ListConnectionsRequest, context: Context) -> pb.ListConnectionsResponse:
         """List connections. A restricted caller sees those of its own user."""
         principal = self._session(context).principal
-        visible = (
-            each for each in self._connections.statuses() if not principal.restricted or each.user == principal.name
-        )
-        page, following = _page(islice(visible, request.offset, None), request.offset)
+        visible = self._connections.visible_to(principal)[request.offset :]
+        page, following = _page((each.status() for each in visible), request.offset)
         return pb.ListConnectionsResponse(connections=page, next_offset=following)
 
     async def ListClientEvents(

@@ -31,6 +31,10 @@ class Client(Protocol):
         """End the handshake. Raises `ServiceError` if the host is unknown or forbidden, or a limit is reached."""
         ...
 
+    def count_channels(self, count: int) -> None:
+        """Set the number of its channels. Raises `ResourceExhaustedError` if a higher one exceeds the user's limit."""
+        ...
+
     def refused(self, reason: str, problem: str) -> None:
         """Count and log an error that the protocol has sent to the client."""
         ...

@@ -2,6 +2,7 @@
 
 import asyncio
 import math
+import secrets
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -30,9 +31,11 @@ from forebay.runtime.security.peer_certificates import PeerCertificate
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.device import Device
 from forebay.store.access.principal import Principal
-from forebay.store.access.user import User
+from forebay.store.access.user import PasswordHash, User
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
+from forebay.store.listeners.usage import ConnectionUsage
+from forebay.store.quotas import Quotas
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context
@@ -49,7 +52,11 @@ PLAIN_BYTES, TLS_BYTES, HANDSHAKE_BYTES = 20 << 10, 48 << 10, 256 << 10
 """Memory set aside for each connection."""
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
 """Fractions of the descriptors for connections. The rest remain for gRPC."""
+MANAGEMENT = "management"
+SPARE_REQUESTS = 16
+"""Management requests that are served beyond all limits, so that a full Store can be repaired."""
 DEGRADATIONS = {
+    "TOO_MANY_CHANNELS": "ChannelLimit",
     "TOO_MANY_CONNECTIONS": "ConnectionLimit",
     "TOO_MANY_HANDSHAKES": "HandshakeLimit",
     "TOO_MANY_DECLARATIONS": "DeclarationLimit",
@@ -69,6 +76,7 @@ class Connection(asyncio.Protocol):
 
     def __init__(self, owner: "Connections", listener: str, address: Address) -> None:
         self.listener, self.address, self.peer = listener, address, str(address)
+        self.id = secrets.token_hex(6)
         self.has_certificate = False
         self.since = time.time()
         self.started = time.monotonic()
@@ -86,6 +94,9 @@ class Connection(asyncio.Protocol):
         """The authority and common name of a device's certificate."""
         self._device = ""
         self._certificate: PeerCertificate | None = None
+        self._password: PasswordHash | None = None
+        """The one that it has logged in with."""
+        self._channels = 0
         self._ended = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -114,7 +125,9 @@ class Connection(asyncio.Protocol):
         """See `Client`."""
         authenticator, loopback = self._owner.authenticator, self.address.is_loopback
         if password is not None:
-            return await self._log_in(partial(authenticator.by_password, name, password, self.address))
+            user = await self._log_in(partial(authenticator.by_password, name, password, self.address))
+            self._password = user.login.matching(password)
+            return user
         if self._fleet is None:
             return await self._log_in(partial(authenticator.by_certificate, self._names, loopback))
         (authority, self._device), self._fleet = self._fleet, None
@@ -154,8 +167,24 @@ class Connection(asyncio.Protocol):
             problem = f"no access to the virtual host {virtual_host!r}: add it to spec.permissions of the StoreUser"
             raise PermissionDeniedError(problem, reason="ACCESS_DENIED")
         self._check_certificate()
-        self._owner.admit(self)
+        self._owner.admit(self, virtual_host=virtual_host)
         self.virtual_host = virtual_host
+
+    def count_channels(self, count: int) -> None:
+        """See `Client`."""
+        if self.user:
+            self._owner.usage.add_channels(self.user, count - self._channels)
+            self._channels = count
+
+    def status(self) -> pb.ConnectionStatus:
+        """Describe an open connection."""
+        status = pb.ConnectionStatus(id=self.id, peer=self.peer, virtual_host=self.virtual_host, tls=bool(self.tls))
+        if self.user:
+            status.user = self.user.name
+            status.second_password = self._password in self.user.login.passwords[1:]
+        status.since.FromMilliseconds(int(self.since * 1000))
+        self.protocol.describe(status)
+        return status
 
     def refused(self, reason: str, problem: str) -> None:
         """See `Client`."""
@@ -214,6 +243,8 @@ class Connection(asyncio.Protocol):
     def _check_access(self) -> None:
         if self.user and self.user.revoked:
             raise UnavailableError(f"the user {self.user.name!r} was changed or removed", reason="USER_CHANGED")
+        if self.user and self._password and self._password not in self.user.login.passwords:
+            raise UnavailableError(f"its password was removed from the user {self.user.name!r}", reason="USER_CHANGED")
         if self.user and self._device:
             self.user.check_device(self._device)
         if self.virtual_host and self.virtual_host not in self._owner.authenticator.users.hosts:
@@ -235,6 +266,12 @@ class Connections:
         self.pending: dict[Connection, None] = {}
         """Connections in their handshake, oldest first."""
         self.reserved_bytes = 0
+        self.quotas = Quotas()
+        self.quotas.connections.budget = budget
+        self.quotas.descriptors.budget = lambda: int(connection_limit() * OPEN_FILES)
+        self.usage = ConnectionUsage(self.quotas)
+        self._requests: set[Connection] = set()
+        """The open connections that use one of the `SPARE_REQUESTS`."""
         self._budget = budget
         self._open: dict[Connection, tuple[int, int]] = {}
         """The memory and descriptors of each."""
@@ -261,13 +298,18 @@ class Connections:
         oldest.abort()
         return True
 
-    def admit(self, connection: Connection, files: int = 1) -> None:
+    def admit(self, connection: Connection, files: int = 1, virtual_host: str = "") -> None:
         """Count a connection as open. Raises `ServiceError` at a limit."""
         if connection not in self.pending:
             raise UnavailableError("the connection has closed")
         size = TLS_BYTES if connection.tls else PLAIN_BYTES
+        if connection.listener == MANAGEMENT and connection.user and len(self._requests) < SPARE_REQUESTS:
+            self._requests.add(connection)
+        elif connection.user:
+            self.usage.add(connection, virtual_host, connection.user, size)
         out_of_files = self._files + files > connection_limit() * OPEN_FILES
-        if out_of_files or self.reserved_bytes + size > self._budget():
+        if (out_of_files or self.reserved_bytes + size > self._budget()) and connection not in self._requests:
+            self.usage.remove(connection)
             setting = "limit of open files" if out_of_files else "spec.memory.limit"
             problem = f"the Store is at its limit of {len(self._open)} connections: close some, or raise its {setting}"
             raise ResourceExhaustedError(problem, reason="TOO_MANY_CONNECTIONS")
@@ -280,6 +322,8 @@ class Connections:
     def remove(self, connection: Connection) -> None:
         """Forget a connection, if it is known."""
         self.pending.pop(connection, None)
+        self.usage.remove(connection)
+        self._requests.discard(connection)
         size, files = self._open.pop(connection, (0, 0))
         self.reserved_bytes -= size
         self._files -= files
@@ -306,16 +350,14 @@ class Connections:
             connection.refused("MEMORY_EXHAUSTED", problem)
             connection.abort()
 
-    def statuses(self) -> Iterator[pb.ConnectionStatus]:
-        """Yield the connections that are logged in here, oldest first."""
-        for each in list(self._open):
-            if each.user and each.transport:
-                status = pb.ConnectionStatus(
-                    peer=each.peer, user=each.user.name, virtual_host=each.virtual_host, tls=bool(each.tls)
-                )
-                status.since.FromMilliseconds(int(each.since * 1000))
-                each.protocol.describe(status)
-                yield status
+    def visible_to(self, principal: Principal) -> list[Connection]:
+        """Return the AMQP and MQTT connections of a principal's user, and those that it may monitor, oldest first."""
+        return [
+            each
+            for each in self._open
+            if each.user and each.transport and each.listener != MANAGEMENT
+            if each.user.name == principal.name or principal.may_monitor(each.virtual_host)
+        ]
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics."""

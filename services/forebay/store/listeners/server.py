@@ -21,7 +21,7 @@ from forebay.runtime.network.address import Address, parse_address
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
-from forebay.store.listeners.connections import HANDSHAKE_SECONDS, Connection, Connections
+from forebay.store.listeners.connections import HANDSHAKE_SECONDS, MANAGEMENT, Connection, Connections
 from forebay.store.listeners.relay import Relay, RelayedConnection, prepare
 from forebay.store.listeners.tls import ListenerTls
 
@@ -61,8 +61,11 @@ class Listeners:
         wanted: dict[str, Address] = {}
         default = EVERYWHERE if document.from_kubernetes else "127.0.0.1"
         for name, listener in store.spec.listeners.user_listeners.items():
-            if not hasattr(listener, "tls") or self._load_tls(name, listener.tls, store.metadata.namespace, document):
-                wanted[name] = Address(listener.address or default, listener.port)
+            if not hasattr(listener, "tls") or (name == MANAGEMENT and listener.tls is None):
+                self._tls.pop(name, None)
+            elif not self._load_tls(name, listener.tls, store.metadata.namespace, document):
+                continue
+            wanted[name] = Address(listener.address or default, listener.port)
         if wanted and self._relay and store.spec.mirrors:
             wanted[RELAY] = Address(parse_address(self.grpc.listen).host, store.spec.listeners.relay.port)
         self._listen(wanted, UnavailableError("the listener was removed", reason="LISTENER_REMOVED"))
@@ -76,7 +79,7 @@ class Listeners:
         if name == "mqtts":
             tls.fleets = frozenset(self._connections.authenticator.users.by_authority)
         try:
-            if spec:
+            if spec and spec.secret_ref:
                 tls.use_secret(document, namespace, spec.secret_ref.name)
             else:
                 tls.use_files(self.grpc.tls)

@@ -12,6 +12,7 @@ from forebay.store.memory_shares import MemoryShares
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.queueing.publishing.router import MQTT_LOG
+from forebay.store.quotas import Quotas
 
 DEVICE_SHARE = 50
 """One device of a fleet may use this part of the memory for sessions."""
@@ -39,7 +40,12 @@ class Context:
         shares: Callable[[], MemoryShares],
         clock: Clock,
         report: Callable[[str, str, str], None],
+        quotas: Quotas,
     ) -> None:
+        self.quotas = quotas
+        quotas.sessions.budget = lambda: shares().mqtt_sessions
+        quotas.retained.budget = lambda: shares().mqtt_messages
+        quotas.retained_bytes.budget = lambda: self.settings.max_retained_bytes
         self.table = table
         self.shares = shares
         self.clock = clock
@@ -49,7 +55,6 @@ class Context:
         """Set when connections end because the Store stops, so that their clients are expected back."""
         self._route = route
         self._report = report
-        self._used = 0
         self._used_by_device: Counter[tuple[str, str]] = Counter()
 
     @property
@@ -83,22 +88,24 @@ class Context:
             problem = f"messages of the client {client.client_id!r} were dropped, because {_REMEDIES[cause]}"
             self._report("BACKLOG_FULL" if cause.endswith("limit") else "MESSAGES_DROPPED", problem, client.client_id)
 
-    def check_memory(self, client: ClientKey, size: int) -> None:
-        """Raise `MqttError` unless a client's state may grow by this many bytes."""
+    def check_memory(self, client: ClientKey, size: int, sessions: int = 0) -> None:
+        """Raise `MqttError` unless a client's state may grow by this many bytes and sessions."""
+        if problem := self.quotas.sessions.refusal(client.host, sessions, size):
+            raise MqttError(Reason.QUOTA_EXCEEDED, problem, "TOO_MANY_SESSIONS")
         limit = self.shares().mqtt_sessions
         subject = ""
         if client.device and self._used_by_device[client.user, client.device] + size > limit // DEVICE_SHARE:
             subject = f"the device {client.device!r}"
-        elif self._used + size > limit:
+        elif self.quotas.sessions.total_cost + size > limit:
             subject = "all clients"
         if subject:
             problem = f"the sessions, subscriptions and wills of {subject} use their share of the memory"
             remedy = "delete sessions, or raise spec.memory.limit of the Store"
             raise MqttError(Reason.QUOTA_EXCEEDED, f"{problem}: {remedy}", "TOO_MANY_SESSIONS")
 
-    def charge(self, client: ClientKey, size: int) -> None:
+    def charge(self, client: ClientKey, size: int, sessions: int = 0) -> None:
         """Count the memory of a client's state. A negative size returns it."""
-        self._used += size
+        self.quotas.sessions.add(client.host, sessions, size)
         if client.device:
             self._used_by_device[device := (client.user, client.device)] += size
             if not self._used_by_device[device]:

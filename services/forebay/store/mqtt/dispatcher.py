@@ -33,7 +33,7 @@ class Dispatcher:
         self, context: Context, queue: RunningQueue, subscriptions: Subscriptions, sessions: Collection[ClientSession]
     ) -> None:
         self.log = MessageLog(queue, lambda: context.shares().deliveries)
-        self.retained = RetainedMessages(self.log)
+        self.retained = RetainedMessages(self.log, context.quotas)
         self.unsaved: set[ClientSession] = set()
         """Sessions whose outbox has changed."""
         self._context = context

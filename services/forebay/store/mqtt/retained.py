@@ -8,6 +8,7 @@ from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication
 from forebay.store.mqtt.topics import TopicTree
+from forebay.store.quotas import Quotas
 
 TOPIC_BYTES, LEVEL_BYTES = 1800, 200
 """Estimated memory of a retained message, and of each level of its topic."""
@@ -31,35 +32,47 @@ class RetainedTopic:
 class RetainedMessages:
     """The index is rebuilt from the log at each start."""
 
-    def __init__(self, log: MessageLog) -> None:
+    def __init__(self, log: MessageLog, quotas: Quotas) -> None:
         self.count = self.size_bytes = self.memory_bytes = 0
         self._log = log
         self._topics: dict[tuple[str, str], RetainedTopic] = {}
         self._tree: TopicTree[RetainedTopic] = TopicTree()
         self._expected: dict[tuple[str, str], tuple[int, int]] = {}
         """The growth in size and memory that accepted messages will cause."""
-        self._expected_bytes = self._expected_memory = 0
+        self._memory_quota = quotas.retained
+        """It includes what is expected, like `_size_quota`."""
+        self._size_quota = quotas.retained_bytes
+        self._memory_quota.clear()
+        self._size_quota.clear()
 
     def reserve(self, host: str, topic: str, size: int, max_bytes: int, max_memory: int) -> None:
         """Accept a message that is about to be published. Raises `MqttError` at a limit."""
         known = self._topics.get(key := (host, topic))
         growth, memory = (max(0, size - known.entry.size), 0) if known and not known.deleted else (size, _memory(topic))
         before = self._expected.get(key, (0, 0))
-        too_large = growth and self.size_bytes + self._expected_bytes + growth - before[0] > max_bytes
-        if too_large or (memory and self.memory_bytes + self._expected_memory + memory - before[1] > max_memory):
+        more_bytes = growth - before[0]
+        more_memory = memory - before[1]
+        problem = self._memory_quota.refusal(host, int(more_memory > 0), more_memory)
+        if problem := problem or self._size_quota.refusal(host, more_bytes, more_bytes):
+            raise MqttError(Reason.QUOTA_EXCEEDED, problem, "TOO_MANY_RETAINED")
+        too_large = growth and self._size_quota.total_cost + more_bytes > max_bytes
+        if too_large or (memory and self._memory_quota.total_cost + more_memory > max_memory):
             setting = "spec.mqtt.maxRetainedBytes" if too_large else "spec.memory.limit"
             problem = f"{topic!r} cannot be retained beside {self.count} messages of {self.size_bytes} bytes"
             raise MqttError(Reason.QUOTA_EXCEEDED, f"{problem}: delete some, or raise {setting}", "TOO_MANY_RETAINED")
         self._expected[key] = growth, memory
-        self._expected_bytes += growth - before[0]
-        self._expected_memory += memory - before[1]
+        self._charge(host, *before, -1)
+        self._charge(host, growth, memory, 1)
+
+    def _charge(self, host: str, size: int, memory: int, change: int) -> None:
+        self._memory_quota.add(host, change * bool(memory), change * memory)
+        self._size_quota.add(host, change * size, change * size)
 
     def add(self, entry: Entry, publication: Publication) -> None:
         """Replace or delete the message of a topic."""
         key = publication.sender.host, publication.topic
         size, memory = self._expected.pop(key, (0, 0))
-        self._expected_bytes -= size
-        self._expected_memory -= memory
+        self._charge(key[0], size, memory, -1)
         self._topics[key] = current = self._tree.setdefault(*key, RetainedTopic(*key, self._log.hold(entry)))
         self._set_deleted(current, True)
         replaced, current.entry = current.entry, entry
@@ -86,7 +99,9 @@ class RetainedMessages:
 
     def sweep(self, now_ms: int) -> None:
         """Delete the expired messages, and the reservations of messages that were refused after all."""
-        self._expected, self._expected_bytes, self._expected_memory = {}, 0, 0
+        for (host, _), expected in self._expected.items():
+            self._charge(host, *expected, -1)
+        self._expected = {}
         for current in [each for each in self._topics.values() if 0 < each.entry.expires_ms <= now_ms]:
             self._set_deleted(current, True)
             self._forget_if_unused(current)
@@ -96,6 +111,7 @@ class RetainedMessages:
         self.count += change
         self.size_bytes += change * current.entry.size
         self.memory_bytes += change * _memory(current.topic)
+        self._charge(current.host, current.entry.size, _memory(current.topic), change)
 
     def _on_removal(self, current: RetainedTopic) -> None:
         current.older -= 1

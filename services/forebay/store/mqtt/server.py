@@ -1,7 +1,7 @@
 """Starts, runs and stops the MQTT state of a Store."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from itertools import count
 
@@ -40,7 +40,7 @@ class MqttServer:
         report: Callable[[str, str, str], None],
     ) -> None:
         """`report` is that of `Context`."""
-        context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report)
+        context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report, broker.quotas)
         groups = SharedGroups(context, broker.queues, broker.topology.changed)
         self.context = context
         self.sessions = Sessions(
@@ -140,6 +140,10 @@ class MqttServer:
         )
         if message.mqtt.retain and message.body:
             self.sessions.dispatcher.check_retained(message, message.ByteSize())
+
+    def stored_bytes(self) -> Mapping[str, int]:
+        """Return the size of the stored MQTT messages, by virtual host."""
+        return self.context.quotas.retained_bytes.counts
 
     def stop(self) -> None:
         """Disconnect the clients, without publishing their wills."""

@@ -68,7 +68,7 @@ class Sessions:
     def prepare(self, key: ClientKey, peer: str, *, clean: bool) -> bool:
         """Make way for a new connection, and return whether it resumes a session. Raises `MqttError` at the limit."""
         if key not in self.by_key:
-            self._context.check_memory(key, SESSION_BYTES)
+            self._context.check_memory(key, SESSION_BYTES, sessions=1)
         elif connection := self.by_key[key].connection:
             problem = f"{peer} has connected with the same client ID: if that is another client, give each its own ID"
             connection.fail(MqttError(Reason.SESSION_TAKEN_OVER, problem))
@@ -109,7 +109,7 @@ class Sessions:
         del self.by_key[session.key]
         if session.timer:
             session.timer.cancel()
-        context.charge(session.key, -SESSION_BYTES)
+        context.charge(session.key, -SESSION_BYTES, sessions=-1)
         context.table.delete(PREFIX + json.dumps(session.key))
         context.table.delete(PROGRESS + session.id)
         context.count_drops(session.key, "session-ended", session.outbox.clear())
@@ -121,7 +121,7 @@ class Sessions:
 
     def _add(self, session: ClientSession) -> ClientSession:
         self.by_key[session.key] = session
-        self._context.charge(session.key, SESSION_BYTES)
+        self._context.charge(session.key, SESSION_BYTES, sessions=1)
         return session
 
     def _store(self, session: ClientSession, ends_ms: int) -> None:

@@ -753,20 +753,22 @@ class DeleteExchangeResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class Binding(_message.Message):
-    __slots__ = ("exchange", "destination", "to_exchange", "routing_key", "arguments", "configured")
+    __slots__ = ("exchange", "destination", "to_exchange", "routing_key", "arguments", "configured", "suspended")
     EXCHANGE_FIELD_NUMBER: _ClassVar[int]
     DESTINATION_FIELD_NUMBER: _ClassVar[int]
     TO_EXCHANGE_FIELD_NUMBER: _ClassVar[int]
     ROUTING_KEY_FIELD_NUMBER: _ClassVar[int]
     ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
     CONFIGURED_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     exchange: str
     destination: str
     to_exchange: bool
     routing_key: str
     arguments: str
     configured: bool
-    def __init__(self, exchange: _Optional[str] = ..., destination: _Optional[str] = ..., to_exchange: _Optional[bool] = ..., routing_key: _Optional[str] = ..., arguments: _Optional[str] = ..., configured: _Optional[bool] = ...) -> None: ...
+    suspended: bool
+    def __init__(self, exchange: _Optional[str] = ..., destination: _Optional[str] = ..., to_exchange: _Optional[bool] = ..., routing_key: _Optional[str] = ..., arguments: _Optional[str] = ..., configured: _Optional[bool] = ..., suspended: _Optional[bool] = ...) -> None: ...
 
 class BindRequest(_message.Message):
     __slots__ = ("binding",)
@@ -833,7 +835,7 @@ class ListConnectionsResponse(_message.Message):
     def __init__(self, connections: _Optional[_Iterable[_Union[ConnectionStatus, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
 
 class ConnectionStatus(_message.Message):
-    __slots__ = ("protocol", "peer", "user", "virtual_host", "name", "client", "tls", "since", "channels", "consumers", "unacked", "published", "delivered", "blocked", "device")
+    __slots__ = ("protocol", "peer", "user", "virtual_host", "name", "client", "tls", "since", "channels", "consumers", "unacked", "published", "delivered", "blocked", "device", "id", "second_password")
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
@@ -849,6 +851,8 @@ class ConnectionStatus(_message.Message):
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     BLOCKED_FIELD_NUMBER: _ClassVar[int]
     DEVICE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    SECOND_PASSWORD_FIELD_NUMBER: _ClassVar[int]
     protocol: str
     peer: str
     user: str
@@ -864,7 +868,9 @@ class ConnectionStatus(_message.Message):
     delivered: int
     blocked: str
     device: str
-    def __init__(self, protocol: _Optional[str] = ..., peer: _Optional[str] = ..., user: _Optional[str] = ..., virtual_host: _Optional[str] = ..., name: _Optional[str] = ..., client: _Optional[str] = ..., tls: _Optional[bool] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., channels: _Optional[int] = ..., consumers: _Optional[int] = ..., unacked: _Optional[int] = ..., published: _Optional[int] = ..., delivered: _Optional[int] = ..., blocked: _Optional[str] = ..., device: _Optional[str] = ...) -> None: ...
+    id: str
+    second_password: bool
+    def __init__(self, protocol: _Optional[str] = ..., peer: _Optional[str] = ..., user: _Optional[str] = ..., virtual_host: _Optional[str] = ..., name: _Optional[str] = ..., client: _Optional[str] = ..., tls: _Optional[bool] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., channels: _Optional[int] = ..., consumers: _Optional[int] = ..., unacked: _Optional[int] = ..., published: _Optional[int] = ..., delivered: _Optional[int] = ..., blocked: _Optional[str] = ..., device: _Optional[str] = ..., id: _Optional[str] = ..., second_password: _Optional[bool] = ...) -> None: ...
 
 class ListClientEventsRequest(_message.Message):
     __slots__ = ()

@@ -184,6 +184,7 @@ class Topology:
         self.version = 0
         """Increases whenever a route may have changed."""
         self._queues = queues
+        self._suspended: set[Binding] = set()
         self._from: dict[str, dict[Binding, None]] = {}
         self._to: dict[tuple[str, bool], dict[Binding, None]] = {}
         self._matchers: dict[str, Matcher] = {}
@@ -235,6 +236,16 @@ class Topology:
                 matcher.remove(binding)
             self.changed()
 
+    def suspend(self, binding: Binding, suspended: bool) -> None:
+        """Stop or resume the flow through a client's binding."""
+        if suspended != (binding in self._suspended):
+            self._suspended ^= {binding}
+            self.changed()
+
+    def is_suspended(self, binding: Binding) -> bool:
+        """Return whether a binding routes nothing, which is never so if a resource defines it too."""
+        return binding in self._suspended and self.bindings[binding] == 1
+
     def rebind(self, old: Iterable[Binding], new: Iterable[Binding]) -> None:
         """Replace the bindings of one owner."""
         for binding in new:
@@ -282,6 +293,7 @@ class Topology:
                 each
                 for each in (matches if local else [Binding(name, qualify(host, key))])
                 if each.destination in (self.exchanges if each.to_exchange else self._queues)
+                and not (self._suspended and self.is_suspended(each))
             ]
             pending += [each.destination for each in bindings if each.to_exchange]
             queues.update({each.destination: None for each in bindings if not each.to_exchange})

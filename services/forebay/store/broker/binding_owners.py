@@ -1,0 +1,114 @@
+"""Remembers who created each binding, and suspends it while none of them would be allowed to create it again."""
+
+import json
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+from typing import NamedTuple
+
+import structlog
+
+from forebay.api.v1alpha1.store_grant import Grant, covers
+from forebay.store.access.principal import Permission, Principal
+from forebay.store.broker.exchanges import Exchanges
+from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding, Topology
+from forebay.util.qualified_names import split
+
+log = structlog.stdlib.get_logger(__name__)
+
+MAX_OWNERS = 8
+"""A binding remembers this many of its latest owners."""
+
+
+class Owner(NamedTuple):
+    """A client that has created or repeated a binding. A record is a JSON array of these."""
+
+    user: str
+    """Empty for an unrestricted client."""
+    team: str
+    permitted: bool = True
+    """By the user's last valid permissions. Deleting a user, or losing its Secret, must not cost a queue messages."""
+
+
+class BindingOwners:
+    """A binding without owners, as from an import or an earlier release, is never suspended."""
+
+    def __init__(self, exchanges: Exchanges, topology: Topology) -> None:
+        self._exchanges = exchanges
+        self._topology = topology
+        self._users: Mapping[str, Principal] = {}
+        self._grants: dict[str, Grant] | None = None
+        self._suspended: list[Binding] = []
+
+    @property
+    def suspended(self) -> list[Binding]:
+        """The bindings that route nothing now."""
+        return list(filter(self._topology.is_suspended, self._suspended))
+
+    def add(self, binding: Binding, principal: Principal) -> None:
+        """Record that a client was allowed to create a binding, which thereby resumes."""
+        owners = _parse(self._exchanges.bindings[binding])
+        if (owner := Owner(principal.name, principal.team)) not in owners:
+            others = [each for each in owners if each.user != owner.user]
+            self._exchanges.set_owners(binding, json.dumps([*others, owner][-MAX_OWNERS:]).encode())
+        self._topology.suspend(binding, False)
+
+    def review(self, users: Mapping[str, Principal], grants: Iterable[Grant]) -> None:
+        """Suspend and resume bindings, if the users or grants have changed."""
+        by_team = {grant.namespace: grant for grant in grants}
+        if (users, by_team) == (self._users, self._grants):
+            return
+        changed = {name: user for name, user in users.items() if user is not self._users.get(name)}
+        self._users = users
+        self._grants = by_team
+        before = set(self._suspended)
+        self._suspended = []
+        for binding, record in self._exchanges.bindings.items():
+            owners = self._update(binding, _parse(record), changed)
+            allowed = (
+                each.permitted and (not each.team or _granted(by_team.get(each.team), binding)) for each in owners
+            )
+            suspended = bool(owners) and not any(allowed)
+            self._topology.suspend(binding, suspended)
+            if suspended:
+                self._suspended.append(binding)
+        if new := [each for each in self.suspended if each not in before]:
+            log.warning("bindings suspended", problem=describe_suspended(new))
+
+    def _update(self, binding: Binding, owners: tuple[Owner, ...], users: Mapping[str, Principal]) -> tuple[Owner, ...]:
+        updated = tuple(
+            Owner(user.name, user.team, self._permits(user, binding)) if (user := users.get(each.user)) else each
+            for each in owners
+        )
+        if updated != owners:
+            self._exchanges.set_owners(binding, json.dumps(updated).encode())
+        return updated
+
+    def _permits(self, user: Principal, binding: Binding) -> bool:
+        source = self._topology.exchanges.get(binding.source)
+        has_topics = source is None or source.type == "topic"
+        return (
+            user.may(Permission.READ, binding.source)
+            and user.may(Permission.WRITE, binding.destination)
+            and (not has_topics or user.may_use_topic(Permission.READ, binding.source, binding.key))
+            and (not binding.to_exchange or user.may_forward_to(binding.destination))
+        )
+
+
+def describe_suspended(bindings: list[Binding]) -> str:
+    """Return the warning for some suspended bindings."""
+    example = f"from {bindings[0].source!r} to {bindings[0].destination!r}"
+    remedy = "restore the permissions or the grant, bind them as another user, or delete them"
+    return f"{len(bindings)} bindings route nothing, because their users have lost access, e.g. {example}: {remedy}"
+
+
+@lru_cache(1024)
+def _parse(record: bytes) -> tuple[Owner, ...]:
+    return tuple(Owner(*each) for each in json.loads(record or b"[]"))
+
+
+def _granted(grant: Grant | None, binding: Binding) -> bool:
+    host, source = split(binding.source)
+    if grant is None or grant.virtual_host != host:
+        return False
+    readable = covers(grant.names + grant.read, binding.key if source == TOPIC_EXCHANGE else source)
+    return readable and covers(grant.names + grant.write, split(binding.destination)[1])

@@ -1,0 +1,126 @@
+"""What each virtual host uses of the Store's shared budgets, and how much more it may take. No I/O."""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from forebay.api.v1alpha1.store import VirtualHost, VirtualHostLimits
+
+RESERVED_SHARE = 0.25
+"""Fraction of each budget that is reserved, in equal parts, for the virtual hosts that have users."""
+
+
+@dataclass
+class Tenants:
+    """The configuration that all quotas share."""
+
+    with_users: frozenset[str] = frozenset()
+    limits: Mapping[str, VirtualHostLimits] = field(default_factory=dict)
+
+    def set_limits(self, hosts: Iterable[VirtualHost]) -> None:
+        """Use the limits in a Store's spec."""
+        self.limits = {host.name: host.limits for host in hosts}
+
+
+class Quota:
+    """One resource. A limit applies to the count of its items, and a reserve to their cost in the budget."""
+
+    def __init__(self, tenants: Tenants, subject: str, setting: str, enlarge: str = "raise spec.memory.limit") -> None:
+        """`setting` is an attribute of `VirtualHostLimits`, or empty. `enlarge` says how the budget grows."""
+        self.subject = subject
+        self.budget: Callable[[], int] = lambda: 0
+        """Set by the owner of the resource, which also enforces it for the Store as a whole."""
+        self.counts: Counter[str] = Counter()
+        self.costs: Counter[str] = Counter()
+        self.total_cost = 0
+        self.refusals: Counter[str] = Counter()
+        self._tenants = tenants
+        self._setting = setting
+        self._enlarge = enlarge
+
+    def add(self, host: str, count: int, cost: int) -> None:
+        """Charge a virtual host. Negative numbers return what it has used."""
+        self.counts[host] += count
+        self.costs[host] += cost
+        self.total_cost += cost
+
+    def clear(self) -> None:
+        """Forget all use, before it is counted again."""
+        self.counts.clear()
+        self.costs.clear()
+        self.total_cost = 0
+
+    def limit(self, host: str) -> int | None:
+        """Return the configured limit of a virtual host."""
+        return getattr(self._tenants.limits.get(host), self._setting, None)
+
+    def reserves(self) -> "Reserves":
+        """Return the present division of the budget."""
+        budget = self.budget()
+        hosts = self._tenants.with_users
+        each = int(budget * RESERVED_SHARE / max(1, len(hosts)))
+        return Reserves(budget - self.total_cost, {host: max(0, each - self.costs[host]) for host in hosts})
+
+    def refusal(self, host: str, count: int, cost: int) -> str:
+        """Like `problem`, and count it."""
+        if problem := self.problem(host, count, cost):
+            self.refusals[host] += 1
+        return problem
+
+    def problem(self, host: str, count: int, cost: int) -> str:
+        """Return why a virtual host may not take more, with the remedy; empty if it may."""
+        if problem := self.limit_problem(host, count):
+            return problem
+        if cost <= 0 or self.total_cost + cost <= self.budget() * (1 - RESERVED_SHARE):
+            return ""
+        return self.reserve_problem(host, cost, self.reserves())
+
+    def limit_problem(self, host: str, count: int) -> str:
+        """Like `problem`, for the configured limit alone."""
+        limit = self.limit(host)
+        if count <= 0 or limit is None or self.counts[host] + count <= limit:
+            return ""
+        name = VirtualHostLimits.model_fields[self._setting].alias
+        remedy = f"free some, or raise its limits.{name} in the Store's spec.virtualHosts"
+        return f"virtual host {host!r} has reached its limit of {limit} {self.subject}: {remedy}"
+
+    def reserve_problem(self, host: str, cost: int, reserves: "Reserves") -> str:
+        """Like `problem`, for the reserves of the other virtual hosts alone."""
+        if not reserves.is_shared_by(host) or cost <= reserves.room(host):
+            return ""
+        cause = "the rest of the Store's capacity is used by or reserved for others"
+        return (
+            f"virtual host {host!r} has {self.counts[host]} {self.subject}, and {cause}: free some, or {self._enlarge}"
+        )
+
+
+class Reserves:
+    """The `free` part of a budget, and the `unused` part of each virtual host's reserve."""
+
+    def __init__(self, free: int, unused: Mapping[str, int]) -> None:
+        self.total_unused = sum(unused.values())
+        self._free = max(0, free)
+        self._unused = unused
+
+    def is_shared_by(self, host: str) -> bool:
+        """Return whether another virtual host than this one has a reserve."""
+        return len(self._unused) > (host in self._unused)
+
+    def room(self, host: str) -> int:
+        """Return what a virtual host may still take: its own reserve, and what is reserved for nobody."""
+        return min(self._free, self._unused.get(host, 0) + max(0, self._free - self.total_unused))
+
+
+class Quotas:
+    """The quotas of a Store."""
+
+    def __init__(self) -> None:
+        self.tenants = tenants = Tenants()
+        self.connections = Quota(tenants, "connections", "max_connections")
+        self.descriptors = Quota(tenants, "connections", "", "raise the limit of open files")
+        self.queues = Quota(tenants, "queues", "max_queues")
+        self.definitions = Quota(tenants, "exchanges and bindings", "")
+        self.stored_bytes = Quota(tenants, "stored bytes", "max_stored_bytes", "expand the volume")
+        self.sessions = Quota(tenants, "sessions", "max_sessions")
+        self.retained = Quota(tenants, "retained messages", "max_retained_messages")
+        self.retained_bytes = Quota(tenants, "retained bytes", "", "raise spec.mqtt.maxRetainedBytes")
