@@ -238,7 +238,11 @@ class Tracker:
         if isinstance(outcome, UpstreamResponse):
             peers, peers6 = self._real_peers(announce, forwarder, outcome)
             generation = CacheGeneration(peers, peers6, outcome.complete or 0, outcome.incomplete or 0)
-            self.table.add_upstream_peers(announce.info_hash, generation, self._clock.monotonic())
+            now = self._clock.monotonic()
+            self.table.add_upstream_peers(announce.info_hash, generation, now)
+            # A job can outlast its swarm in a crash. Nothing is cached then, so the next client has to ask again.
+            if self.table.get(announce.info_hash) is None and (state := self.dispatcher.forwarders.get(forwarder)):
+                self.dispatcher.eligibility.make_due(announce.info_hash, state, now)
         self.upstream_wait.request_ended(announce.info_hash)
 
     def _real_peers(self, announce: Announce, name: str, response: UpstreamResponse) -> tuple[bytes, bytes]:

@@ -57,6 +57,7 @@ class AnnouncerWorkload(Workload):
         self.server.forwarder("refusing", f"http://127.0.0.1:{free_port()}/announce")
         self.torrents = {}
         """The number of clients of each."""
+        self.udp_torrents = []
         self.slots = asyncio.Semaphore(CONCURRENT_CLIENTS)
         self.stack.push_async_callback(self.server.close)
         await self.server.start()
@@ -70,6 +71,10 @@ class AnnouncerWorkload(Workload):
             response = await eventually(attempt, every=RETRY_SECONDS)
         assert b"interval" in response, response
         return response
+
+    async def _announce_udp(self, torrent, event):
+        url = self.server.url("udp")
+        return await asyncio.to_thread(udp_announce, url, padded_id(torrent), padded_id("udp"), 999, 1, event)
 
     async def _ask_for_peers(self, torrent, client, **fields):
         response = await self._announce(torrent, client, **fields)
@@ -103,6 +108,8 @@ class AnnouncerWorkload(Workload):
     async def check_end(self):
         clients = [(torrent, client) for torrent, count in self.torrents.items() for client in range(count)]
         await asyncio.gather(*(self._announce(*client, event="stopped") for client in clients))
+        for torrent in self.udp_torrents:
+            await self._announce_udp(torrent, "stopped")
         async with self.server.client() as client:
             queue = await client.queue()
         assert (queue.peers, queue.dropped_full) == (0, 0), queue
@@ -117,21 +124,16 @@ class AnnouncerWorkload(Workload):
     async def restart_with_upstream_error(self):
         """Let known clients return over HTTP and UDP while the first announce after a restart is retried."""
         torrent = self._new_torrent(2)
-
-        def over_udp(event):
-            url = self.server.url("udp")
-            return asyncio.to_thread(udp_announce, url, padded_id(torrent), padded_id("udp"), 999, 1, event)
-
+        self.udp_torrents.append(torrent)
         await self._join(torrent, 2)
-        await over_udp("started")
+        await self._announce_udp(torrent, "started")
         self.upstream.failing = padded_id(torrent)
         await self.restart()
         for _ in range(2):
             await self._ask_for_peers(torrent, 1)
-            response = await over_udp("")
+            response = await self._announce_udp(torrent, "")
             assert response["interval"] <= OVERLOAD_INTERVAL, f"a UDP client was sent away with {response}"
         self.upstream.failing = None
-        await over_udp("stopped")
 
     async def fill_volume(self):
         """Restart while another file takes all free space."""

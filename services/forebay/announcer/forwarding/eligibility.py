@@ -166,6 +166,10 @@ class EligibilityTable:
         torrent = self._touch(info_hash, now)
         torrent.set_next(forwarder.slot, max(until, torrent.next_announce(forwarder.slot)))
 
+    def make_due(self, info_hash: bytes, forwarder: ForwarderState, now: float) -> None:
+        """Let the torrent's next announce go to the forwarder."""
+        self._touch(info_hash, now).set_next(forwarder.slot, 0.0)
+
     def invalidate(self) -> None:
         """Discard cached results after a forwarder was added, removed, disabled, suspended or enabled."""
         self._version += 1
