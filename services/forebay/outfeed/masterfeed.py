@@ -4,6 +4,7 @@ import asyncio
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial, reduce
 from itertools import accumulate, count, repeat
@@ -180,7 +181,12 @@ class Masterfeed:
         async with self._budget.hold(min(sum(map(len, contents)), MAX_INTAKE_BYTES)):
             # Articles that are being written must be fanned out even if the sender disconnects.
             work = asyncio.ensure_future(self._offer_all(contents, wire, recipients or {}))
-            return self._count(await asyncio.shield(work))
+            try:
+                await asyncio.wait([work])
+            except asyncio.CancelledError:
+                work.add_done_callback(_ignore_refusal)
+                raise
+            return self._count(work.result())
 
     async def _offer_all(self, contents: Sequence[bytes], wire: bool, recipients: Recipients) -> list[IntakeResult]:
         batch = Batch(asyncio.get_running_loop().create_future(), recipients)
@@ -385,3 +391,9 @@ def _slices(contents: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
 def _bits(bitmap: int) -> list[int]:
     """Return the positions of the set bits."""
     return [number for number in range(bitmap.bit_length()) if bitmap >> number & 1]
+
+
+def _ignore_refusal(work: asyncio.Future[list[IntakeResult]]) -> None:
+    """End a batch whose sender has gone. A refusal has been reported already; the event loop logs other errors."""
+    with suppress(IntakeFullError, asyncio.CancelledError):
+        work.result()

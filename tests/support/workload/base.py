@@ -92,7 +92,8 @@ class Workload:
                 await self.check_round(step)
         summary = await self.check_end()
         await until(self._assert_healthy)
-        assert "Traceback" not in self.server.log_text(), "the service has logged an exception"
+        exceptions = [line for line in self.server.log_text().splitlines() if "Traceback" in line]
+        assert not exceptions, f"the service has logged an exception: {exceptions[0]}"
         return summary
 
     async def reasons(self) -> set[str]:

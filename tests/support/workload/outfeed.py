@@ -5,6 +5,7 @@ The last two have `maxArticleBytes`, without which their articles are rightly ke
 
 import asyncio
 import shutil
+import time
 from contextlib import suppress
 from functools import partial
 
@@ -88,11 +89,11 @@ class OutfeedWorkload(Workload):
         assert all(self.healthy.articles[name] == content + b".\r\n" for name, content in self.confirmed.items())
         if not self.unsteady.is_up:
             await self.toggle_peer()
-        await until(self._assert_compaction_sees_backlog)
+        await self._check_compaction_expires_backlog()
         small = {name: content for name, content in self.confirmed.items() if len(content) < SMALL}
         await until(partial(self._assert_has, self.unsteady, small))
         for name in ("healthy", "unsteady", "failing"):
-            await self.server.drained(name)
+            await self.server.drained(name, every=0.2)
         if (await self.server.counters("dead")).dropped:
             await until(partial(self.assert_reported, "ArticlesDropped"))
         del self.server.children["dead"]
@@ -101,10 +102,21 @@ class OutfeedWorkload(Workload):
         await until(self._assert_space_returns)
         return f"{len(self.confirmed)} articles"
 
-    async def _assert_compaction_sees_backlog(self):
+    async def _check_compaction_expires_backlog(self):
+        """One compaction with an age limit must empty the dead peer's backlog, including its newest entries."""
+
+        async def is_in_redis():
+            assert "SpillUnavailable" not in await self.reasons()
+            dead = (await self.server.peers())["dead"]
+            assert dead.backlog.entries == dead.counters.queued > 0, dead
+
         await self.burst(Round(10, 500, "compact", 0))
-        seen = sum(each.entries_in for each in await self.compact())
-        assert seen, "a compaction has not seen the dead peer's backlog"
+        await until(is_in_redis)
+        limits = CompactionLimits(oldest=int(time.time() + 1) * 1000)
+        (result,) = await self._compact(limits, [self.server.uids["Peerfeed/dead"]])
+        assert result.entries_in >= 10, result
+        assert (result.entries_out, result.skipped.total()) == (0, 0), result
+        await self.server.drained("dead", every=0.2)
 
     async def _assert_space_returns(self):
         with suppress(UnavailableError):
@@ -128,9 +140,13 @@ class OutfeedWorkload(Workload):
         self.unsteady.cut()
 
     async def compact(self):
+        await self._compact(CompactionLimits())
+
+    async def _compact(self, limits, owners=()):
         """Do what the tasks of the Spark job do, without a JVM."""
         location = SpillLocation("outfeed", self.server.uids["Outfeed/hub"], self.redis.url)
-        task = CompactionTask(location, CompactionLimits(), 10_000_000)
-        results = await asyncio.to_thread(lambda: list(compact_owners(task, seal_owners(location))))
+        task = CompactionTask(location, limits, 10_000_000)
+        sealed = await asyncio.to_thread(seal_owners, location)
+        results = await asyncio.to_thread(list, compact_owners(task, owners or sealed))
         assert not [failure for each in results for failure in each.failures], results
         return results
