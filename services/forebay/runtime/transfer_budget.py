@@ -65,7 +65,8 @@ class TransferBudget:
         """Count bytes that do not lapse. A negative size unpins them."""
         self.pinned += size
         self._used += size
-        self._resume_soon()
+        if self._waiting:
+            self._resume_soon()
 
     def wait(self, waiter: Hashable, resume: Callable[[], None]) -> None:
         """Call `resume` once, when it is this waiter's turn to start one transfer."""

@@ -25,6 +25,9 @@ class Intake:
 
     def __init__(self, limit: int, largest: int, fits: Callable[[int], bool] = lambda _: True) -> None:
         """`fits` returns whether the process has memory for receiving that many more bytes."""
+        self.exhausted = limit <= 0
+        """Whether unconfirmed messages use the whole budget."""
+        self._limit = limit
         self._fits = fits
         self._budget = TransferBudget(limit)
         self._openings = TransferBudget(limit)
@@ -37,23 +40,20 @@ class Intake:
 
     def configure(self, limit: int, largest: int) -> None:
         """Set the budget and the size of the largest message. With a budget of 0, no stream reads."""
-        self._budget.limit = self._openings.limit = limit
+        self._limit = self._budget.limit = self._openings.limit = limit
+        self.exhausted = self._budget.pinned >= limit
         self._largest = largest
 
     def pin(self, size: int) -> None:
         """Count bytes that have been read and are not yet confirmed. A negative size returns them."""
         self._budget.pin(size)
         self._openings.pin(size)
+        self.exhausted = self._budget.pinned >= self._limit
 
     @property
     def pinned(self) -> int:
         """The bytes that have been read and are not yet confirmed."""
         return self._budget.pinned
-
-    @property
-    def exhausted(self) -> bool:
-        """Whether unconfirmed messages use the whole budget."""
-        return self._budget.pinned >= self._budget.limit
 
     async def begin_read(self, stream: Hashable, previous: int | None, end: Callable[[], None]) -> None:
         """Wait until a stream may read. `previous` is the size of its last request, and `end` ends the stream."""

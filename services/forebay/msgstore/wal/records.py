@@ -31,6 +31,7 @@ ERASED = 18
 """The other kinds are those of a queue index."""
 
 _ITEM = Struct(">BQII")
+_LONE_ENTRY = Struct(f"{_ITEM.format}Ii{ID_SIZE}s")
 _NOT_EMBEDDED = -1
 
 Change = tuple[int, int, int, Any]
@@ -77,6 +78,8 @@ def encode_commit(bodies: Sequence[Put], sections: Sequence[tuple[str, int, list
 def _encode_entries(batch: EntryBatch) -> list[bytes]:
     first, ids, sizes, expiries, bodies, _, _ = batch
     count = len(ids)
+    if count == 1 and bodies and (body := bodies[0]) and not expiries:
+        return [_LONE_ENTRY.pack(PUBLISH, first, 1, 0, sizes[0], len(body), ids[0]), body]
     embedded = [*filter(None, bodies)] if bodies else []
     if len(embedded) == count:
         lengths = [*map(len, embedded)]

@@ -16,6 +16,7 @@ _HELD = re.compile(b"\x01+")
 _NO_SIZE = array("I", [0])
 _NO_EXPIRY = array("Q", [0])
 _NO_DELIVERIES = array("H", [0])
+_ONE_DELIVERY = array("H", [1])
 
 
 class YoungEntries:
@@ -57,16 +58,23 @@ class YoungEntries:
 
     def deliver(self, start: int, stop: int, times: int) -> None:
         """Set the delivery count of those entries from `start` up to `stop` that are here."""
-        start = max(start - self.first, 0)
-        stop = min(stop - self.first, len(self._held))
+        start -= self.first
+        stop -= self.first
+        if start < 0 or stop > len(self._held):
+            start = max(start, 0)
+            stop = min(stop, len(self._held))
         if start < stop:
-            self._deliveries[start:stop] = array("H", (min(times, MAX_DELIVERIES),)) * (stop - start)
+            value = _ONE_DELIVERY if times == 1 else array("H", (min(times, MAX_DELIVERIES),))
+            self._deliveries[start:stop] = value * (stop - start)
 
     def acknowledge(self, start: int, stop: int) -> None:
         """Remove those entries from `start` up to `stop` that are here."""
         held = self._held
-        start = max(start - self.first, 0)
-        stop = min(stop - self.first, len(held))
+        start -= self.first
+        stop -= self.first
+        if start < 0 or stop > len(held):
+            start = max(start, 0)
+            stop = min(stop, len(held))
         if start >= stop:
             return
         self.count -= held.count(1, start, stop)

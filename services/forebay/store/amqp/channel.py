@@ -67,6 +67,7 @@ class Channel:
 
     def close(self) -> None:
         """Stop the consumers, and drop what is uncommitted."""
+        self.consuming.stop()
         self.flush()
         self.closed = True
         self.transaction = None
@@ -76,6 +77,7 @@ class Channel:
 
     async def finish(self) -> None:
         """Close, once the messages so far have their outcomes."""
+        self.consuming.stop()
         self.flush()
         self.consuming.close()
         await self.publishing.drain()

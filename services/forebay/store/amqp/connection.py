@@ -332,12 +332,12 @@ class AmqpConnection(ClientProtocol):
         """Stop serving. It may be called again."""
         self._closing = True
         self._gate.cancel_wait(self._resume)
-        self._broker.publisher.flush()
         channels = self._channels.values()
         self._channels = {}
         self._client.count_channels(0)
         for channel in channels:
             channel.consuming.stop()
+        self._broker.publisher.flush()
         for channel in channels:
             channel.close()
         if not self._handshake.expected:

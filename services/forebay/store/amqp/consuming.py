@@ -2,7 +2,7 @@
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
-from itertools import repeat, takewhile
+from itertools import takewhile
 
 from forebay.runtime.errors import NotFoundError, ServiceError
 from forebay.store.amqp.link import Link
@@ -67,7 +67,7 @@ class Consuming:
             shared=None if no_ack else self._shared,
         )
         subscription = self._subscribe(queue, consumer, self)
-        subscription.start()
+        subscription.start(immediate=True)
         self.consumers[tag] = subscription
         self._encoders[subscription] = DeliveryEncoder(self._channel, self._link.frame_max, tag)
 
@@ -153,17 +153,19 @@ class Consuming:
         self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], first: int
     ) -> None:
         """See `Receiver`."""
-        tags = range(self._next_tag, self._next_tag + len(contents))
-        self._next_tag = tags.stop
+        tag = self._next_tag
+        self._next_tag += len(contents)
         if not subscription.consumer.no_ack:
-            self.unacked.update(zip(tags, repeat((subscription, first - tags.start))))
-        self._link.delivered += len(tags)
+            origin = subscription, first - tag
+            for each in range(tag, self._next_tag):
+                self.unacked[each] = origin
+        self._link.delivered += len(contents)
         queue = subscription.queue
         encoder = self._encoders.get(subscription)
         if encoder is None:
             encoder = DeliveryEncoder(self._channel, self._link.frame_max, "", queue.ready_messages)
         counted = bool(queue.spec.always_persistent or queue.spec.delivery_limit)
-        for encoded, large_body in encoder.encode(contents, earlier, tags.start, CHUNK_BYTES, counted=counted):
+        for encoded, large_body in encoder.encode(contents, earlier, tag, CHUNK_BYTES, counted=counted):
             self._link.gather(encoded)
             if large_body:
                 self._link.write_body(self._channel, large_body)

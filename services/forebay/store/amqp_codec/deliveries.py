@@ -53,10 +53,11 @@ class DeliveryEncoder:
         `earlier` has each message's number of earlier deliveries. If `counted`, that becomes a header.
         """
         channel = self._channel
-        max_body_bytes = min(self._frame_max - OVERHEAD, large_bytes)
+        max_body_bytes = large_bytes if large_bytes + OVERHEAD < self._frame_max else self._frame_max - OVERHEAD
         pieces = []
         parts: list[bytes] = []
-        for content, count in zip(contents, earlier, strict=True):
+        for at, content in enumerate(contents):
+            count = earlier[at]
             message = AmqpOctets.FromString(content)
             origin = message.exchange or message.HasField("exchange"), message.address[:255]
             if origin != self._origin:

@@ -46,6 +46,15 @@ class HeldMessages:
 
     def take(self, span: Span) -> list[Run]:
         """Remove and return the messages of a span. Raises like `find`."""
+        _, seq, count = span
+        at = bisect_left(self._firsts, seq)
+        if at < len(self._runs) and (run := self._runs[at]).first == seq and len(run.ids) == count:
+            del self._runs[at], self._firsts[at]
+            self._count(run, -1)
+            return [run]
+        return self._cut(span)
+
+    def _cut(self, span: Span) -> list[Run]:
         start, stop = self._bounds(span)
         taken = self._runs[start:stop]
         last = taken[-1]
@@ -116,8 +125,10 @@ class HeldMessages:
         raise UnknownSpanError(f"cannot settle messages {span.first} to {stop - 1}: {seq} is not held")
 
     def _count(self, run: Run, sign: int) -> None:
-        self.count += sign * len(run.ids)
-        self.size_bytes += sign * run.size_bytes
+        count = sign * len(run.ids)
+        size_bytes = sign * run.size_bytes
+        self.count += count
+        self.size_bytes += size_bytes
         if run.contents is not None:
-            self.ram_count += sign * len(run.ids)
-            self.ram_bytes += sign * run.size_bytes
+            self.ram_count += count
+            self.ram_bytes += size_bytes

@@ -50,7 +50,7 @@ def run_to_batch(run: Run) -> EntryBatch:
     if bodies and run.stored:
         pairs = zip(run.stored, bodies, strict=True)
         bodies = [None if stored else body for stored, body in pairs] if 0 in run.stored else None
-    return EntryBatch(run.first, run.ids, run.sizes, run.expiries, bodies, run.persistent)
+    return tuple.__new__(EntryBatch, (run.first, run.ids, run.sizes, run.expiries, bodies, run.persistent, None))
 
 
 def count_delivery(index: QueueIndex, run: Run) -> None:

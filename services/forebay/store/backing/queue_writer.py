@@ -54,23 +54,28 @@ class QueueWriter:
             return None
         arrivals = self._settled_arrivals + len(self.arrivals)
         releases = self._settled_releases + len(self.releases)
-        return Batch((taken or _NOTHING_TAKEN,), (arrivals,), (releases,))
+        return tuple.__new__(Batch, ((taken or _NOTHING_TAKEN,), (arrivals,), (releases,)))
 
     def settle(self, batch: Batch) -> int:
         """See `BackingQueue`."""
-        ready = 0
-        if (count := batch.arrivals[0] - self._settled_arrivals) > 0:
-            runs = self.arrivals[:count]
-            del self.arrivals[:count]
-            self._settled_arrivals += count
-            for run in joined(runs) if count > 1 else runs:
-                ready += len(run.ids)
-                self.size_bytes -= run.size_bytes
-                self._stages.append(run)
+        count = batch.arrivals[0] - self._settled_arrivals
+        ready = self.make_ready(count) if count > 0 else 0
         if (count := batch.releases[0] - self._settled_releases) > 0:
             releases = self.releases[:count]
             del self.releases[:count]
             self._settled_releases += count
             for store, ids in releases:
                 store.remove(ids)
+        return ready
+
+    def make_ready(self, count: int) -> int:
+        """Move the first runs of `arrivals` to the stages, and return the number of their messages."""
+        runs = self.arrivals[:count]
+        del self.arrivals[:count]
+        self._settled_arrivals += count
+        ready = 0
+        for run in joined(runs) if count > 1 else runs:
+            ready += len(run.ids)
+            self.size_bytes -= run.size_bytes
+            self._stages.append(run)
         return ready

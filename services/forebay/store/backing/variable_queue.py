@@ -108,6 +108,19 @@ class VariableQueue:
         self._after_operation()
         return ready
 
+    def make_ready(self) -> None:
+        """Make the published messages ready without a commit. They must all be transient and embedded."""
+        self._writer.make_ready(len(self._writer.arrivals))
+        self._after_operation()
+
+    def count_passed(self, count: int) -> None:
+        """Include messages in the rates that went straight to a consumer, which does not acknowledge them."""
+        rates = self._rates
+        rates.arrived += count
+        rates.left += count
+        rates.fetched += count
+        rates.acknowledged += count
+
     @property
     def unsynced(self) -> bool:
         """See `BackingQueue`."""
@@ -161,8 +174,10 @@ class VariableQueue:
 
     def ack(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
-        for runs in self._take_held(spans):
-            self._remove(runs)
+        if len(spans) > 1:
+            self.held(spans[1:])  # An unknown one must change nothing.
+        for span in spans:
+            self._remove(self._pending.take(span))
         self._after_operation()
 
     def _remove(self, runs: list[Run]) -> None:
@@ -180,8 +195,9 @@ class VariableQueue:
 
     def requeue(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
-        for runs in self._take_held(spans):
-            for run in runs:
+        self.held(spans[1:])
+        for span in spans:
+            for run in self._pending.take(span):
                 self._stages.place(run.with_deliveries(deliveries_after_requeue(run)))
                 self._stages.move_up()
         self._after_operation()
@@ -202,11 +218,6 @@ class VariableQueue:
     def held(self, spans: Sequence[Span]) -> list[Run]:
         """See `BackingQueue`."""
         return [run for span in spans for run in self._pending.find(span)]
-
-    def _take_held(self, spans: Sequence[Span]) -> Iterator[list[Run]]:
-        for span in spans[1:]:  # An unknown one must change nothing.
-            self._pending.find(span)
-        return map(self._pending.take, spans)
 
     # Overflow, expiry and purge
     def drop(self, count: int) -> list[Run]:
@@ -377,7 +388,8 @@ class VariableQueue:
     @property
     def checkpoint_due(self) -> bool:
         """See `BackingQueue`."""
-        under_pressure = self._index.unsaved_bytes >= MAX_UNSAVED_BYTES_WHILE_PAGING and self._paging.under_pressure
+        paging = (self._rates.target != inf or self._stages.q3.count > 0) and self._paging.under_pressure
+        under_pressure = paging and self._index.unsaved_bytes >= MAX_UNSAVED_BYTES_WHILE_PAGING
         return under_pressure or self._shrinking or self._index.checkpoint_due
 
     def checkpoint(self) -> None:

@@ -68,6 +68,7 @@ class Broker:
         """The memory for messages that are being sent."""
         self.hosts = {DEFAULT_HOST}
         self.loop_pass = LoopPass()
+        hub.write_after_commits(self.loop_pass.write_now)
         self.publisher = SharedPublisher(hub, self.loop_pass)
         """The publisher of the protocols other than gRPC."""
         self.gates = defaultdict[str, PublishGate](partial(PublishGate, self.publisher, lambda: hub.blocked))

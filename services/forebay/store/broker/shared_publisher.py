@@ -1,11 +1,11 @@
 """Merges the publishes of all connections into one batch per iteration of the event loop."""
 
 import asyncio
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property, partial
-from itertools import chain, groupby
+from itertools import chain
 from operator import itemgetter
 from typing import NamedTuple, Protocol
 
@@ -80,7 +80,7 @@ class SharedPublisher:
         self._pending: list[_Pending] = []
         self._pending_bytes = 0
         self._origins: list[Origin] = []
-        self._unconfirmed: dict[Sender | None, deque[_Share]] = {}
+        self._unconfirmed: dict[Sender | None, deque[_Share]] = defaultdict(deque)
         """By `_Share.order`."""
         self._finished: deque[_Share] = deque()
         self._reporting = False
@@ -159,15 +159,22 @@ class SharedPublisher:
         return {sender for sender, _, _, _ in pending if sender.independent} - syncing
 
     def _submit(self, pending: list[_Pending]) -> None:
-        senders, attributes, contents, targets = zip(*pending, strict=True)
         shares = []
-        start = 0
-        for sender, group in groupby(senders):
-            share = _Share(sender, sender if sender.independent else None, start, len(list(group)))
-            self._unconfirmed.setdefault(share.order, deque()).append(share)
-            shares.append(share)
-            start += share.count
-        messages = Messages.routed(list(contents), list(attributes), list(targets))
+        share = None
+        attributes = []
+        contents: list[bytes] = []
+        targets = []
+        for sender, message, content, names in pending:
+            if share and share.sender is sender:
+                share.count += 1
+            else:
+                share = _Share(sender, sender if sender.independent else None, len(contents), 1)
+                self._unconfirmed[share.order].append(share)
+                shares.append(share)
+            attributes.append(message)
+            contents.append(content)
+            targets.append(names)
+        messages = Messages.routed(contents, attributes, targets)
         if self._origins:
             names, numbers, ordered = zip(*self._origins, strict=True)
             messages.origin = pb.Origin(publisher=names[0], numbers=numbers, ordered=all(ordered))

@@ -3,11 +3,15 @@
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
+import structlog
+
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.broker.loop_pass import DELIVERY, LoopPass
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.queue_process import QueueProcess, Settlement
+
+log = structlog.stdlib.get_logger(__name__)
 
 UNLIMITED = (1 << 32) - 1
 
@@ -52,9 +56,14 @@ class Subscription:
         consumer.splits_bursts = True
         consumer.wake = self.wake
 
-    def start(self) -> None:
-        """Start consuming. Raises like `QueueProcess.attach`."""
+    def start(self, *, immediate: bool = False) -> None:
+        """Start consuming. Raises like `QueueProcess.attach`.
+
+        With `immediate`, small batches reach the receiver from within the queue's call, so it must not call back.
+        """
         self.queue.attach(self.consumer)
+        if immediate:
+            self.consumer.send_now = self._send_now
         self.started = True
         self.wake()
 
@@ -87,16 +96,33 @@ class Subscription:
 
     def _send(self) -> None:
         consumer = self.consumer
+        self._budget.release(consumer)
+        if consumer.batch and (consumer.no_ack or not consumer.left):
+            self._deliver()
+        else:
+            consumer.batch = []
+
+    def _send_now(self, size_bytes: int) -> bool:
+        """See `Consumer.send_now`."""
+        if size_bytes > self._loop_pass.early_bytes:
+            return False
+        self._loop_pass.early_bytes -= size_bytes
+        try:
+            self._deliver()
+        except Exception:  # It must not crash the queue.
+            log.exception("a delivery failed unexpectedly", consumer=self.consumer.name)
+        return self._receiver.writable
+
+    def _deliver(self) -> None:
+        consumer = self.consumer
         runs = consumer.batch
         consumer.batch = []
-        self._budget.release(consumer)
-        if runs and (consumer.no_ack or not consumer.left):
-            contents: list[bytes] = []
-            earlier: list[int] = []
-            for run in runs:
-                contents += run.contents or ()
-                earlier += run.deliveries or bytes(len(contents) - len(earlier))
-            self._receiver.deliver(self, contents, earlier, consumer.batch_first)
+        contents: list[bytes] = []
+        earlier: list[int] = []
+        for run in runs:
+            contents += run.contents or ()
+            earlier += run.deliveries or [0] * len(run.ids)
+        self._receiver.deliver(self, contents, earlier, consumer.batch_first)
 
     def settle(self, settlements: Sequence[Settlement]) -> None:
         """Settle deliveries, unless the queue has already taken them back."""
@@ -118,6 +144,7 @@ class Subscription:
         consumer.batch = []
         consumer.failure = None
         consumer.wake = lambda: None
+        consumer.send_now = None
         self._budget.release(consumer)
 
     def _on_queue(self, operation: Callable[..., None], *arguments: object) -> None:

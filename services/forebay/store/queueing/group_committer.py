@@ -59,8 +59,12 @@ class CommitParticipant(Protocol):
         """Write a batch. Blocks, and may raise."""
         ...
 
-    def settle(self, batch: Batch | None) -> None:
-        """Handle the commit of what `take` returned, which may be None."""
+    def settle(self, batch: Batch | None) -> bool:
+        """Handle the commit of what `take` returned, which may be None. Returns whether messages became ready."""
+        ...
+
+    def dispatch(self) -> None:
+        """Offer those messages to the consumers."""
         ...
 
     @property
@@ -201,7 +205,10 @@ class GroupCommitter:
         clock: Clock,
         policy: FsyncPolicy,
         followers: Followers | None = None,
+        *,
+        uses_log: bool = True,
     ) -> None:
+        self._uses_log = uses_log
         self._stores = (storage.persistent, storage.transient)
         self._wal = storage.wal
         self._trimmer = storage.trimmer
@@ -220,6 +227,8 @@ class GroupCommitter:
         self._clock = clock
         self.policy = policy
         self.on_full: Callable[[str], None] = lambda _: None
+        self.write_output: Callable[[], None] = lambda: None
+        """Called after a commit's confirms, so that publishers go on during its deliveries, and again after those."""
         self.writes = 0
         """Number of index writes since startup."""
         self.syncs = 0
@@ -259,7 +268,7 @@ class GroupCommitter:
     def add_lazy(self, participant: CommitParticipant, seconds: float = LAZY_COMMIT_SECONDS) -> None:
         """Include a changed queue in a commit that starts within some time."""
         self._dirty[participant] = None
-        if seconds < self._lazy_delay:
+        if seconds < self._lazy_delay and not self._requested:
             self._lazy_delay = seconds
             self._lazy_deadline = min(self._lazy_deadline, self._loop.time() + seconds)
             if self._lazy_deadline < self._timer_deadline:
@@ -350,13 +359,15 @@ class GroupCommitter:
         ready = [each for each in batches if not self._must_wait(each[0])] if postponed else batches
         failed = await self._write(ready)
         removals = await self._write_on_full_disk(ready, postponed, failed) if failed or postponed else []
-        if trimming := self._trimmer.check():
+        if self._uses_log and (trimming := self._trimmer.check()):
             await asyncio.wait([trimming])
         if self.followers:
             await self.followers.commit()
-        for participant, batch in ready:
-            if participant not in failed:
-                participant.settle(batch)
+        if filled := [each for each, batch in ready if each not in failed and each.settle(batch)]:
+            self.write_output()
+            for participant in filled:
+                participant.dispatch()
+            self.write_output()
         for participant, batch in removals:
             participant.settle_removals(batch)
         self._finish_commit(batches, failed)

@@ -205,6 +205,10 @@ class QueueHub:
             raise UnavailableError(problem, reason="TOO_FEW_REPLICAS", retry_after=1.0)
         return highest
 
+    def write_after_commits(self, write: Callable[[], None]) -> None:
+        """Set `GroupCommitter.write_output`."""
+        self._committer.write_output = write
+
     def require_replicas(self, minimum: MinimumReplicas) -> None:
         """Confirm only while enough replicas are in sync. Call it before the first publisher opens."""
         self._minimum = minimum
@@ -326,7 +330,7 @@ class QueueHub:
         if not queue.temporary:
             return self._committer
         if self._temporary_committer is None:
-            self._temporary_committer = GroupCommitter(self._storage, self._clock, FsyncPolicy("none"))
+            self._temporary_committer = GroupCommitter(self._storage, self._clock, FsyncPolicy("none"), uses_log=False)
             self._temporary_committer.on_full = partial(self._on_disk_full, True)
             self._running.append(self._tasks.spawn("commit of temporary queues", self._temporary_committer.run))
         return self._temporary_committer

@@ -18,6 +18,7 @@ from forebay.store.backing.protocol import BackingQueue, Batch
 from forebay.store.backing.queue_reader import LOAD_BYTES, split_by_size
 from forebay.store.backing.registry import BUILT_IN
 from forebay.store.backing.run import Run, spans_of, total
+from forebay.store.backing.variable_queue import VariableQueue
 from forebay.store.queueing import dead_letters, limits
 from forebay.store.queueing.claims.claim import QueueClaim
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher, Forward
@@ -47,6 +48,8 @@ log = structlog.stdlib.get_logger(__name__)
 MAX_GET_BYTES = 16 << 20
 """Bytes of a response to Get, whatever the client accepts; a single message may be larger."""
 MIN_RESPONSE_BYTES = 1 << 20
+MAX_READY_WITHOUT_COMMIT = 256
+"""Behind more messages than this, transient ones wait for a commit too, which paces their publishers while paging."""
 
 
 class MemoryHooks(NamedTuple):
@@ -82,6 +85,8 @@ class LiveQueue:
         """Called when messages have become ready, for a reader that is not a consumer."""
         self.logged = spec.implementation == BUILT_IN and not spec.temporary
         """See `CommitParticipant`."""
+        levels = get_levels(backing) if spec.implementation == BUILT_IN else ()
+        self._built_in_levels = [level for level in levels if isinstance(level, VariableQueue)]
         self._memory = memory
         self._committer = committer
         self._wakeup = asyncio.Event()
@@ -90,6 +95,8 @@ class LiveQueue:
         """Whether the queue has crashed and is about to stop."""
         self._ended = False
         self.sequences = PublisherSequences(backing.mark)
+        self._has_marks = False
+        """Whether `sequences` may have marks to write."""
         self._letters_arrived = self.has_letters = False
         """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
         self._publishes_arrived = self.has_publishes = False
@@ -122,6 +129,7 @@ class LiveQueue:
         backing = self.core.backing
         self.claim.restore()
         self.sequences.restore(backing.marks(), await self._unmarked_origins())
+        self._has_marks = True
         self._limiter.largest = backing.octets
         self._memory.changed(self)
         self._wakeup.set()
@@ -174,21 +182,22 @@ class LiveQueue:
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Enqueue the admitted messages, and record every outcome in `confirm`."""
-        core, counters = self.core, self.core.counters
+        core = self.core
+        counters = core.counters
         if core.spec.expires_ms is not None and self._unused_for() >= 0:
             # The queue has expired and is empty, so its idle period starts again.
             self.use()
         if count := len(admitted.kept):
-            core.backing.publish(arrivals)
-            size = sum(arrivals.sizes)
-            self._grew(size + MESSAGE_OVERHEAD * count + RUN_OVERHEAD)
-            self._letters_arrived |= incoming.letters
-            self._publishes_arrived |= not incoming.letters
-            core.uncommitted += count
-            core.uncommitted_bytes += size
-            self._limiter.largest = max(self._limiter.largest, incoming.largest)
             counters.published += count
-            self._confirm_after_commit(confirm, admitted.kept, CONFIRMED)
+            if incoming.largest > self._limiter.largest:
+                self._limiter.largest = incoming.largest
+            if arrivals.expiries:
+                core.may_expire = True
+            if arrivals.persistent or not self._enter_without_commit(arrivals, incoming):
+                self._enter_uncommitted(arrivals, incoming)
+                self._confirm_after_commit(confirm, admitted.kept, CONFIRMED)
+            else:
+                confirm.note(admitted.kept, CONFIRMED)
         if admitted.duplicates:
             counters.duplicates += len(admitted.duplicates)
             self._confirm_after_commit(confirm, admitted.duplicates, DUPLICATE)
@@ -197,17 +206,56 @@ class LiveQueue:
             counters.expired += len(admitted.expired)
             confirm.note(admitted.expired, CONFIRMED)
         if admitted.refused:
-            counters.refused += len(admitted.refused)
-            for position in admitted.oversized:
-                confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
-            confirm.note(admitted.refused, REFUSED, admitted.reason)
-            if core.spec.overflow == "reject-publish-dead-letter":
-                self._dead_letter_refused(incoming, admitted.refused, confirm)
+            self._refuse(admitted, incoming, confirm)
+
+    def _refuse(self, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
+        core = self.core
+        core.counters.refused += len(admitted.refused)
+        for position in admitted.oversized:
+            confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
+        confirm.note(admitted.refused, REFUSED, admitted.reason)
+        if core.spec.overflow == "reject-publish-dead-letter":
+            self._dead_letter_refused(incoming, admitted.refused, confirm)
+
+    def _enter_uncommitted(self, arrivals: Arrivals, incoming: IncomingBatch) -> None:
+        core = self.core
+        count = len(arrivals.ids)
+        size = sum(arrivals.sizes)
+        core.backing.publish(arrivals)
+        self._grew(size + MESSAGE_OVERHEAD * count + RUN_OVERHEAD)
+        if incoming.letters:
+            self._letters_arrived = True
+        else:
+            self._publishes_arrived = True
+        core.uncommitted += count
+        core.uncommitted_bytes += size
+
+    def _enter_without_commit(self, arrivals: Arrivals, incoming: IncomingBatch) -> bool:
+        """Dispatch transient messages at once if nothing has to be written for or before them. Returns whether so."""
+        core = self.core
+        dispatcher = self.dispatcher
+        if core.uncommitted or arrivals.stored or incoming.named or incoming.letters or not self._built_in_levels:
+            return False
+        ready = len(core.backing)
+        if ready > MAX_READY_WITHOUT_COMMIT or not (len(dispatcher.consumers) and dispatcher.leads):
+            return False
+        count = len(arrivals.ids)
+        size = sum(arrivals.sizes)
+        if not (ready or arrivals.expiries or arrivals.priorities) and dispatcher.pass_through(arrivals, size):
+            self._built_in_levels[0].count_passed(count)
+            return True
+        for span in core.backing.publish(arrivals):
+            self._built_in_levels[span.level].make_ready()
+        self._grew(size + MESSAGE_OVERHEAD * count + RUN_OVERHEAD)
+        core.request_lazy_commit()
+        self._dispatch()
+        return True
 
     def record_sequences(
         self, name: bytes, first: int, stream_first: int, admitted: Admission, incoming: IncomingBatch
     ) -> None:
         """Note which messages of a named publisher were admitted, before they enter; see `PublisherSequences.take`."""
+        self._has_marks = True
         before = self.sequences.memory_bytes
         numbers, origin = incoming.numbers, incoming.messages.origin
         refused = [numbers[at] if numbers else first + at for at in admitted.refused]
@@ -248,13 +296,15 @@ class LiveQueue:
         if self._failure or self._ended:
             return None
         core = self.core
-        self._committing += core.take_waiters()
+        if core.waiting or core.waiting_lazily:
+            self._committing += core.take_waiters()
         self._taken = (core.uncommitted, core.uncommitted_bytes)
         self.has_letters |= self._letters_arrived
         self.has_publishes |= self._publishes_arrived
         self._letters_arrived = self._publishes_arrived = False
         try:
-            self._mark_sequences()
+            if self._has_marks:
+                self._mark_sequences()
             return core.backing.take()
         except Exception as error:  # noqa: BLE001 - only this queue crashes
             self.crash(error)
@@ -265,6 +315,7 @@ class LiveQueue:
         self._guarded(self._mark_sequences)
 
     def _mark_sequences(self) -> None:
+        self._has_marks = False
         for name, number in self.sequences.take_marks().items():
             self.core.backing.mark(name, number)
 
@@ -272,14 +323,21 @@ class LiveQueue:
         """See `CommitParticipant`."""
         self.core.backing.write(batch, sync=sync or self.has_letters)
 
-    def settle(self, batch: Batch | None) -> None:
+    def settle(self, batch: Batch | None) -> bool:
         """See `CommitParticipant`."""
-        self._guarded(partial(self._settle, batch))
+        if self._failure or self._ended:
+            return False
+        try:
+            return self._settle(batch) > 0
+        except Exception as error:  # noqa: BLE001 - only this queue crashes
+            self.crash(error)
+            return False
 
-    def _settle(self, batch: Batch | None) -> None:
+    def _settle(self, batch: Batch | None) -> int:
         core = self.core
         self._memory.changed(self)
-        self.dispatcher.expire()
+        if core.may_expire:
+            self.dispatcher.expire()
         became_ready = core.backing.settle(batch) if batch else 0
         count, size_bytes = self._taken
         core.uncommitted -= count
@@ -289,10 +347,11 @@ class LiveQueue:
         waiters, self._committing = self._committing, []
         for waiter in waiters:
             waiter.committed()
-        if became_ready and self.on_ready:
-            self.on_ready()
-        elif became_ready:
-            self._dispatch()
+        return became_ready
+
+    def dispatch(self) -> None:
+        """See `CommitParticipant`."""
+        self._guarded(self.on_ready or self._dispatch)
 
     def settle_removals(self, batch: Batch) -> None:
         """See `CommitParticipant`."""
@@ -310,8 +369,7 @@ class LiveQueue:
     def _dispatch(self) -> None:
         """Offer new messages to the consumers, and only then apply the limits to the rest."""
         core = self.core
-        self.dispatcher.serve()
-        if len(core.backing):
+        if self.dispatcher.serve():
             self.dispatcher.expire()
             self._limiter.trim()
             if core.backing.next_expiry() or core.spec.expires_ms is not None:
@@ -359,7 +417,7 @@ class LiveQueue:
         for waiter in waiters:
             waiter.failed(reason)
 
-    def _guarded(self, work: Callable[[], None]) -> None:
+    def _guarded(self, work: Callable[[], object]) -> None:
         if self._failure is None and not self._ended:
             try:
                 work()
@@ -387,6 +445,7 @@ class LiveQueue:
 
     def forget_publishers(self, max_bytes: int) -> None:
         """Reduce the deduplication state to a size."""
+        self._has_marks = True
         self._guarded(lambda: self.sequences.forget_oldest(max_bytes))
         self._guarded(self.core.request_commit)
 

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from forebay.runtime.clock import Clock
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.protocol import BackingQueue
+from forebay.store.backing.registry import BUILT_IN
 from forebay.store.backing.run import Run, Span, total
 from forebay.store.queueing.group_committer import SETTLEMENT_SECONDS, CommitWaiter
 from forebay.store.queueing.limits import QueueDepth
@@ -57,6 +58,8 @@ class QueueCore:
         self.uncommitted = 0
         """Number of published messages that become ready with their commit."""
         self.uncommitted_bytes = 0
+        self.may_expire = len(backing) > 0 or spec.implementation != BUILT_IN
+        """False for as long as no message can have an expiry."""
         self.on_expired: Callable[[Sequence[Span]], None] | None = None
         """Called with expired messages just before they are removed."""
         self.on_overflow: Callable[[Sequence[Run]], None] = lambda _: None

@@ -15,7 +15,7 @@ ADAPTER = ("amqp", "broker", "listeners", "access")
 QUEUE = ("queueing.publishing", "queueing.delivery", "queueing.live_queue", "queueing.queue_")
 
 
-@pytest.mark.parametrize(("layers", "max_calls"), [(ADAPTER, 75), (QUEUE, 140)], ids=["adapter", "queue"])
+@pytest.mark.parametrize(("layers", "max_calls"), [(ADAPTER, 72), (QUEUE, 110)], ids=["adapter", "queue"])
 async def test_lone_task_takes_few_calls(peer, layers, max_calls):
     prefixes = tuple(f"forebay.store.{name}" for name in layers)
     calls = Counter()
@@ -86,3 +86,37 @@ async def test_damaged_frames_have_the_same_effect_whole_and_byte_by_byte(core):
         for mask in (1, 0x80):
             data = message + message[:at] + bytes([message[at] ^ mask]) + message[at + 1 :] + message
             assert await replies([data]) == await replies(bytes([byte]) for byte in data)
+
+
+@pytest.mark.parametrize("no_ack", [False, True])
+async def test_transient_message_reaches_a_waiting_consumer_without_a_commit(core, peer, monkeypatch, no_ack):
+    await peer.call(Basic.Consume(0, "orders", "worker", no_ack=no_ack))
+    await core.hub.flush()
+    with monkeypatch.context() as patch:
+        patch.setattr(core.hub._committer, "_request", lambda: None)
+        peer.publish(b"x", delivery_mode=1)
+        assert (await peer.receive()).body == b"x"
+    counters = core.hub.queue("orders").counters
+    assert (counters.published, counters.delivered, counters.acked) == (1, 1, no_ack)
+
+
+@pytest.mark.parametrize("no_ack", [False, True])
+async def test_transient_message_does_not_overtake_an_uncommitted_one(core, peer, no_ack):
+    await peer.call(Basic.Consume(0, "orders", "worker", no_ack=no_ack))
+    await core.hub.flush()
+    peer.publish(b"first", delivery_mode=2)
+    core.broker.publisher.flush()
+    peer.publish(b"second", delivery_mode=1)
+    assert [(await peer.receive()).body for _ in range(2)] == [b"first", b"second"]
+
+
+async def test_last_ack_of_a_lost_connection_fetches_no_further_message(core, peer):
+    worker = await AmqpPeer(core).open()
+    await core.publish("orders", b"first", b"second", exchange="")
+    await worker.call(Basic.Qos(0, 1))
+    await worker.call(Basic.Consume(0, "orders", "worker"))
+    await worker.receive()
+    worker.transport.close()
+    worker.send(Basic.Ack(1))
+    await core.hub.flush()
+    assert core.hub.queue("orders").counters.delivered == 1

@@ -4,7 +4,7 @@ import heapq
 from collections import Counter
 from collections.abc import Iterator
 from itertools import chain, count
-from math import ceil, inf
+from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
@@ -59,6 +59,8 @@ class Consumer:
         self.receive_limit = receive_limit(max_response_bytes)
         self.wake: Callable[[], None] = lambda: None
         """Called when there is something to send to the consumer."""
+        self.send_now: Callable[[int], bool] | None = None
+        """Tries to send `batch`, given its size. Returns True if it did so, and could send the next one too."""
         self.active = False
         """False while another consumer is the single active consumer."""
         self.turns = 1
@@ -88,7 +90,9 @@ class Consumer:
         """Number of deliveries that its next batch may have."""
         if self.left or not self.active or self.credit_bytes <= 0:
             return 0
-        capacity = min(self.credit, self.prefetch - self.outstanding.count, self.turns * MAX_BATCH_MESSAGES)
+        capacity = self.prefetch - self.outstanding.count
+        if capacity > MAX_BATCH_MESSAGES or capacity > self.credit:
+            capacity = min(capacity, self.credit, self.turns * MAX_BATCH_MESSAGES)
         if self.shared and self.shared.limit:
             capacity = min(capacity, self.shared.free)
         return capacity if capacity > 0 else 0
@@ -102,7 +106,8 @@ class Consumer:
     @property
     def capacity_bytes(self) -> int:
         """Size of the next batch. Its first message may exceed it."""
-        return int(min(self.credit_bytes, self.turns * MAX_BATCH_BYTES))
+        limit = self.turns * MAX_BATCH_BYTES
+        return int(self.credit_bytes) if self.credit_bytes < limit else limit
 
     def assign(self, run: Run) -> None:
         """Add messages to its next batch and charge its credit."""
@@ -141,7 +146,7 @@ class ConsumerSet:
         """The order in which consumers asked for their next batch."""
         self._able: dict[Consumer, int] = {}
         """Those of `_waiting` that are in `_heap`, because they had capacity when they were last seen."""
-        self._able_by_priority: Counter[int] = Counter()
+        self._able_by_priority: dict[int, int] = {}
         self._heap: list[tuple[int, int, Consumer]] = []
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
@@ -189,6 +194,7 @@ class ConsumerSet:
     def _count_priority(self, consumer: Consumer, change: int) -> None:
         self._priorities[consumer.priority] += change
         self._sending.setdefault(consumer.priority, {})
+        self._able_by_priority.setdefault(consumer.priority, 0)
         if not self._priorities[consumer.priority]:
             del self._priorities[consumer.priority], self._sending[consumer.priority]
             self._able_by_priority.pop(consumer.priority, None)
@@ -239,12 +245,21 @@ class ConsumerSet:
             heapq.heappop(self._heap)
         return None
 
-    def part_for(self, consumer: Consumer, ready: int) -> int:
-        """Return how many of the ready messages the next consumer gets."""
-        capacity = consumer.capacity
-        if capacity == 1 or not consumer.splits_bursts:
-            return capacity
-        return min(capacity, ceil(ready / self._able_by_priority[consumer.priority]))
+    def count_able(self, priority: int) -> int:
+        """Return how many consumers with a priority wait for a batch and have capacity."""
+        return self._able_by_priority[priority]
+
+    def rotate(self, consumer: Consumer) -> None:
+        """Let the consumer that `next` has returned wait again, behind the others."""
+        self._waiting[consumer] = order = next(self._order)
+        if consumer.capacity:
+            self._able[consumer] = order
+            heapq.heapreplace(self._heap, (-consumer.priority, order, consumer))
+        else:
+            del self._able[consumer]
+            self._able_by_priority[consumer.priority] -= 1
+            heapq.heappop(self._heap)
+            consumer.wait_for_turn()
 
     def served(self, consumer: Consumer) -> None:
         """Mark a consumer as no longer waiting."""
@@ -305,17 +320,17 @@ class ConsumerCapacity:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._since = clock.monotonic()
-        self._available = False
+        self.available = False
         self._fraction = 0.0
 
     def record(self, available: bool) -> None:
         """Record whether a consumer can accept a message from now on."""
-        if available != self._available:
+        if available != self.available:
             self._fraction = self.fraction()
             self._since = self._clock.monotonic()
-            self._available = available
+            self.available = available
 
     def fraction(self) -> float:
         """Return the average, from 0 to 1."""
         weight: float = 0.5 ** ((self._clock.monotonic() - self._since) / HALF_LIFE)
-        return self._fraction * weight + self._available * (1 - weight)
+        return self._fraction * weight + self.available * (1 - weight)

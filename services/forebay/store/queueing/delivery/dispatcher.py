@@ -4,12 +4,14 @@ import asyncio
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from math import ceil
 
 import structlog
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
+from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing import limits
@@ -77,7 +79,7 @@ class DeliveryDispatcher:
         core: QueueCore,
         dead_letters: DeadLetterPublisher,
         returned: Callable[[], None],
-        guarded: Callable[[Callable[[], None]], None],
+        guarded: Callable[[Callable[[], object]], None],
         followers: Followers | None,
     ) -> None:
         self._followers = followers
@@ -152,21 +154,26 @@ class DeliveryDispatcher:
         refuses = core.spec.overflow != "drop-head" and limits.has_limit(core.spec)
         return 2 * (self.redelivery.delayed + (0 if refuses else core.dead_lettering)) > core.backing.unacked
 
-    def serve(self, *, has_turn: bool = False) -> None:
-        """Dispatch ready messages to the waiting consumers. With `has_turn`, one batch does not wait for the budget."""
+    def serve(self, *, has_turn: bool = False) -> int:
+        """Dispatch ready messages to the waiting consumers, and return how many are left at most.
+
+        With `has_turn`, one batch does not wait for the budget.
+        """
         core = self._core
         consumers = self.consumers
         backing = core.backing
-        while (consumer := consumers.next()) and (ready := len(backing)):
-            if self._followers and not self._followers.leads(self._resume):
+        ready = len(backing)
+        turns = 0  # Left in this round, in which the consumers of one priority get equal parts.
+        while (consumer := consumers.next()) and ready:
+            may_wait = self._followers or self.limited or consumer.priority < consumers.top_priority
+            if may_wait and self._must_wait(consumer):
                 break
-            if consumer.priority < consumers.top_priority and consumers.is_outranked(consumer, core.clock.monotonic()):
-                self._review_later()
-                break
-            count = consumers.part_for(consumer, ready) if ready > 1 else 1
+            count = consumer.capacity if ready > 1 else 1
+            if count > 1 and consumer.splits_bursts:
+                turns = turns or consumers.count_able(consumer.priority)
+                count = min(count, ceil(ready / turns))
+            turns = turns and turns - 1
             if self.limited and not consumer.no_ack:
-                if self._mostly_waiting:
-                    break
                 if consumer.outstanding.count:
                     consumers.served(consumer)  # It asks again when it settles.
                     continue
@@ -177,9 +184,47 @@ class DeliveryDispatcher:
             has_turn = False
             if not self._deliver(consumer, count):
                 break
-        if len(backing) and (backing.cooling or backing.cold):
+            ready = len(backing)
+        if ready and (backing.cooling or backing.cold):
             core.wake()
-        self.capacity.record(consumer is not None)
+        if self.capacity.available is (consumer is None):
+            self.capacity.record(consumer is not None)
+        return ready
+
+    def _must_wait(self, consumer: Consumer) -> bool:
+        """Return whether the next consumer, and so every other, gets nothing for now."""
+        consumers = self.consumers
+        if not self.leads:
+            return True
+        if consumer.priority < consumers.top_priority and consumers.is_outranked(
+            consumer, self._core.clock.monotonic()
+        ):
+            self._review_later()
+            return True
+        return self.limited and not consumer.no_ack and self._mostly_waiting
+
+    @property
+    def leads(self) -> bool:
+        """Whether no other pod can have taken over. If one may have, `serve` runs once that is ruled out."""
+        return not self._followers or self._followers.leads(self._resume)
+
+    def pass_through(self, arrivals: Arrivals, size_bytes: int) -> bool:
+        """Give new transient messages to the only consumer of an empty queue, if it takes them all without acks.
+
+        Returns whether it did.
+        """
+        core = self._core
+        count = len(arrivals.ids)
+        consumer = self.consumers.next()
+        if not (consumer and consumer.no_ack and consumer.send_now and core.deliveries.available):
+            return False
+        if len(self.consumers) > 1 or (count > 1 and count > consumer.capacity):
+            return False
+        consumer.batch = arrivals.runs(0)
+        core.counters.delivered += count
+        core.counters.acked += count
+        self._send(consumer, size_bytes)
+        return True
 
     async def deliver_one(self, holder: Consumer) -> None:
         """Assign the first message to a consumer that does not wait, unless those that wait take them all."""
@@ -197,7 +242,8 @@ class DeliveryDispatcher:
     def _deliver(self, consumer: Consumer, count: int) -> bool:
         """Fetch one batch for a consumer, and return whether the queue had one in memory."""
         core = self._core
-        self.expire()
+        if core.may_expire:
+            self.expire()
         runs = core.backing.fetch(count, consumer.capacity_bytes, counted=not consumer.no_ack)
         if not runs:
             return False
@@ -213,13 +259,12 @@ class DeliveryDispatcher:
     def _assign(self, consumer: Consumer, runs: Sequence[Run]) -> None:
         core = self._core
         counters = core.counters
-        now = core.clock.monotonic()
         if core.spec.delivery_limit and not consumer.no_ack:
             self.redelivery.prefetched(
                 runs if consumer.outstanding.count else [runs[0].part(1, len(runs[0])), *runs[1:]]
             )
         if not (consumer.outstanding.count or consumer.no_ack):
-            self._oldest[consumer] = now
+            self._oldest[consumer] = core.clock.monotonic()
         count = size = 0
         for run in runs:
             consumer.assign(run)
@@ -228,15 +273,23 @@ class DeliveryDispatcher:
             if run.deliveries:
                 counters.redelivered += len(run) - run.deliveries.count(0)
         counters.delivered += count
-        self.consumers.served(consumer)
-        if consumer.active:
-            self.consumers.expect(consumer, now)
-        core.deliveries.hold(consumer, size)
         if consumer.no_ack:
             counters.acked += count
             core.ack(consumer.outstanding.take_all())
         else:
             core.grew(MESSAGE_OVERHEAD * count + RUN_OVERHEAD * len(runs))
+        self._send(consumer, size)
+
+    def _send(self, consumer: Consumer, size_bytes: int) -> None:
+        """Send a consumer's batch at once, or else leave it to the consumer, which then asks for the next."""
+        if consumer.send_now and consumer.send_now(size_bytes):
+            self.consumers.rotate(consumer)
+            return
+        core = self._core
+        self.consumers.served(consumer)
+        if consumer.active:
+            self.consumers.expect(consumer, core.clock.monotonic())
+        core.deliveries.hold(consumer, size_bytes)
         if consumer.no_ack and consumer.awaits_commits:
             consumer.removing = True
             core.wait(RemovalWaiter(consumer))
@@ -261,10 +314,11 @@ class DeliveryDispatcher:
         """
         core = self._core
         spans = consumer.outstanding.take(numbers.start, len(numbers))
-        if numbers.start < consumer.outstanding.oldest:
+        if not consumer.outstanding.count:
             self._oldest.pop(consumer, None)
-            if consumer.outstanding.count:
-                self._oldest[consumer] = core.clock.monotonic()
+        elif numbers.start < consumer.outstanding.oldest:
+            self._oldest[consumer] = core.clock.monotonic()
+            self._oldest.move_to_end(consumer)
         self.consumers.refresh(consumer)
         consumer.unsettled += consumer.awaits_commits
         waiter = SettlementWaiter(consumer, numbers) if consumer.awaits_commits else None

@@ -2,7 +2,7 @@
 
 from bisect import bisect_right
 
-from forebay.store.backing.run import Run, Span
+from forebay.store.backing.run import Run, Span, make_span
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 
@@ -20,18 +20,17 @@ class OutstandingDeliveries:
 
     def add(self, run: Run) -> None:
         """Assign the next delivery numbers to these messages."""
-        span = run.span
-        count = span.count
+        count = len(run.ids)
         last = self._spans[-1] if self._spans else None
         if (
             last
             and self._firsts[-1] + last.count == self.next
-            and (last.level, last.first + last.count) == (span.level, span.first)
+            and (last.level, last.first + last.count) == (run.level, run.first)
         ):
-            self._spans[-1] = Span(last.level, last.first, last.count + count)
+            self._spans[-1] = make_span((last.level, last.first, last.count + count))
         else:
             self._firsts.append(self.next)
-            self._spans.append(span)
+            self._spans.append(make_span((run.level, run.first, count)))
         self.next += count
         self.count += count
         if self._shared:
@@ -42,6 +41,11 @@ class OutstandingDeliveries:
         if self._firsts and self._firsts[0] == first and self._spans[0].count == count:
             del self._firsts[0]
             taken = [self._spans.pop(0)]
+        elif self._firsts and self._firsts[0] == first and 0 < count < self._spans[0].count:
+            level, seq, length = self._spans[0]
+            self._firsts[0] += count
+            self._spans[0] = make_span((level, seq + count, length - count))
+            taken = [make_span((level, seq, count))]
         else:
             taken = self._cut(first, count)
         self.count -= count

@@ -27,9 +27,12 @@ class SharedPrefetch:
 
     def take_turns(self, request: Callable[[str], None]) -> None:
         """Divide the free part among the waiting consumers. `request` asks one's queue for deliveries at once."""
+        turns = 0  # Left in this round. A consumer can line up again during its turn.
         while self.waiting and (not self.limit or self.used < self.limit):
+            turns = turns or len(self.waiting)
             if self.limit:
-                self._turn = self.used + ceil((self.limit - self.used) / len(self.waiting))
+                self._turn = self.used + ceil((self.limit - self.used) / turns)
+            turns -= 1
             name = next(iter(self.waiting))
             del self.waiting[name]
             try:

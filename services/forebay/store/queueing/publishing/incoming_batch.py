@@ -2,6 +2,7 @@
 
 from array import array
 from collections.abc import Sequence, Set
+from functools import lru_cache
 from operator import add, attrgetter, methodcaller
 
 from forebay.msgstore import embeds
@@ -17,6 +18,8 @@ _HAS_TTL = methodcaller("HasField", "ttl_ms")
 _FIELDS = {name: field.number for name, field in pb.Message.DESCRIPTOR.fields_by_name.items()}
 _TAKEN = proto_wire.tag(_FIELDS["taken_ms"], proto_wire.VARINT)
 _NUMBER = proto_wire.tag(_FIELDS["number"], proto_wire.VARINT)
+_ANONYMOUS = proto_wire.field_header(_FIELDS["publisher"], 0) + _NUMBER + b"\0"
+_cached_varint = lru_cache(maxsize=1)(proto_wire.varint)
 
 
 class IncomingBatch:
@@ -44,8 +47,13 @@ class IncomingBatch:
         origin = messages.origin
         self.numbers = list(origin.numbers) if origin else None
         """The number of each message, if they are not consecutive from `first`."""
-        fields = server_fields(taken_ms, origin.publisher if origin else publisher, first, count, self.numbers)
-        self.contents = list(map(add, contents, fields))
+        self.named = bool(origin or publisher)
+        """Whether the queues deduplicate its messages."""
+        if self.named:
+            fields = server_fields(taken_ms, origin.publisher if origin else publisher, first, count, self.numbers)
+        else:
+            fields = [_taken_field(taken_ms) + _ANONYMOUS] * count
+        self.contents = [*map(add, contents, fields)]
         """The bytes to store for each message."""
         self.sizes = array("I", map(len, self.contents))
         self.size_bytes = sum(self.sizes)
@@ -86,15 +94,18 @@ class IncomingBatch:
     ) -> Arrivals:
         """Return the messages at these positions as `Arrivals` for one queue.
 
-        `embedded` covers the whole batch. `ttl_ms` is the queue's TTL. Messages in `overdue` enter already expired.
-        With `delays`, messages expire when their delay ends. Without `expires`, TTLs do not apply.
+        `embedded` covers the whole batch, or is empty if all are. `ttl_ms` is the queue's TTL. Messages in `overdue`
+        enter already expired. With `delays`, they expire when their delay ends. Without `expires`, TTLs do not apply.
         """
         if len(positions) == len(self.contents):
             arrivals = Arrivals(self.contents, self.ids, self.sizes)
         else:
-            contents = list(map(self.contents.__getitem__, positions))
-            arrivals = Arrivals(contents, list(map(self.ids.__getitem__, positions)), array("I", map(len, contents)))
-        if not all(map(embedded.__getitem__, positions)):
+            arrivals = Arrivals([], [], self.sizes[:0])
+            for position in positions:
+                arrivals.contents.append(self.contents[position])
+                arrivals.ids.append(self.ids[position])
+                arrivals.sizes.append(self.sizes[position])
+        if embedded and not all(map(embedded.__getitem__, positions)):
             arrivals.stored = bytes([not embedded[position] for position in positions])
         if delays:
             arrivals.expiries = self._due_times(positions)
@@ -102,7 +113,9 @@ class IncomingBatch:
             arrivals.expiries = self._expiries(positions, ttl_ms, overdue)
         if priorities:
             arrivals.priorities = [self.messages.read[position].priority for position in positions]
-        if durable and not always_persistent and 1 in self.transients:
+        if durable and not always_persistent and 0 not in self.transients:
+            arrivals.persistent = False
+        elif durable and not always_persistent and 1 in self.transients:
             persistent = bytes([not self.transients[position] for position in positions])
             arrivals.persistent = persistent if 1 in persistent else False
         else:
@@ -124,12 +137,17 @@ def server_fields(
 ) -> list[bytes]:
     """Encode the fields that the store sets. Appended to a serialized message, they override the publisher's."""
     name = publisher.encode()
-    ends = (
-        _TAKEN + proto_wire.varint(taken_ms) + proto_wire.field_header(_FIELDS["publisher"], len(name)) + name + _NUMBER
-    )
+    ends = _taken_field(taken_ms) + proto_wire.field_header(_FIELDS["publisher"], len(name)) + name + _NUMBER
     if numbers:
         return [field for run in ranges(numbers) for field in proto_wire.varints(run.start, len(run), ends)]
     return proto_wire.varints(first, count, ends) if publisher else [ends + b"\0"] * count
+
+
+def _taken_field(taken_ms: int) -> bytes:
+    """Encode the time, of which all but the lowest seven bits rarely change."""
+    if high := taken_ms >> 7:
+        return b"%b%c%b" % (_TAKEN, taken_ms & 0x7F | 0x80, _cached_varint(high))
+    return _TAKEN + proto_wire.varint(taken_ms)
 
 
 def _without_server_fields(messages: Messages) -> list[bytes]:
@@ -152,7 +170,6 @@ def _stripped(message: pb.Message) -> bytes:
 
 
 def _ttls(messages: Sequence[pb.Message]) -> list[int | None] | None:
-    present = list(map(_HAS_TTL, messages))
-    if not any(present):
+    if not any(map(_HAS_TTL, messages)):
         return None
-    return [message.ttl_ms if has else None for message, has in zip(messages, present, strict=True)]
+    return [message.ttl_ms if _HAS_TTL(message) else None for message in messages]

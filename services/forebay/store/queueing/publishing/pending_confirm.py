@@ -2,6 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from itertools import groupby
 from typing import NamedTuple
 
@@ -23,7 +24,7 @@ class OutcomeRange(NamedTuple):
 class PendingConfirm:
     """The outcomes of one batch. `done` is called once the creator and every `wait` have called `close`."""
 
-    __slots__ = ("_codes", "_done", "_reasons", "_waiting", "broken", "count", "first", "size_bytes")
+    __slots__ = ("_codes", "_done", "_highest", "_reasons", "_waiting", "broken", "count", "first", "size_bytes")
 
     def __init__(self, first: int, count: int, size_bytes: int, done: "Callable[[PendingConfirm], None]") -> None:
         self.first = first
@@ -33,6 +34,7 @@ class PendingConfirm:
         """Positions that a queue lost in a crash or could not dead-letter. A retry may succeed."""
         self._codes = bytearray(count)
         self._reasons: dict[int, str] = {}
+        self._highest = UNROUTED
         self._waiting = 1
         self._done = done
 
@@ -44,11 +46,16 @@ class PendingConfirm:
     def note(self, positions: Sequence[int], outcome: int, reason: str = "") -> None:
         """Record one queue's outcome for the messages at these positions."""
         codes = self._codes
-        if len(positions) == self.count and max(codes) <= outcome:
-            self._codes = bytearray((outcome,)) * self.count
-        else:
+        if outcome < self._highest:
             for position in positions:
                 codes[position] = max(codes[position], outcome)
+        else:
+            self._highest = outcome
+            if len(positions) == self.count:
+                codes[:] = outcome.to_bytes() * self.count
+            else:
+                for position in positions:
+                    codes[position] = outcome
         if reason:
             for position in positions:
                 self._reasons.setdefault(position, reason)
@@ -65,7 +72,7 @@ class PendingConfirm:
 
     def refusals(self, start: int, count: int) -> list[tuple[int, str | None]]:
         """Return some messages as runs, each with its length and the reason for its refusal, if any."""
-        if max(self._codes[start : start + count]) < REFUSED:
+        if self._highest < REFUSED:
             return [(count, None)]
         reasons = (
             self._reasons.get(at, "") if self._codes[at] >= REFUSED else None for at in range(start, start + count)
@@ -85,7 +92,8 @@ class PendingConfirm:
             number += count
 
 
-class ConfirmWaiter(NamedTuple):
+@dataclass(slots=True)
+class ConfirmWaiter:
     """A `CommitWaiter` for one queue's part of a batch."""
 
     confirm: PendingConfirm

@@ -7,6 +7,7 @@ from struct import Struct
 
 from forebay.msgstore import Put
 from forebay.msgstore.queue_index.marks import MAX_MARKS
+from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.copy_keys import copies_of
 from forebay.store.queueing import dead_letters
@@ -161,7 +162,8 @@ class MessageRouter:
         if targets.count(targets[0]) == len(targets):
             shares = dict.fromkeys(targets[0], incoming.positions)
         else:
-            shares = lists = dict[str, list[int]]()
+            lists: dict[str, list[int]] = {}
+            shares = lists
             for position, names in enumerate(targets):
                 for name in names:
                     lists.setdefault(name, []).append(position)
@@ -190,6 +192,9 @@ class MessageRouter:
 
         `queues` gives the number of target queues of each message.
         """
+        if embeds(incoming.largest, max(queues)):
+            self._enter_together(incoming, confirm, admitted, ())
+            return
         temporary = [each for each in admitted if each[0].spec.temporary]
         if not temporary:
             self._enter_together(incoming, confirm, admitted, incoming.embedded(queues))
@@ -202,7 +207,7 @@ class MessageRouter:
     def _enter_together(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, embedded: Sequence[bool]
     ) -> None:
-        """Like `_enter`, for queues that share their commits."""
+        """Like `_enter`, for queues that share their commits. `embedded` may be empty if all messages are."""
         if False in embedded:
             self._put(incoming, admitted, embedded)
         for queue, admission in admitted:
@@ -241,6 +246,8 @@ class MessageRouter:
     def _new_ids(self, number: int) -> list[bytes]:
         first = self._ids
         self._ids += number
+        if number == 1:
+            return [_ID.pack(self._start, first)]
         return list(map(_ID.pack, repeat(self._start), range(first, self._ids)))
 
 
@@ -251,6 +258,8 @@ def _stores_transients(queue: QueueProcess) -> bool:
 
 def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[int]:
     """Return the number of shares that contain each of `count` messages."""
+    if len(shares) == 1 and len(shares[0][1]) == count:
+        return [1] * count
     partial_shares = [positions for _, positions in shares if len(positions) < count]
     numbers = [len(shares) - len(partial_shares)] * count
     for positions in partial_shares:
