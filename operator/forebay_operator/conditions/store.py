@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
+from forebay.api.v1alpha1.status import MAX_LISTED_LIMITS
 from forebay.pb.store.v1 import store_pb2
 from forebay_operator.body import Body, is_terminating, name_of
 from forebay_operator.conditions.common import (
@@ -55,7 +56,7 @@ def store_status(
     """
     if workload.replicas <= 1:
         queues = [queue for view in reachable_pods(views) for queue in view.queues]
-        totals = {"queues": queues_text(queues), "messages": messages(queues)}
+        totals = {"queues": queues_text(queues), "messages": messages(queues), **_limits(reachable_pods(views))}
         return service_status(lambda *_: totals, store, workload, views, revision, now, issue or _not_serving(views))
     primary = find_primary(views)
     overrides = {"Ready": _ready(store, workload, views, primary, issue)}
@@ -74,7 +75,19 @@ def _summary(store: Body, workload: Workload, primary: "PodView | None") -> Body
         "primary": primary.name,
         "members": list(primary.members),
         "inSync": f"{len(primary.members)}/{workload.replicas}",
+        **_limits([primary]),
     }
+
+
+def _limits(views: Sequence["PodView"]) -> Body:
+    found = [
+        ({"user": each.user} if each.user else {"virtualHost": each.virtual_host})
+        | {"resource": each.resource, "used": rounded(each.used), "limit": each.limit}
+        for view in views
+        for each in view.usage
+        if each.configured
+    ]
+    return {"limits": found[:MAX_LISTED_LIMITS]} if found else {}
 
 
 def _ready(

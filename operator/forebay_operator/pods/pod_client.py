@@ -102,7 +102,7 @@ async def query_store(channel: Channel) -> dict[str, Any]:
     local = ((LOCAL, "1"),)  # a mirror must not pass the primary's answer off as its own
     queues = await stub.ListQueues(store_pb2.ListQueuesRequest(), timeout=STATUS_SECONDS, metadata=local)
     store = await stub.GetStore(store_pb2.GetStoreRequest(), timeout=STATUS_SECONDS, metadata=local)
-    return {"queues": queues.queues, "members": store.members}
+    return {"queues": queues.queues, "members": store.members, "usage": store.usage}
 
 
 async def query_announcer(channel: Channel) -> dict[str, Any]:

@@ -38,6 +38,8 @@ class PodView:
     """A store's queues, sorted by name; empty on a mirror."""
     members: tuple[str, ...] = ()
     """The in-sync replicas, primary first; set only on the primary of a store with mirrors."""
+    usage: tuple[store_pb2.Usage, ...] = ()
+    """What a store's virtual hosts and users take of their limits."""
 
     forwarders: tuple[announcer_pb2.Forwarder, ...] = ()
     """An announcer's forwarders, sorted by name."""
@@ -110,6 +112,7 @@ def build_view(
     router: router_pb2.GetRouterResponse | None = None,
     conduit: conduit_pb2.GetNodeResponse | None = None,
     shovel: shovel_pb2.GetShovelResponse | None = None,
+    usage: Iterable[store_pb2.Usage] = (),
 ) -> PodView:
     """Build the view of a pod that responded."""
     return PodView(
@@ -125,6 +128,7 @@ def build_view(
         peers=tuple(peers),
         queues=tuple(queues),
         members=tuple(members),
+        usage=tuple(usage),
         forwarders=tuple(forwarders),
         queue=queue,
         router=router,

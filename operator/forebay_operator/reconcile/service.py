@@ -23,6 +23,7 @@ from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, pa
 from forebay_operator.reconcile.config_publisher import ConfigPublisher, StoredConfig, poll_pods
 from forebay_operator.reconcile.config_sources import dependencies, gather, list_children, spill_url
 from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.current_passwords import current_passwords
 from forebay_operator.reconcile.foreign_children import ForeignChildren, list_foreign_children
 from forebay_operator.reconcile.nntp_exposure import without_early_exposure
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
@@ -128,7 +129,8 @@ class ServiceReconciler(Generic[S]):
         # The new spec may be invalid, or name a port on which the pods do not listen yet.
         store: S = parse_resource(observed.service | {"spec": running["spec"]}, self._kind.model)
         admission = await self._admit(await asyncio.to_thread(valid_grants, observed.service), observed)
-        composition = await asyncio.to_thread(without_revoked, stored.document, admission)
+        passwords = await current_passwords(self._context.secrets, admission.children)
+        composition = await asyncio.to_thread(without_revoked, stored.document, admission, observed.service, passwords)
         if composition is None:
             return
         is_changed = not await asyncio.to_thread(stored.holds, composition)

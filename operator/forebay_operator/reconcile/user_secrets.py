@@ -25,6 +25,7 @@ from forebay_operator.team_names import is_foreign, relocated
 
 GENERATED = "forebay.dev/generated-password"
 """The annotation that tells a generated password from a copied one, which must end with its `passwordFrom`."""
+SECOND = "secondPasswordFrom"
 MAX_PASSWORD_BYTES = 256
 """For users of other namespaces, which share the size of the configuration."""
 
@@ -95,7 +96,27 @@ class UserSecrets:
         if source or value:
             secrets.setdefault(f"{self.store.metadata.namespace}/{name}", {})[key] = value
             added[field_name] = {"secretRef": {"name": name, "key": key}}
-        return body | {"spec": body["spec"] | added}
+        kept = {each: setting for each, setting in body["spec"].items() if each != SECOND}
+        return body | {"spec": kept | added | self._second_password(user, name_of(body), secrets)}
+
+    def _second_password(self, user: StoreUser, configured_name: str, secrets: dict[str, dict[str, str]]) -> Body:
+        """Return that field as the Store needs it. A user whose second password is unusable keeps its first."""
+        if user.spec.second_password_from is None:
+            return {}
+        reference = user.spec.second_password_from.secret_ref
+        value = secrets.get(f"{user.metadata.namespace}/{reference.name}", {}).get(reference.key)
+        if value is None:
+            problem = f"Secret {reference.name} is missing, or has no text under key {reference.key}: add it"
+            self.issues[user.identity] = ResourceIssue("SecretMissing", f"spec.{SECOND}.secretRef: {problem}")
+            return {}
+        if user.metadata.namespace == self.store.metadata.namespace:
+            return {SECOND: {"secretRef": {"name": reference.name, "key": reference.key}}}
+        if len(value.encode()) > MAX_PASSWORD_BYTES:
+            problem = f"spec.{SECOND}: is too long; use at most {MAX_PASSWORD_BYTES} bytes"
+            self.issues[user.identity] = ResourceIssue("Invalid", problem)
+            return {}
+        secrets.setdefault(f"{self.store.metadata.namespace}/{configured_name}", {})[SECOND] = value
+        return {SECOND: {"secretRef": {"name": configured_name, "key": SECOND}}}
 
     async def _ensure(self, user: StoreUser, password: str) -> str:
         """Write a user's Secret if necessary, and return the generated password that it is known to hold."""

@@ -19,7 +19,8 @@ USER = "StoreUser"
 SPEC_BYTES = 2048
 """Average size of a namespace's specs, so that it cannot fill the configuration of the others."""
 MAX_NAME_LENGTH = 253
-_REWRITTEN = ("storeRef", "passwordFrom", "passwordHashFrom", "certificateName")
+PASSWORD_FIELDS = ("passwordFrom", "passwordHashFrom", "secondPasswordFrom")
+_REWRITTEN = ("storeRef", *PASSWORD_FIELDS, "certificateName")
 
 
 def not_granted(child: Body) -> NotGrantedError:
@@ -157,6 +158,8 @@ def _with_restrictions(stored: Body, current: Body, hosts: Collection[str]) -> B
     if (permissions := current.get("permissions", [])) != stored.get("permissions", []):
         # The Store would refuse the whole user for a virtual host that it does not have yet.
         spec["permissions"] = [each for each in permissions if each.get("virtualHost", DEFAULT_HOST) in hosts]
+    if "tags" in stored:
+        spec["tags"] = [each for each in stored["tags"] if each in current.get("tags", ())]
     if current.get("loopbackOnly"):
         spec["loopbackOnly"] = True
     if "devices" in stored and (revoked := current.get("devices", {}).get("revoked")):

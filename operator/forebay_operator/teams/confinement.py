@@ -107,6 +107,8 @@ def _user(user: StoreUser, grant: Grant) -> Body:
         if value:
             # It could claim the certificate of another client.
             raise NotGrantedError(f"spec.{field}: is reserved for the Store's namespace; remove it")
+    if user.spec.tags and ALL not in grant.names:
+        raise NotGrantedError("spec.tags: apply to a whole virtual host, which is not granted; remove them")
     return {
         "username": f"{user.metadata.namespace}.{user.username}",
         "permissions": [_permission(each, grant) for each in user.spec.permissions],

@@ -3,12 +3,17 @@
 import sys
 from io import RawIOBase
 
-from forebay.util.printable import printable_json, printable_text
+from forebay.util.printable import printable_json, printable_line, printable_text
 
 
 def echo(*values: object, sep: str = " ", err: bool = False) -> None:
     """Print a line to standard output or, with `err`, to standard error. Control characters are escaped."""
     print(printable_text(sep.join(map(str, values))), file=sys.stderr if err else sys.stdout, flush=True)
+
+
+def echo_line(text: str) -> None:
+    """Like `echo`, for text with a client's names, whose line feeds must not forge further lines."""
+    echo(printable_line(text))
 
 
 def echo_json(text: str) -> None:

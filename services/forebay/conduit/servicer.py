@@ -36,11 +36,12 @@ from forebay.protocols.conduit.declarations.declaration_registry import KnownDec
 from forebay.protocols.conduit.errors import UnknownPublisherError
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
-from forebay.runtime.grpc.interceptor import caller_of
+from forebay.runtime.grpc.interceptor import caller_of, current_client
 from forebay.runtime.grpc.response_size import (
     batches,
     split,
 )
+from forebay.runtime.monitoring.audit import record_action
 
 Context = grpc.aio.ServicerContext[Any, Any]
 
@@ -298,7 +299,9 @@ class ConduitServicer(GeneratedServicer):
         self, request: pb.DeleteSubscriptionRequest, context: Context
     ) -> pb.DeleteSubscriptionResponse:
         """Delete a durable subscription."""
-        return await SubscriptionHandler(self._node()).delete(request)
+        deleted = await SubscriptionHandler(self._node()).delete(request)
+        record_action("subscription deleted", *current_client(), subscription=request.name)
+        return deleted
 
     async def Consume(self, request: pb.ConsumeRequest, context: Context) -> AsyncIterator[pb.ConsumeResponse]:
         """Read a durable subscription; see the proto."""

@@ -1,5 +1,6 @@
 """Declares the fields of actions, and reads their values."""
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -23,6 +24,12 @@ ENCODING = Field("encoding", "Body encoding", "Use hex for binary data.", choice
 BODY = Field("body", "Body", multiline=True)
 
 
+def input_text(name: str) -> str:
+    """Return a name for an input, as a JSON string if the input would lose some of its characters."""
+    is_plain = name.isprintable() and name == name.strip() and not name.startswith('"')
+    return name if is_plain else json.dumps(name)
+
+
 @dataclass(frozen=True)
 class Form:
     """Submitted values. All methods raise `ConsoleError` for invalid ones."""
@@ -38,6 +45,16 @@ class Form:
         if field.choices and value and value not in field.choices:
             raise ConsoleError(f"{field.label}: {value!r} is not one of {', '.join(field.choices)}")
         return value
+
+    def name(self, field: Field) -> str:
+        """Return a name as it is typed, or as `input_text` has quoted it."""
+        text = self.text(field)
+        try:
+            name = str(json.loads(text)) if text.startswith('"') else text
+            name.encode()
+        except ValueError:
+            raise ConsoleError(f"{field.label}: {text[:40]!r} starts with a quote, but is not a JSON string") from None
+        return name
 
     def integer(self, field: Field, default: int, minimum: int, maximum: int) -> int:
         """Return a whole number, or `default` if the field is empty."""

@@ -10,7 +10,7 @@ from forebay.console.formats import format_number
 from forebay.console.pages import subject
 from forebay.console.topology import HEIGHT, WIDTH
 from forebay.console.urls import item_url, list_url
-from forebay.util.printable import printable_text
+from forebay.util.printable import printable_line, printable_text
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 _FILES = {
@@ -53,6 +53,6 @@ def make_environment() -> jinja2.Environment:
         auto_reload=False,
         finalize=lambda value: printable_text(value) if type(value) is str else value,
     )
-    environment.filters |= {"number": format_number, "type": lambda value: type(value).__name__}
+    environment.filters |= {"number": format_number, "line": printable_line, "type": lambda value: type(value).__name__}
     environment.globals |= {"item_url": item_url, "list_url": list_url, "subject": subject, "box_size": (WIDTH, HEIGHT)}
     return environment

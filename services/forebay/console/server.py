@@ -31,7 +31,7 @@ class ConsoleServer(Closing):
         self._guard = Guard(address.host)
         self._site: ConsoleSite | None = None
         application = web.Application(client_max_size=MAX_FORM_BYTES)
-        application.router.add_route("*", "/{path:.*}", self._handle)
+        application.router.add_route("*", "/{path:(?s:.*)}", self._handle)  # A name may have a line feed.
         application.on_response_prepare.append(_add_headers)
         # An access log would contain the token.
         self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=1.0)

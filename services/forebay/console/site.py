@@ -25,6 +25,7 @@ from forebay.console.source import ConsoleError, Problem, Ref, Source
 from forebay.console.topology import diagrams
 from forebay.console.urls import item_url
 from forebay.runtime.errors import DeadlineExceededError, ForebayError, UnavailableError
+from forebay.util.printable import printable_line
 
 T = TypeVar("T")
 QUERY_TIMEOUT = 5.0
@@ -116,8 +117,9 @@ class ConsoleSite:
         return self._render(request, snapshot, "action", HTTPStatus.OK, error=None, sections=outcome, **form)
 
     async def _perform(self, item: Item, action: Action, values: Mapping[str, str]) -> Outcome | Problem:
-        if action.destructive and values.get("confirm", "").strip() != item.label.strip():
-            return describe(item.ref, ConsoleError("Nothing was deleted", f"To confirm, type {item.label}."))
+        label = printable_line(item.label)
+        if action.destructive and values.get("confirm", "").strip() != label.strip():
+            return describe(item.ref, ConsoleError("Nothing was deleted", f"To confirm, type {label}."))
         outcome = await self._call(item, action.run, values, read_only=False)
         failed = isinstance(outcome, Problem)
         log.info("console action", action=action.name, kind=item.ref.kind, name=item.ref.name, failed=failed)

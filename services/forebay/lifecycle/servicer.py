@@ -16,6 +16,8 @@ from forebay.lifecycle.report import DetachedData
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
 from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceServicer, add_LifecycleServiceServicer_to_server
 from forebay.runtime.errors import UnavailableError, invalid_field
+from forebay.runtime.grpc.interceptor import current_client
+from forebay.runtime.monitoring.audit import record_action
 
 Context = grpc.aio.ServicerContext[Any, Any]
 
@@ -57,6 +59,8 @@ class LifecycleServicer(LifecycleServiceServicer):
     async def PurgeDetached(self, request: pb.PurgeDetachedRequest, context: Context) -> pb.PurgeDetachedResponse:
         """Delete detached data."""
         _check(request.source)
+        found = self._active().find(request.source)
+        record_action("purging detached data", *current_client(), name=found.entry.name, id=found.entry.id)
         return pb.PurgeDetachedResponse(data=self._message(await asyncio.shield(self._active().purge(request.source))))
 
     def _active(self) -> LifecycleManager:

@@ -26,9 +26,11 @@ from forebay.runtime.errors import (
     ResourceExhaustedError,
     UnavailableError,
 )
+from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import (
     split,
 )
+from forebay.runtime.monitoring.audit import record_action
 
 T = TypeVar("T")
 Context = grpc.aio.ServicerContext[Any, Any]
@@ -158,6 +160,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         """Delete dead letters."""
         peers = _configured(self.peers)
         entries = await dead_letters_module.purge(peers[request.peer], _dead_letter_filter(request))
+        record_action("dead letters purged", *current_client(), peerfeed=request.peer, entries=entries)
         # After a crash, the audit would otherwise take the articles for lost, and send them.
         await asyncio.shield(peers.flush())
         return pb.PurgeDeadLettersResponse(entries=entries)

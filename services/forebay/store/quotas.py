@@ -1,7 +1,7 @@
 """What each virtual host uses of the Store's shared budgets, and how much more it may take. No I/O."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from forebay.api.v1alpha1.store import VirtualHost, VirtualHostLimits
@@ -30,6 +30,8 @@ class Quota:
         self.subject = subject
         self.budget: Callable[[], int] = lambda: 0
         """Set by the owner of the resource, which also enforces it for the Store as a whole."""
+        self.item_cost = 1
+        """The usual cost of an item, for estimates."""
         self.counts: Counter[str] = Counter()
         self.costs: Counter[str] = Counter()
         self.total_cost = 0
@@ -60,6 +62,10 @@ class Quota:
         hosts = self._tenants.with_users
         each = int(budget * RESERVED_SHARE / max(1, len(hosts)))
         return Reserves(budget - self.total_cost, {host: max(0, each - self.costs[host]) for host in hosts})
+
+    def capacity(self, host: str, reserves: "Reserves") -> int:
+        """Estimate how many items a virtual host could have now without a configured limit."""
+        return self.counts[host] + reserves.room(host) // self.item_cost
 
     def refusal(self, host: str, count: int, cost: int) -> str:
         """Like `problem`, and count it."""
@@ -102,13 +108,17 @@ class Reserves:
         self._free = max(0, free)
         self._unused = unused
 
+    def unused(self, host: str) -> int:
+        """Return what is left of a virtual host's reserve."""
+        return self._unused.get(host, 0)
+
     def is_shared_by(self, host: str) -> bool:
         """Return whether another virtual host than this one has a reserve."""
         return len(self._unused) > (host in self._unused)
 
     def room(self, host: str) -> int:
         """Return what a virtual host may still take: its own reserve, and what is reserved for nobody."""
-        return min(self._free, self._unused.get(host, 0) + max(0, self._free - self.total_unused))
+        return min(self._free, self.unused(host) + max(0, self._free - self.total_unused))
 
 
 class Quotas:
@@ -124,3 +134,6 @@ class Quotas:
         self.sessions = Quota(tenants, "sessions", "max_sessions")
         self.retained = Quota(tenants, "retained messages", "max_retained_messages")
         self.retained_bytes = Quota(tenants, "retained bytes", "", "raise spec.mqtt.maxRetainedBytes")
+
+    def __iter__(self) -> Iterator[Quota]:
+        return (each for each in vars(self).values() if isinstance(each, Quota))

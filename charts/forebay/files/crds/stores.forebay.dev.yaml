@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:31e6579f43ca51e66096f69f34078d75b313061165ebb414030bd856d569c98c
+    forebay.dev/checksum: sha256:9335e908f20415fbc4ff7146b7bbad29ecab77052e25edde2a58f0e301a23d5b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2131,6 +2131,40 @@ spec:
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
+              limits:
+                description: Use of the first 100 limits of virtual hosts and users.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    virtualHost:
+                      description: Name of the virtual host.
+                      type: string
+                      maxLength: 255
+                    user:
+                      description: Login name of the user.
+                      type: string
+                      maxLength: 255
+                    resource:
+                      description: What is counted, e.g. `connections`.
+                      type: string
+                      maxLength: 32
+                    used:
+                      description: Amount in use, rounded.
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740992
+                    limit:
+                      description: The limit.
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740992
+                  required:
+                  - resource
+                  - used
+                  - limit
+                maxItems: 100
+                x-kubernetes-list-type: atomic
               primary:
                 description: The primary pod of a Store with mirrors; absent while there is none.
                 type: string

@@ -93,6 +93,24 @@ class PeerfeedStatus(Status):
     """Number of articles queued for the peer."""
 
 
+MAX_LISTED_LIMITS = 100
+
+
+class LimitUsage(Model):
+    """Use of one configured limit of a virtual host or user."""
+
+    virtual_host: Annotated[str, PlainText(255)] | None = None
+    """Name of the virtual host."""
+    user: Annotated[str, PlainText(255)] | None = None
+    """Login name of the user."""
+    resource: Annotated[str, PlainText(32)]
+    """What is counted, e.g. `connections`."""
+    used: Count
+    """Amount in use, rounded."""
+    limit: Count
+    """The limit."""
+
+
 class StoreStatus(Status):
     """Observed state of a Store."""
 
@@ -100,6 +118,8 @@ class StoreStatus(Status):
     """Running queues and total queues, e.g. 2/3."""
     messages: Count | None = None
     """Number of messages in all queues, including unacknowledged ones."""
+    limits: Annotated[Items[LimitUsage], Field(max_length=MAX_LISTED_LIMITS)] = ()
+    """Use of the first 100 limits of virtual hosts and users."""
     primary: Name | None = None
     """The primary pod of a Store with mirrors; absent while there is none."""
     members: Annotated[Items[Name], Field(max_length=16)] = ()

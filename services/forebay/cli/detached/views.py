@@ -5,7 +5,7 @@ from pathlib import Path
 from forebay.api.quantities import format_duration
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
-from forebay.cli.terminal import echo
+from forebay.cli.terminal import echo, echo_line
 from forebay.client import LifecycleClient
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
 
@@ -31,9 +31,9 @@ async def reattach(source: str, target: str, swap: bool, address: str, tls: Path
     if output is Output.JSON:
         print_json(message_to_dict(response))
     elif response.attached:
-        echo(f"Moved {data.messages:,} detached messages to {owner}.")
+        echo_line(f"Moved {data.messages:,} detached messages to {owner}.")
     else:
-        echo(f"{owner} is not configured. Apply it, and it adopts the {data.messages:,} messages.")
+        echo_line(f"{owner} is not configured. Apply it, and it adopts the {data.messages:,} messages.")
 
 
 async def purge_detached(source: str, address: str, tls: Path | None, output: Output) -> None:
@@ -44,7 +44,7 @@ async def purge_detached(source: str, address: str, tls: Path | None, output: Ou
         print_json(message_to_dict(data))
     else:
         content = "the unreadable data" if data.error else f"{data.messages:,} messages"
-        echo(f"Purged {content} of {data.kind} {data.name or data.id}.")
+        echo_line(f"Purged {content} of {data.kind} {data.name or data.id}.")
 
 
 def _row(data: pb.DetachedData) -> tuple[str, ...]:

@@ -13,6 +13,7 @@ from forebay.cli.kubectl.tree import Branch, find_trees, trees
 from forebay.cli.options import Output
 from forebay.cli.output import PlainConsole, make_table, print_json, stdout
 from forebay.cli.terminal import echo
+from forebay.util.printable import printable_line
 
 UNLIMITED_WIDTH = 10_000
 COLUMNS = ("resource", "ready", "reason", "age", "details")
@@ -53,7 +54,7 @@ def problem_text(problem: Problem) -> str:
     """Format a problem and its next step."""
     condition = problem.condition
     what = f"{condition.type} is {condition.status}" + (f" ({condition.reason})" if condition.reason else "")
-    return f"{problem.title}: {what}: {condition.message}\n  next: {problem.next_step}"
+    return f"{problem.title}: {what}: {printable_line(condition.message)}\n  next: {problem.next_step}"
 
 
 def rows(branches: Iterable[Branch], now: datetime) -> Iterator[Row]:

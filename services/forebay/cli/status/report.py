@@ -10,7 +10,7 @@ from forebay.cli import options
 from forebay.cli.errors import IncompleteError, UnreachableError
 from forebay.cli.output import print_json, print_table
 from forebay.cli.status.local_services import read_record
-from forebay.cli.terminal import echo
+from forebay.cli.terminal import echo_line
 from forebay.client import ConfigClient, ServiceError, UnavailableError
 from forebay.pb.config.v1 import config_pb2 as pb
 
@@ -102,4 +102,4 @@ def _print(rows: Sequence[ServiceStatus], output: options.Output) -> None:
         print_table("", ("service", "address", "state", "version"), cells)
         for row in rows:
             for problem in row.problems:
-                echo(f"{row.service or row.address}: {problem}")
+                echo_line(f"{row.service or row.address}: {problem}")

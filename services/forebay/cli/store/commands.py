@@ -24,6 +24,9 @@ FORMER_LIMIT = "Former name of --limit."
 QueueArgument = Annotated[
     str, typer.Argument(metavar="QUEUE", help="Name of the queue; HOST::NAME outside the virtual host /.")
 ]
+ExchangeArgument = Annotated[
+    str, typer.Argument(metavar="EXCHANGE", help="Name of the exchange; HOST::NAME outside the virtual host /.")
+]
 AcceptDataLossOption = Annotated[
     bool, typer.Option("--accept-data-loss", help="Promote the pod, although confirmed messages may be lost.")
 ]
@@ -357,11 +360,89 @@ def retained(
     _run(show_retained(topic_filter, address, tls, output))
 
 
+@group.command(epilog="Example: `forebay store delete-queue shop::forgotten`")
+def delete_queue(
+    queue: QueueArgument,
+    if_unused: Annotated[bool, typer.Option("--if-unused", help="Fail if it has consumers.")] = False,
+    if_empty: Annotated[bool, typer.Option("--if-empty", help="Fail if it has ready messages.")] = False,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Delete a queue that a client has declared, with its bindings.
+
+    The messages of a durable queue are detached while there is space for them; see `forebay detached`.
+    """
+    from forebay.cli.store import repairs
+
+    _run(repairs.delete_queue(queue, if_unused, if_empty, address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store delete-exchange events`")
+def delete_exchange(
+    exchange: ExchangeArgument,
+    if_unused: Annotated[bool, typer.Option("--if-unused", help="Fail if anything is bound to it.")] = False,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Delete an exchange that a client has declared, with its bindings."""
+    from forebay.cli.store import repairs
+
+    _run(repairs.delete_exchange(exchange, if_unused, address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store delete-binding events audit 'orders.#'`")
+def delete_binding(
+    exchange: ExchangeArgument,
+    destination: Annotated[str, typer.Argument(metavar="DESTINATION", help="The bound queue or exchange.")],
+    routing_key: Annotated[str, typer.Argument(metavar="[ROUTING_KEY]", help="The binding's routing key.")] = "",
+    arguments: Annotated[str, typer.Option("--arguments", metavar="JSON", help="The binding's arguments.")] = "",
+    to_exchange: Annotated[bool, typer.Option("--to-exchange", help="The destination is an exchange.")] = False,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Delete a binding that a client has created. Give its fields as `forebay store bindings` lists them."""
+    from forebay.cli.store import repairs
+
+    _run(repairs.delete_binding(exchange, destination, routing_key, arguments, to_exchange, address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store delete-retained 'plant/old/#'`")
+def delete_retained(
+    topic_filter: Annotated[str, typer.Argument(metavar="FILTER", help="A topic, or a filter with + and #.")],
+    virtual_host: Annotated[str, typer.Option("--virtual-host", metavar="NAME", help="Host of the topics.")] = "/",
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Permanently delete the retained MQTT messages that match a filter."""
+    from forebay.cli.store import repairs
+
+    _run(repairs.delete_retained(topic_filter, virtual_host, address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store close-connection 10.0.3.7:51234`")
+def close_connection(
+    connection: Annotated[str, typer.Argument(metavar="[PEER]", help="Address or ID of the connection.")] = "",
+    user: Annotated[str, typer.Option("--user", metavar="NAME", help="Close the connections of this login.")] = "",
+    reason: Annotated[str, typer.Option("--reason", metavar="TEXT", help="Text for the clients and the log.")] = "",
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Close an AMQP or MQTT connection, or all those of a user. Their clients may connect again."""
+    from forebay.cli.store import repairs
+
+    _run(repairs.close_connections(connection, user, reason, address, tls, output))
+
+
 @group.command(epilog="Example: `forebay store status`")
 def status(
     address: StoreAddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """Show the store's alarms, disk and memory usage, and replicas."""
+    """Show the store's alarms, disk and memory usage, replicas, and the use and limits of each virtual host."""
     from forebay.cli.store.views import show_store
 
     _run(show_store(address, tls, output))

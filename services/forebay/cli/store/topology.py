@@ -56,7 +56,7 @@ async def show_retained(topic_filter: str, address: str, tls: Path | None, outpu
 async def end_session(client_id: str, user: str, address: str, tls: Path | None, output: Output) -> None:
     """Delete an MQTT session, and print what was dropped."""
     async with Store.connect(address, tls) as store:
-        with _explaining_unimplemented():
+        with explaining_unimplemented():
             deleted = await store.delete_session(client_id, user=user)
     if output is Output.JSON:
         print_json(message_to_dict(deleted))
@@ -67,7 +67,7 @@ async def end_session(client_id: str, user: str, address: str, tls: Path | None,
 async def _show(
     listing: AsyncIterator[M], columns: Sequence[str], row: Callable[[M], tables.Row], output: Output
 ) -> None:
-    with _explaining_unimplemented():
+    with explaining_unimplemented():
         entries = [entry async for entry in listing]
     if output is Output.JSON:
         print_json([message_to_dict(entry) for entry in entries])
@@ -76,7 +76,8 @@ async def _show(
 
 
 @contextmanager
-def _explaining_unimplemented() -> Iterator[None]:
+def explaining_unimplemented() -> Iterator[None]:
+    """Explain the error of a service that lacks a call."""
     try:
         yield
     except UnimplementedError as error:

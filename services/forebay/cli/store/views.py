@@ -8,9 +8,9 @@ from typing import Any
 from forebay.cli.options import Output
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_listing, print_table
 from forebay.cli.store.messages import COLUMNS, delivery_row, plain_delivery, unabridged_table
-from forebay.cli.terminal import echo
+from forebay.cli.terminal import echo, echo_line
 from forebay.client import QueueStatus, Store
-from forebay.client.store.tables import features, is_resource, queue_origin
+from forebay.client.store.tables import USAGE_COLUMNS, features, is_resource, queue_origin, usage_rows
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.printable import printable_line
 
@@ -34,13 +34,13 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     for queue in queues:
         name = printable_line(queue.name)
         if queue.reason:
-            echo(f"{name}: {queue.reason}")
+            echo_line(f"{name}: {queue.reason}")
         if queue.delayed:
-            echo(f"{name}: {queue.delayed} waiting for {'routing' if queue.internal else 'redelivery'}")
+            echo_line(f"{name}: {queue.delayed} waiting for {'routing' if queue.internal else 'redelivery'}")
         if queue.dead_letter_problem:
-            echo(f"{name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
+            echo_line(f"{name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
         if queue.counters.lost or queue.counters.index_damage:
-            echo(f"{name}: data is missing or damaged on disk; see `forebay store queue {shlex.quote(name)}`")
+            echo_line(f"{name}: data is missing or damaged on disk; see `forebay store queue {shlex.quote(name)}`")
 
 
 def queue_row(queue: QueueStatus) -> tuple[object, ...]:
@@ -108,9 +108,12 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
     names = [field.name for field in pb.GetStoreResponse.DESCRIPTOR.fields if not field.is_repeated]
     print_table("", ("", ">"), ((name.replace("_", " "), getattr(status, name)) for name in names))
     if status.members:
-        echo(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
+        echo_line(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
     for alarm in status.alarms:
-        echo(f"{alarm.kind} since {alarm.since.ToJsonString()}: {alarm.message}")
+        echo_line(f"{alarm.kind} since {alarm.since.ToJsonString()}: {alarm.message}")
+    if rows := usage_rows(status):
+        echo()
+        print_listing([column.lower() for column in USAGE_COLUMNS], rows)
 
 
 async def get_messages(queue: str, count: int, address: str, tls: Path | None, output: Output) -> None:
@@ -151,7 +154,7 @@ async def purge_queue(queue: str, address: str, tls: Path | None, output: Output
     if output is Output.JSON:
         print_json({"removed": removed})
     else:
-        echo(f"{removed} {'message' if removed == 1 else 'messages'} removed from {queue}")
+        echo_line(f"{removed} {'message' if removed == 1 else 'messages'} removed from {queue}")
 
 
 async def release_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:
@@ -161,4 +164,4 @@ async def release_queue(queue: str, address: str, tls: Path | None, output: Outp
     if output is Output.JSON:
         print_json({"owner": owner})
     else:
-        echo(f"{queue} released from {owner}" if owner else f"{queue} was not claimed")
+        echo_line(f"{queue} released from {owner}" if owner else f"{queue} was not claimed")

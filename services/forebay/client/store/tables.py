@@ -23,6 +23,7 @@ CONNECTION_COLUMNS = (
 EVENT_COLUMNS = ("Last seen", ">Count", "Listener", "Peer", "User", "Client ID", "Reason", "Message")
 SESSION_COLUMNS = ("Client ID", "User", "Vhost", "State", "Expires", ">Pending", ">In flight", ">Dropped", "Filters")
 RETAINED_COLUMNS = ("Topic", "Vhost", ">QoS", ">Bytes", "Published", "Expires")
+USAGE_COLUMNS = ("Vhost or user", "Resource", ">Used", ">Limit", "Set by")
 SHOWN_FILTERS = 3
 DEFAULT_EXCHANGE = "(default)"
 
@@ -52,7 +53,8 @@ def exchange_row(exchange: pb.Exchange) -> Row:
 def binding_row(binding: pb.Binding) -> Row:
     """Return a row for `BINDING_COLUMNS`."""
     source, kind = binding.exchange or DEFAULT_EXCHANGE, "exchange" if binding.to_exchange else "queue"
-    return source, binding.routing_key, binding.arguments, kind, binding.destination, _origin(binding.configured)
+    origin = "client (suspended)" if binding.suspended else _origin(binding.configured)
+    return source, binding.routing_key, binding.arguments, kind, binding.destination, origin
 
 
 def connection_row(status: pb.ConnectionStatus) -> Row:
@@ -61,7 +63,8 @@ def connection_row(status: pb.ConnectionStatus) -> Row:
     client = ", ".join(filter(None, (status.name, status.client)))
     state = f"blocked: {status.blocked}" if status.blocked else "running"
     counts = status.channels, status.unacked, status.published, status.delivered
-    return peer, status.protocol, identity(status), status.virtual_host, client, state, *counts
+    user = identity(status) + (" (second password)" if status.second_password else "")
+    return peer, status.protocol, user, status.virtual_host, client, state, *counts
 
 
 def event_row(event: pb.ClientEvent) -> Row:
@@ -84,6 +87,19 @@ def session_row(status: pb.SessionStatus) -> Row:
 def retained_row(message: pb.RetainedMessage) -> Row:
     """Return a row for `RETAINED_COLUMNS`."""
     return message.topic, message.virtual_host, message.qos, message.size, _time(message.time), _time(message.expires)
+
+
+def usage_rows(status: pb.GetStoreResponse) -> list[Row]:
+    """Return the rows for `USAGE_COLUMNS` of whatever is used or has a configured limit."""
+    return [
+        (
+            each.virtual_host or f"user {each.user}",
+            *(each.resource, each.used, each.limit),
+            "configuration" if each.configured else "capacity",
+        )
+        for each in status.usage
+        if each.used or each.configured
+    ]
 
 
 def deletion_summary(deleted: pb.DeleteSessionResponse) -> str:

@@ -42,13 +42,16 @@ class TopologyCalls(ABC):
         request = pb.DeclareQueueRequest(queue=queue)
         return (await self._call(lambda stub: stub.DeclareQueue(request, timeout=TIMEOUT))).status
 
-    async def delete_queue(self, name: str, *, if_unused: bool = False, if_empty: bool = False) -> int:
+    async def delete_queue(
+        self, name: str, *, if_unused: bool = False, if_empty: bool = False, must_exist: bool = False
+    ) -> int:
         """Delete a declared queue and its bindings, if it exists.
 
         Args:
             name: Name of the queue.
             if_unused: Fail if it has consumers.
             if_empty: Fail if it has ready messages.
+            must_exist: Raise `NotFoundError` if it is missing.
 
         Returns:
             The number of ready messages that it had. Those of a durable queue are detached, and can be reattached.
@@ -57,7 +60,9 @@ class TopologyCalls(ABC):
             FailedPreconditionError: It is in use or not empty.
             PermissionDeniedError: A StoreQueue defines it.
         """
-        request = pb.DeleteQueueRequest(queue=as_name("name", name), if_unused=if_unused, if_empty=if_empty)
+        request = pb.DeleteQueueRequest(
+            queue=as_name("name", name), if_unused=if_unused, if_empty=if_empty, must_exist=must_exist
+        )
         return (await self._call(lambda stub: stub.DeleteQueue(request, timeout=TIMEOUT))).messages
 
     async def declare_exchange(
@@ -94,17 +99,18 @@ class TopologyCalls(ABC):
         request = pb.DeclareExchangeRequest(exchange=exchange)
         await self._call(lambda stub: stub.DeclareExchange(request, timeout=TIMEOUT))
 
-    async def delete_exchange(self, name: str, *, if_unused: bool = False) -> None:
+    async def delete_exchange(self, name: str, *, if_unused: bool = False, must_exist: bool = False) -> None:
         """Delete a declared exchange and its bindings, if it exists.
 
         Args:
             name: Name of the exchange.
             if_unused: Fail if anything is bound to it.
+            must_exist: Raise `NotFoundError` if it is missing.
 
         Raises:
             FailedPreconditionError: It is in use.
         """
-        request = pb.DeleteExchangeRequest(exchange=as_name("name", name), if_unused=if_unused)
+        request = pb.DeleteExchangeRequest(exchange=as_name("name", name), if_unused=if_unused, must_exist=must_exist)
         await self._call(lambda stub: stub.DeleteExchange(request, timeout=TIMEOUT))
 
     async def bind(
@@ -139,6 +145,7 @@ class TopologyCalls(ABC):
         *,
         arguments: Arguments | None = None,
         to_exchange: bool = False,
+        must_exist: bool = False,
     ) -> None:
         """Remove a binding that a client has created, if it exists.
 
@@ -148,8 +155,11 @@ class TopologyCalls(ABC):
             routing_key: The key for a direct exchange, or the pattern for a topic exchange.
             arguments: For a headers exchange: `x-match` and the headers to match.
             to_exchange: Whether `destination` is an exchange.
+            must_exist: Raise `NotFoundError` if it is missing.
         """
-        request = pb.UnbindRequest(binding=_binding(exchange, destination, routing_key, arguments, to_exchange))
+        request = pb.UnbindRequest(
+            binding=_binding(exchange, destination, routing_key, arguments, to_exchange), must_exist=must_exist
+        )
         await self._call(lambda stub: stub.Unbind(request, timeout=TIMEOUT))
 
     def exchanges(self) -> AsyncIterator[pb.Exchange]:
@@ -170,6 +180,25 @@ class TopologyCalls(ABC):
     def connections(self) -> AsyncIterator[pb.ConnectionStatus]:
         """Iterate over the AMQP and MQTT connections, oldest first."""
         return self._list("ListConnections", pb.ListConnectionsRequest(), "connections")
+
+    async def close_connections(self, connection: str = "", *, user: str = "", reason: str = "") -> int:
+        """Close an AMQP or MQTT connection, or all those of a user. Their clients may connect again.
+
+        Args:
+            connection: Its `id` or `peer`.
+            user: Login name.
+            reason: Text for the clients and the Store's log.
+
+        Returns:
+            The number of closed connections.
+
+        Raises:
+            NotFoundError: There is no such connection.
+        """
+        request = pb.CloseConnectionsRequest(
+            connection=as_name("connection", connection), user=as_name("user", user), reason=as_name("reason", reason)
+        )
+        return (await self._call(lambda stub: stub.CloseConnections(request, timeout=TIMEOUT))).closed
 
     async def client_events(self) -> AsyncIterator[pb.ClientEvent]:
         """Iterate over the reasons for which AMQP and MQTT clients were refused or disconnected, newest first."""
@@ -219,6 +248,24 @@ class TopologyCalls(ABC):
         """
         request = pb.ListRetainedRequest(filter=as_name("topic_filter", topic_filter))
         return self._list("ListRetained", request, "messages")
+
+    async def delete_retained(self, topic_filter: str, *, virtual_host: str = "/") -> int:
+        """Delete retained MQTT messages. Subscribers receive an empty message for each topic.
+
+        Args:
+            topic_filter: A topic, or a filter such as `plant/#`.
+            virtual_host: The virtual host of the topics.
+
+        Returns:
+            The number of deleted messages.
+
+        Raises:
+            InvalidArgumentError: The filter or the virtual host is invalid.
+        """
+        request = pb.DeleteRetainedRequest(
+            filter=as_name("topic_filter", topic_filter), virtual_host=as_name("virtual_host", virtual_host)
+        )
+        return (await self._call(lambda stub: stub.DeleteRetained(request, timeout=TIMEOUT))).deleted
 
     async def _list(self, method: str, request: Any, field: str) -> AsyncIterator[Any]:
         while True:

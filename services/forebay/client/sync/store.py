@@ -277,9 +277,13 @@ class SyncStore(SyncClient[Store]):
             lambda store: store.declare_queue(name, durable=durable, auto_delete=auto_delete, arguments=arguments)
         )
 
-    def delete_queue(self, name: str, *, if_unused: bool = False, if_empty: bool = False) -> int:
+    def delete_queue(
+        self, name: str, *, if_unused: bool = False, if_empty: bool = False, must_exist: bool = False
+    ) -> int:
         """Delete a declared queue and its bindings, if it exists. See `Store.delete_queue`."""
-        return self._call(lambda store: store.delete_queue(name, if_unused=if_unused, if_empty=if_empty))
+        return self._call(
+            lambda store: store.delete_queue(name, if_unused=if_unused, if_empty=if_empty, must_exist=must_exist)
+        )
 
     def declare_exchange(
         self,
@@ -298,9 +302,9 @@ class SyncStore(SyncClient[Store]):
             )
         )
 
-    def delete_exchange(self, name: str, *, if_unused: bool = False) -> None:
+    def delete_exchange(self, name: str, *, if_unused: bool = False, must_exist: bool = False) -> None:
         """Delete a declared exchange and its bindings, if it exists. See `Store.delete_exchange`."""
-        self._call(lambda store: store.delete_exchange(name, if_unused=if_unused))
+        self._call(lambda store: store.delete_exchange(name, if_unused=if_unused, must_exist=must_exist))
 
     def bind(
         self,
@@ -324,10 +328,13 @@ class SyncStore(SyncClient[Store]):
         *,
         arguments: Arguments | None = None,
         to_exchange: bool = False,
+        must_exist: bool = False,
     ) -> None:
         """Remove a binding that a client has created, if it exists. See `Store.unbind`."""
         self._call(
-            lambda store: store.unbind(exchange, destination, routing_key, arguments=arguments, to_exchange=to_exchange)
+            lambda store: store.unbind(
+                exchange, destination, routing_key, arguments=arguments, to_exchange=to_exchange, must_exist=must_exist
+            )
         )
 
     def exchanges(self) -> Iterator[pb.Exchange]:
@@ -357,6 +364,14 @@ class SyncStore(SyncClient[Store]):
     def retained(self, topic_filter: str = "") -> Iterator[pb.RetainedMessage]:
         """Iterate over the retained MQTT messages. See `Store.retained`."""
         return self._iterate(lambda store: store.retained(topic_filter))
+
+    def delete_retained(self, topic_filter: str, *, virtual_host: str = "/") -> int:
+        """Delete retained MQTT messages. See `Store.delete_retained`."""
+        return self._call(lambda store: store.delete_retained(topic_filter, virtual_host=virtual_host))
+
+    def close_connections(self, connection: str = "", *, user: str = "", reason: str = "") -> int:
+        """Close an AMQP or MQTT connection, or all those of a user. See `Store.close_connections`."""
+        return self._call(lambda store: store.close_connections(connection, user=user, reason=reason))
 
     def queues(self) -> list[pb.QueueStatus]:
         """Return the status of all queues, sorted by name."""

@@ -7,7 +7,9 @@ from forebay.client.store import tables
 from forebay.client.store.client import Store
 from forebay.console.kind import Call
 from forebay.console.kinds.messages import queue_name
+from forebay.console.kinds.repairs import repair_link
 from forebay.console.session import first
+from forebay.console.source import Ref
 from forebay.console.widgets import MAX_ROWS, Table
 from forebay.runtime.errors import UnimplementedError
 
@@ -17,7 +19,9 @@ T = TypeVar("T")
 async def list_connections(call: Call) -> Table:
     """List a Store's AMQP and MQTT connections."""
     listing = call.session.client(Store).connections()
-    return await listing_table("Connections", listing, tables.CONNECTION_COLUMNS, tables.connection_row)
+    return await listing_table(
+        "Connections", listing, tables.CONNECTION_COLUMNS, tables.connection_row, call.session.service
+    )
 
 
 async def list_client_events(call: Call) -> Table:
@@ -29,20 +33,28 @@ async def list_client_events(call: Call) -> Table:
 async def list_exchanges(call: Call) -> Table:
     """List a Store's exchanges."""
     listing = call.session.client(Store).exchanges()
-    return await listing_table("Exchanges", listing, tables.EXCHANGE_COLUMNS, tables.exchange_row)
+    return await listing_table("Exchanges", listing, tables.EXCHANGE_COLUMNS, tables.exchange_row, call.session.service)
 
 
 async def list_bindings(call: Call) -> Table:
     """List the bindings of a Store or of one queue."""
     listing = call.session.client(Store).bindings(queue_name(call.item) if call.item.owner else "")
-    return await listing_table("Bindings", listing, tables.BINDING_COLUMNS, tables.binding_row)
+    return await listing_table("Bindings", listing, tables.BINDING_COLUMNS, tables.binding_row, call.session.service)
 
 
 async def listing_table(
-    title: str, listing: AsyncIterable[T], columns: Sequence[str], row: Callable[[T], tables.Row]
+    title: str,
+    listing: AsyncIterable[T],
+    columns: Sequence[str],
+    row: Callable[[T], tables.Row],
+    store: Ref | None = None,
 ) -> Table:
-    """Return the first `MAX_ROWS` entries of a listing."""
+    """Return the first `MAX_ROWS` entries of a listing. With a `store`, each links to its repair action."""
     try:
-        return Table(title, columns, [row(each) for each in await first(listing, MAX_ROWS)], limit=MAX_ROWS)
+        entries = await first(listing, MAX_ROWS)
     except UnimplementedError:
         return Table(title, columns, [], "Upgrade the Store to list these.")
+    if store is None:
+        return Table(title, columns, list(map(row, entries)), limit=MAX_ROWS)
+    rows = [(*row(each), repair_link(store, each)) for each in entries]
+    return Table(title, (*columns, "Action"), rows, limit=MAX_ROWS)

@@ -32,7 +32,7 @@ async def list_sessions(call: Call) -> list[Table]:
 async def list_retained(call: Call) -> list[Table]:
     """List the retained messages that match a filter."""
     listing = call.session.client(Store).retained(call.form.text(FILTER))
-    return [await listing_table("Topics", listing, tables.RETAINED_COLUMNS, tables.retained_row)]
+    return [await listing_table("Topics", listing, tables.RETAINED_COLUMNS, tables.retained_row, call.session.service)]
 
 
 async def delete_session(call: Call) -> str:
@@ -55,7 +55,7 @@ MQTT_ACTIONS = (
         "retained",
         "Retained messages",
         list_retained,
-        "To delete one, publish an empty retained message to its topic with an MQTT client.",
+        "The form behind each Delete link also accepts a filter.",
         [FILTER],
         read_only=True,
         offered=serves_mqtt,

@@ -20,6 +20,7 @@ from forebay.console.kinds.messages import (
     queue_name,
     replay,
 )
+from forebay.console.kinds.repairs import DELETE_QUEUE
 from forebay.console.metrics import Metric, Track
 from forebay.console.model import Item
 from forebay.console.source import Ref
@@ -200,6 +201,7 @@ QUEUE = Kind(
             "Permanently delete all messages of this queue, except unacknowledged ones.",
             destructive=True,
         ),
+        DELETE_QUEUE,
     ),
     flow="published",
 )

@@ -3,11 +3,13 @@
 from collections.abc import Iterator
 
 from forebay.client.store.client import Store
+from forebay.client.store.tables import USAGE_COLUMNS, usage_rows
 from forebay.console.kind import Kind
 from forebay.console.kinds.detached import observe_detached
 from forebay.console.kinds.exchanges import list_bindings, list_client_events, list_connections, list_exchanges
 from forebay.console.kinds.mqtt import MQTT_ACTIONS
 from forebay.console.kinds.queue import PUBLISH, QUEUE, queue_item
+from forebay.console.kinds.repairs import REPAIR_ACTIONS
 from forebay.console.metrics import Metric
 from forebay.console.model import Item, Snapshot, totals
 from forebay.console.session import Session
@@ -48,7 +50,7 @@ def facts(item: Item) -> dict[str, Cell]:
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Section]:
-    """Yield the replicas of a Store with mirrors."""
+    """Yield the replicas of a Store with mirrors, and the use of its limits."""
     if members := [*item.data.members] if item.data else []:
         pods = [each.name for each in item.resource.pods] if item.resource else []
         rows: list[list[Cell]] = [
@@ -56,6 +58,8 @@ def tables(item: Item, snapshot: Snapshot) -> Iterator[Section]:
             for name in dict.fromkeys([*members, *pods])
         ]
         yield Table("Replicas", ["Pod", "Role", "State"], rows)
+    if item.data and (used := usage_rows(item.data)):
+        yield Table("Limits", USAGE_COLUMNS, used)
 
 
 def _sync_state(in_sync: bool) -> Badge:
@@ -78,5 +82,5 @@ STORE = Kind(
     facts=facts,
     tables=tables,
     queries=(list_connections, list_client_events, list_exchanges, list_bindings),
-    actions=(PUBLISH, *MQTT_ACTIONS),
+    actions=(PUBLISH, *MQTT_ACTIONS, *REPAIR_ACTIONS),
 )

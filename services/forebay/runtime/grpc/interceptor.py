@@ -213,6 +213,12 @@ def certificate_of(context: Context) -> PeerCertificate | None:
     return parse_peer_certificate(b"".join([*auth.get("x509_pem_cert", ()), *auth.get("x509_pem_cert_chain", ())]))
 
 
+def current_client() -> tuple[str, str]:
+    """Return the name in the current caller's certificate, which may be empty, and its address."""
+    call = _call.get(None)
+    return (next(iter(call.caller.names), ""), call.peer) if call else ("", "")
+
+
 def forwarded_caller() -> list[tuple[str, str]]:
     """Return the metadata that passes the identity of the current call on to another pod."""
     call = _call.get(None)

@@ -13,6 +13,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as Generated
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
+from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import M, batches
 from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import Broker
@@ -25,6 +26,9 @@ from forebay.store.grpc.sessions import MqttSessions
 from forebay.store.listeners.connections import Connections
 from forebay.store.queueing.publishing.messages import PublishBatch, read_batch
 from forebay.store.queueing.store_snapshot import StoreSnapshot
+from forebay.store.tenancy import repairs
+from forebay.store.tenancy.usage import list_usage
+from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Handler
@@ -132,7 +136,8 @@ class StoreServicer(GeneratedServicer):
 
     async def Purge(self, request: pb.PurgeRequest, context: Context) -> pb.PurgeResponse:
         """Empty a queue."""
-        return pb.PurgeResponse(removed=await self._session(context).inspect(request.queue).purge())
+        session = self._session(context)
+        return pb.PurgeResponse(removed=await session.purge(session.inspect(request.queue)))
 
     async def ListQueues(self, request: pb.ListQueuesRequest, context: Context) -> pb.ListQueuesResponse:
         """List all queues."""
@@ -148,7 +153,10 @@ class StoreServicer(GeneratedServicer):
 
     async def GetStore(self, request: pb.GetStoreRequest, context: Context) -> pb.GetStoreResponse:
         """Return the status of the store."""
-        return store_status(self._session(context).broker.snapshot(), self._members())
+        session = self._session(context)
+        status = store_status(session.broker.snapshot(), self._members())
+        status.usage.extend(list_usage(self._connections, session.principal))
+        return status
 
     async def ClaimQueue(self, request: pb.ClaimQueueRequest, context: Context) -> pb.ClaimQueueResponse:
         """Claim a queue for a reader."""
@@ -159,7 +167,10 @@ class StoreServicer(GeneratedServicer):
 
     async def ReleaseQueue(self, request: pb.ReleaseQueueRequest, context: Context) -> pb.ReleaseQueueResponse:
         """End the claim on a queue."""
-        return pb.ReleaseQueueResponse(owner=await self._session(context).queue(request.queue).release())
+        session = self._session(context)
+        if owner := await session.queue(request.queue).release():
+            session.record("claim released", queue=request.queue, owner=owner)
+        return pb.ReleaseQueueResponse(owner=owner)
 
     async def GetPositions(self, request: pb.GetPositionsRequest, context: Context) -> pb.GetPositionsResponse:
         """Return the positions of a queue."""
@@ -188,6 +199,8 @@ class StoreServicer(GeneratedServicer):
     async def DeleteQueue(self, request: pb.DeleteQueueRequest, context: Context) -> pb.DeleteQueueResponse:
         """Delete a declared queue."""
         session = self._session(context)
+        if request.must_exist:
+            repairs.require_queue(session, request.queue)
         messages = await session.delete_queue(request.queue, if_unused=request.if_unused, if_empty=request.if_empty)
         return pb.DeleteQueueResponse(messages=messages)
 
@@ -198,7 +211,10 @@ class StoreServicer(GeneratedServicer):
 
     async def DeleteExchange(self, request: pb.DeleteExchangeRequest, context: Context) -> pb.DeleteExchangeResponse:
         """Delete a declared exchange."""
-        await self._session(context).delete_exchange(request.exchange, if_unused=request.if_unused)
+        session = self._session(context)
+        if request.must_exist:
+            repairs.require_exchange(session, request.exchange)
+        await session.delete_exchange(request.exchange, if_unused=request.if_unused)
         return pb.DeleteExchangeResponse()
 
     async def Bind(self, request: pb.BindRequest, context: Context) -> pb.BindResponse:
@@ -208,7 +224,10 @@ class StoreServicer(GeneratedServicer):
 
     async def Unbind(self, request: pb.UnbindRequest, context: Context) -> pb.UnbindResponse:
         """Remove a binding."""
-        await self._session(context).unbind(request.binding)
+        session = self._session(context)
+        if request.must_exist:
+            repairs.require_binding(session, request.binding)
+        await session.unbind(request.binding)
         return pb.UnbindResponse()
 
     async def ListExchanges(self, request: pb.ListExchangesRequest, context: Context) -> pb.ListExchangesResponse:
@@ -225,7 +244,7 @@ class StoreServicer(GeneratedServicer):
         return pb.ListBindingsResponse(bindings=page, next_offset=following)
 
     async def ListConnections(self, request: pb.ListConnectionsRequest, context: Context) -> pb.ListConnectionsResponse:
-        """List connections. A restricted caller sees those of its own user."""
+        """List the connections that the caller may see."""
         principal = self._session(context).principal
         visible = self._connections.visible_to(principal)[request.offset :]
         page, following = _page((each.status() for each in visible), request.offset)
@@ -248,8 +267,10 @@ class StoreServicer(GeneratedServicer):
 
     async def DeleteSession(self, request: pb.DeleteSessionRequest, context: Context) -> pb.DeleteSessionResponse:
         """End MQTT sessions."""
-        principal = self._session(context).principal
-        return await self._mqtt().delete_sessions(principal, request)
+        session = self._session(context)
+        deleted = await self._mqtt().delete_sessions(session.principal, request)
+        session.record("session deleted", client_id=request.client_id, owner=request.user, messages=deleted.messages)
+        return deleted
 
     async def ListRetained(self, request: pb.ListRetainedRequest, context: Context) -> pb.ListRetainedResponse:
         """List retained MQTT messages."""
@@ -257,8 +278,26 @@ class StoreServicer(GeneratedServicer):
         page, following = _page(await self._mqtt().list_retained(principal, request), request.offset)
         return pb.ListRetainedResponse(messages=page, next_offset=following)
 
+    async def DeleteRetained(self, request: pb.DeleteRetainedRequest, context: Context) -> pb.DeleteRetainedResponse:
+        """Delete retained MQTT messages."""
+        session = self._session(context)
+        host = request.virtual_host = request.virtual_host or DEFAULT_HOST
+        if not request.filter:
+            raise invalid_field("filter", "is empty: name a topic, or # for all")
+        if host not in session.broker.hosts or not session.principal.may_enter(host):
+            raise invalid_field("virtual_host", f"{host!r:.260} does not exist, or is not permitted: name another")
+        return pb.DeleteRetainedResponse(deleted=await self._mqtt().delete_retained(session, request))
+
+    async def CloseConnections(
+        self, request: pb.CloseConnectionsRequest, context: Context
+    ) -> pb.CloseConnectionsResponse:
+        """Close AMQP and MQTT connections."""
+        closed = repairs.close_connections(self._session(context), self._connections, request)
+        return pb.CloseConnectionsResponse(closed=closed)
+
     def _session(self, context: Context) -> Session:
-        return Session(self._broker(), self._principal(context))
+        certificate, peer = current_client()
+        return Session(self._broker(), self._principal(context), peer, certificate)
 
 
 def _page(items: Iterable[M], offset: int) -> tuple[list[M], int]:

@@ -6,6 +6,7 @@ from typing import Protocol
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
+from forebay.store.broker.session import Session
 from forebay.store.queueing.publishing.messages import Messages
 
 
@@ -90,4 +91,8 @@ class MqttSessions(Protocol):
 
     async def list_retained(self, caller: Principal, request: pb.ListRetainedRequest) -> Iterator[pb.RetainedMessage]:
         """Return the retained messages that the caller may read, from an offset."""
+        ...
+
+    async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:
+        """Delete the matching messages that the caller may read, and return their number."""
         ...

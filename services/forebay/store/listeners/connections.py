@@ -268,6 +268,7 @@ class Connections:
         self.reserved_bytes = 0
         self.quotas = Quotas()
         self.quotas.connections.budget = budget
+        self.quotas.connections.item_cost = PLAIN_BYTES
         self.quotas.descriptors.budget = lambda: int(connection_limit() * OPEN_FILES)
         self.usage = ConnectionUsage(self.quotas)
         self._requests: set[Connection] = set()

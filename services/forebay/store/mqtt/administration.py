@@ -1,4 +1,4 @@
-"""Lists and deletes MQTT sessions, lists retained messages, and reports the metrics."""
+"""Lists and deletes MQTT sessions and retained messages, and reports the metrics."""
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
@@ -9,9 +9,11 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError, NotFoundError
 from forebay.store.access.principal import Principal
+from forebay.store.broker.session import Session
 from forebay.store.mqtt.context import Drop
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.retained import RetainedTopic
+from forebay.store.mqtt.retained_deletion import delete_topics
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import Filter, swap_separators
@@ -63,6 +65,14 @@ class MqttAdministration:
                 self._sessions.end(session)
         await self._context.table.flush()
         return pb.DeleteSessionResponse(sessions=len(found), messages=messages)
+
+    async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:
+        """Delete the matching messages that the caller may read, and return their number."""
+        found = await self.list_retained(session.principal, pb.ListRetainedRequest(filter=request.filter))
+        if topics := [each.topic for each in found if each.virtual_host == request.virtual_host]:
+            await delete_topics(session, request, topics)
+            await self._sessions.dispatcher.catch_up()
+        return len(topics)
 
     async def list_retained(self, caller: Principal, request: pb.ListRetainedRequest) -> Iterator[pb.RetainedMessage]:
         """Return the retained messages that the caller may read, from an offset."""

@@ -195,13 +195,56 @@ def paused(body):
     ids=["paused", "invalid", "invalid grant"],
 )
 async def test_paused_or_invalid_store_applies_a_revocation_and_nothing_else(env, held):
-    before = env.specs("Store")
+    before = {"shop": env.specs("Store")["shop"] | {"grants": []}}
     env.pods.trusted.clear()
     env.restart()
     await env.applied(held, storequeue("new"))
     assert (env.specs("StoreUser"), env.reason("StoreUser", "app")) == ({}, "NotGranted")
     assert (env.specs("Store"), list(env.specs("StoreQueue"))) == (before, [JOBS])
     assert "exchangeBindings" not in env.specs("StoreQueue")[JOBS]
+
+
+def team_passwords(env):
+    [user] = env.specs("StoreUser").values()
+    secrets = env.service("shop", "store").document.secrets
+    references = [user[field]["secretRef"] for field in ("passwordFrom", "secondPasswordFrom") if field in user]
+    return [secrets[f"news/{each['name']}"][each["key"]].reveal() for each in references]
+
+
+def team_secret(encoded):
+    return secret("login") | {"metadata": {"name": "login", "namespace": "red"}, "data": {"password": encoded}}
+
+
+async def test_second_password_comes_only_from_the_namespace_of_its_user(env):
+    generated = team_passwords(env)
+    await env.applied(secret("login", password=1), child("StoreUser", "app", secondPasswordFrom=PASSWORD))
+    assert (env.reason("StoreUser", "app"), team_passwords(env)) == ("SecretMissing", generated)
+    env.apply(team_secret("cmVk"))
+    await env.verify()
+    assert team_passwords(env) == [*generated, "red"]
+
+
+async def test_paused_store_revokes_replaced_and_removed_passwords(env):
+    generated = team_passwords(env)
+    await env.applied(team_secret("cmVk"), child("StoreUser", "app", secondPasswordFrom=PASSWORD))
+    await env.applied(paused(store(grants=[GRANT])), team_secret("bmV3"))
+    await env.verify()
+    assert team_passwords(env) == [*generated, "new"]
+    del env.kube.objects["StoreUser", "red", "app"]["spec"]["secondPasswordFrom"]
+    del env.kube.objects["Secret", "red", "app-storeuser"]
+    await env.verify()
+    assert team_passwords(env) == []
+
+
+async def test_paused_store_applies_access_rules_but_never_drops_the_last(env):
+    for rules in ([{"principal": "admin"}], []):
+        await env.applied(paused(store(grants=[GRANT], access=rules)))
+        assert [each["principal"] for each in env.specs("Store")["shop"]["access"]] == ["admin"]
+
+
+async def test_tags_need_a_whole_virtual_host(env):
+    await env.applied(child("StoreUser", "app", tags=["monitoring"]))
+    assert env.reason("StoreUser", "app") == "NotGranted"
 
 
 async def test_paused_store_without_a_revocation_gets_no_writes(env):

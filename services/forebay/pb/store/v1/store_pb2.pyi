@@ -635,7 +635,7 @@ class GetStoreRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStoreResponse(_message.Message):
-    __slots__ = ("alarms", "messages", "live_bytes", "garbage_bytes", "disk_free", "memory_bytes", "members", "index_bytes", "resident_bytes", "resident_limit")
+    __slots__ = ("alarms", "messages", "live_bytes", "garbage_bytes", "disk_free", "memory_bytes", "members", "index_bytes", "resident_bytes", "resident_limit", "usage")
     ALARMS_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     LIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -646,6 +646,7 @@ class GetStoreResponse(_message.Message):
     INDEX_BYTES_FIELD_NUMBER: _ClassVar[int]
     RESIDENT_BYTES_FIELD_NUMBER: _ClassVar[int]
     RESIDENT_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    USAGE_FIELD_NUMBER: _ClassVar[int]
     alarms: _containers.RepeatedCompositeFieldContainer[Alarm]
     messages: int
     live_bytes: int
@@ -656,7 +657,24 @@ class GetStoreResponse(_message.Message):
     index_bytes: int
     resident_bytes: int
     resident_limit: int
-    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., messages: _Optional[int] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., disk_free: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., members: _Optional[_Iterable[str]] = ..., index_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., resident_limit: _Optional[int] = ...) -> None: ...
+    usage: _containers.RepeatedCompositeFieldContainer[Usage]
+    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., messages: _Optional[int] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., disk_free: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., members: _Optional[_Iterable[str]] = ..., index_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., resident_limit: _Optional[int] = ..., usage: _Optional[_Iterable[_Union[Usage, _Mapping]]] = ...) -> None: ...
+
+class Usage(_message.Message):
+    __slots__ = ("virtual_host", "user", "resource", "used", "limit", "configured")
+    VIRTUAL_HOST_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    RESOURCE_FIELD_NUMBER: _ClassVar[int]
+    USED_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    CONFIGURED_FIELD_NUMBER: _ClassVar[int]
+    virtual_host: str
+    user: str
+    resource: str
+    used: int
+    limit: int
+    configured: bool
+    def __init__(self, virtual_host: _Optional[str] = ..., user: _Optional[str] = ..., resource: _Optional[str] = ..., used: _Optional[int] = ..., limit: _Optional[int] = ..., configured: _Optional[bool] = ...) -> None: ...
 
 class Alarm(_message.Message):
     __slots__ = ("kind", "message", "since", "age")
@@ -697,14 +715,16 @@ class DeclareQueueResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ...) -> None: ...
 
 class DeleteQueueRequest(_message.Message):
-    __slots__ = ("queue", "if_unused", "if_empty")
+    __slots__ = ("queue", "if_unused", "if_empty", "must_exist")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     IF_UNUSED_FIELD_NUMBER: _ClassVar[int]
     IF_EMPTY_FIELD_NUMBER: _ClassVar[int]
+    MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
     queue: str
     if_unused: bool
     if_empty: bool
-    def __init__(self, queue: _Optional[str] = ..., if_unused: _Optional[bool] = ..., if_empty: _Optional[bool] = ...) -> None: ...
+    must_exist: bool
+    def __init__(self, queue: _Optional[str] = ..., if_unused: _Optional[bool] = ..., if_empty: _Optional[bool] = ..., must_exist: _Optional[bool] = ...) -> None: ...
 
 class DeleteQueueResponse(_message.Message):
     __slots__ = ("messages",)
@@ -741,12 +761,14 @@ class DeclareExchangeResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class DeleteExchangeRequest(_message.Message):
-    __slots__ = ("exchange", "if_unused")
+    __slots__ = ("exchange", "if_unused", "must_exist")
     EXCHANGE_FIELD_NUMBER: _ClassVar[int]
     IF_UNUSED_FIELD_NUMBER: _ClassVar[int]
+    MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
     exchange: str
     if_unused: bool
-    def __init__(self, exchange: _Optional[str] = ..., if_unused: _Optional[bool] = ...) -> None: ...
+    must_exist: bool
+    def __init__(self, exchange: _Optional[str] = ..., if_unused: _Optional[bool] = ..., must_exist: _Optional[bool] = ...) -> None: ...
 
 class DeleteExchangeResponse(_message.Message):
     __slots__ = ()
@@ -781,10 +803,12 @@ class BindResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class UnbindRequest(_message.Message):
-    __slots__ = ("binding",)
+    __slots__ = ("binding", "must_exist")
     BINDING_FIELD_NUMBER: _ClassVar[int]
+    MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
     binding: Binding
-    def __init__(self, binding: _Optional[_Union[Binding, _Mapping]] = ...) -> None: ...
+    must_exist: bool
+    def __init__(self, binding: _Optional[_Union[Binding, _Mapping]] = ..., must_exist: _Optional[bool] = ...) -> None: ...
 
 class UnbindResponse(_message.Message):
     __slots__ = ()
@@ -871,6 +895,22 @@ class ConnectionStatus(_message.Message):
     id: str
     second_password: bool
     def __init__(self, protocol: _Optional[str] = ..., peer: _Optional[str] = ..., user: _Optional[str] = ..., virtual_host: _Optional[str] = ..., name: _Optional[str] = ..., client: _Optional[str] = ..., tls: _Optional[bool] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., channels: _Optional[int] = ..., consumers: _Optional[int] = ..., unacked: _Optional[int] = ..., published: _Optional[int] = ..., delivered: _Optional[int] = ..., blocked: _Optional[str] = ..., device: _Optional[str] = ..., id: _Optional[str] = ..., second_password: _Optional[bool] = ...) -> None: ...
+
+class CloseConnectionsRequest(_message.Message):
+    __slots__ = ("connection", "user", "reason")
+    CONNECTION_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    connection: str
+    user: str
+    reason: str
+    def __init__(self, connection: _Optional[str] = ..., user: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class CloseConnectionsResponse(_message.Message):
+    __slots__ = ("closed",)
+    CLOSED_FIELD_NUMBER: _ClassVar[int]
+    closed: int
+    def __init__(self, closed: _Optional[int] = ...) -> None: ...
 
 class ListClientEventsRequest(_message.Message):
     __slots__ = ()
@@ -979,6 +1019,20 @@ class ListRetainedResponse(_message.Message):
     messages: _containers.RepeatedCompositeFieldContainer[RetainedMessage]
     next_offset: int
     def __init__(self, messages: _Optional[_Iterable[_Union[RetainedMessage, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
+
+class DeleteRetainedRequest(_message.Message):
+    __slots__ = ("filter", "virtual_host")
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    VIRTUAL_HOST_FIELD_NUMBER: _ClassVar[int]
+    filter: str
+    virtual_host: str
+    def __init__(self, filter: _Optional[str] = ..., virtual_host: _Optional[str] = ...) -> None: ...
+
+class DeleteRetainedResponse(_message.Message):
+    __slots__ = ("deleted",)
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    deleted: int
+    def __init__(self, deleted: _Optional[int] = ...) -> None: ...
 
 class RetainedMessage(_message.Message):
     __slots__ = ("virtual_host", "topic", "qos", "size", "time", "expires")

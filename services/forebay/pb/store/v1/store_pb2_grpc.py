@@ -155,6 +155,16 @@ class StoreServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ListRetainedRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.ListRetainedResponse.FromString,
                 _registered_method=True)
+        self.DeleteRetained = channel.unary_unary(
+                '/forebay.store.v1.StoreService/DeleteRetained',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedResponse.FromString,
+                _registered_method=True)
+        self.CloseConnections = channel.unary_unary(
+                '/forebay.store.v1.StoreService/CloseConnections',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.CloseConnectionsRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.CloseConnectionsResponse.FromString,
+                _registered_method=True)
 
 
 class StoreServiceServicer:
@@ -364,6 +374,20 @@ class StoreServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def DeleteRetained(self, request, context):
+        """Deletes retained MQTT messages. Subscribers receive an empty message for each topic; queues receive nothing.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def CloseConnections(self, request, context):
+        """Closes AMQP and MQTT connections. Unacknowledged deliveries return to their queues, and persistent sessions remain.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_StoreServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -501,6 +525,16 @@ def add_StoreServiceServicer_to_server(servicer, server):
                     servicer.ListRetained,
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.ListRetainedRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ListRetainedResponse.SerializeToString,
+            ),
+            'DeleteRetained': grpc.unary_unary_rpc_method_handler(
+                    servicer.DeleteRetained,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedResponse.SerializeToString,
+            ),
+            'CloseConnections': grpc.unary_unary_rpc_method_handler(
+                    servicer.CloseConnections,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.CloseConnectionsRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.CloseConnectionsResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -1236,6 +1270,60 @@ class StoreService:
             '/forebay.store.v1.StoreService/ListRetained',
             forebay_dot_store_dot_v1_dot_store__pb2.ListRetainedRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_store__pb2.ListRetainedResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def DeleteRetained(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/DeleteRetained',
+            forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CloseConnections(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/CloseConnections',
+            forebay_dot_store_dot_v1_dot_store__pb2.CloseConnectionsRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.CloseConnectionsResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,139 @@
+"""The actions that delete what a Store's clients have declared or retained, and that close their connections."""
+
+import json
+
+from forebay.client.store.client import Store
+from forebay.console.forms import Field, input_text
+from forebay.console.kind import Action, Call
+from forebay.console.kinds.messages import queue_name
+from forebay.console.source import ConsoleError, Ref
+from forebay.console.urls import item_url
+from forebay.console.widgets import Cell, Link
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.qualified_names import DEFAULT_HOST
+
+EXCHANGE = Field("exchange", "Exchange", "HOST::NAME outside the virtual host /.", required=True)
+DESTINATION = Field("destination", "Destination", required=True)
+DESTINATION_KIND = Field("kind", "Kind of destination", choices=("queue", "exchange"))
+ROUTING_KEY = Field("key", "Routing key")
+ARGUMENTS = Field("arguments", "Arguments", "A JSON object.")
+CONNECTION = Field("connection", "Connection", "Its ID or peer. Leave it empty to close all those of the user.")
+USER = Field("user", "User")
+REASON = Field("reason", "Reason", "For the client and the log.")
+FILTER = Field("filter", "Topic or filter", "For example plant/old/#.", required=True)
+HOST = Field("host", "Virtual host", "Default: /.")
+
+
+async def delete_queue(call: Call) -> str:
+    """Delete a declared queue."""
+    messages = await call.session.client(Store).delete_queue(queue_name(call.item), must_exist=True)
+    return f"Deleted the queue {queue_name(call.item)}. Ready messages: {messages:,}."
+
+
+async def delete_exchange(call: Call) -> str:
+    """Delete a declared exchange."""
+    name = call.form.name(EXCHANGE)
+    await call.session.client(Store).delete_exchange(name, must_exist=True)
+    return f"Deleted the exchange {name}."
+
+
+async def delete_binding(call: Call) -> str:
+    """Delete a declared binding."""
+    form = call.form
+    try:
+        arguments = {**json.loads(form.text(ARGUMENTS) or "{}", parse_constant=int)}
+    except (ValueError, TypeError, RecursionError):
+        raise ConsoleError(f"Arguments: {form.text(ARGUMENTS)[:40]!r} is not a JSON object") from None
+    await call.session.client(Store).unbind(
+        form.name(EXCHANGE),
+        form.name(DESTINATION),
+        form.name(ROUTING_KEY),
+        arguments=arguments,
+        to_exchange=form.text(DESTINATION_KIND) == "exchange",
+        must_exist=True,
+    )
+    return "Deleted the binding."
+
+
+async def delete_retained(call: Call) -> str:
+    """Delete retained messages."""
+    host = call.form.name(HOST) or DEFAULT_HOST
+    deleted = await call.session.client(Store).delete_retained(call.form.name(FILTER), virtual_host=host)
+    return f"Deleted retained messages: {deleted:,}."
+
+
+async def close_connections(call: Call) -> str:
+    """Close one connection, or those of a user."""
+    form = call.form
+    store = call.session.client(Store)
+    closed = await store.close_connections(form.text(CONNECTION), user=form.name(USER), reason=form.text(REASON))
+    return f"Closed connections: {closed:,}."
+
+
+def repair_link(store: Ref, entry: object) -> Cell:
+    """Return the link to the form that deletes or closes an entry of a listing; empty if there is none."""
+
+    def link(text: str, action: str, **values: str) -> Link:
+        return Link(text, item_url(store, action, **{key: input_text(value) for key, value in values.items()}))
+
+    match entry:
+        case pb.Exchange(configured=False):
+            return link("Delete", "delete-exchange", exchange=entry.name)
+        case pb.Binding(configured=False):
+            ends = {"exchange": entry.exchange, "destination": entry.destination}
+            kind = "exchange" if entry.to_exchange else "queue"
+            return link("Delete", "delete-binding", **ends, kind=kind, key=entry.routing_key, arguments=entry.arguments)
+        case pb.RetainedMessage():
+            return link("Delete", "delete-retained", filter=entry.topic, host=entry.virtual_host)
+        case pb.ConnectionStatus() if entry.id:
+            return link("Close", "close-connection", connection=entry.id, user=entry.user)
+    return ""
+
+
+DELETE_QUEUE = Action(
+    "delete",
+    "Delete",
+    delete_queue,
+    "Delete this queue and its bindings, and cancel its consumers. The messages of a durable queue are detached.",
+    destructive=True,
+    offered=lambda item: item.data.HasField("declaration") and not item.data.declaration.exclusive,
+)
+REPAIR_ACTIONS = (
+    Action(
+        "delete-exchange",
+        "Delete exchange",
+        delete_exchange,
+        "Delete an exchange that a client has declared, with its bindings.",
+        [EXCHANGE],
+        destructive=True,
+        offered=lambda _: False,
+    ),
+    Action(
+        "delete-binding",
+        "Delete binding",
+        delete_binding,
+        "Delete a binding that a client has created.",
+        [EXCHANGE, DESTINATION, DESTINATION_KIND, ROUTING_KEY, ARGUMENTS],
+        destructive=True,
+        offered=lambda _: False,
+    ),
+    Action(
+        "delete-retained",
+        "Delete retained messages",
+        delete_retained,
+        "Permanently delete the retained MQTT messages that match. Subscribers receive an empty message for each.",
+        [FILTER, HOST],
+        destructive=True,
+        offered=lambda _: False,
+    ),
+    Action(
+        "close-connection",
+        "Close connection",
+        close_connections,
+        "Its unacknowledged messages are requeued, and its exclusive queues are erased. The client may connect again.",
+        [CONNECTION, USER, REASON],
+        destructive=True,
+        offered=lambda _: False,
+    ),
+)
+"""The rows of the Store's tables link to these."""

@@ -1,0 +1,55 @@
+"""An administrator's deletions. Unlike a client's, they fail for a missing object, so that a typo is noticed."""
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import NotFoundError, PermissionDeniedError, UnavailableError, invalid_field
+from forebay.store.access.principal import Permission
+from forebay.store.broker.arguments import binding_of, describe
+from forebay.store.broker.session import Session
+from forebay.store.listeners.connections import Connections
+
+MAX_REASON_LENGTH = 150
+
+
+def require_queue(session: Session, name: str) -> None:
+    """Raise `ServiceError` unless a queue exists that the client may delete."""
+    session.queue(name, Permission.CONFIGURE)
+
+
+def require_exchange(session: Session, name: str) -> None:
+    """Like `require_queue`."""
+    session.check(Permission.CONFIGURE, "exchange", name)
+    session.broker.exchanges.get(name)
+
+
+def require_binding(session: Session, binding: pb.Binding) -> None:
+    """Like `require_queue`."""
+    kind = "exchange" if binding.to_exchange else "queue"
+    session.check(Permission.WRITE, kind, binding.destination)
+    if binding_of(binding) not in session.broker.topology.bindings:
+        problem = f"{describe(kind, binding.destination)} has no binding with that exchange, routing key and arguments"
+        raise NotFoundError(f"{problem}: list the bindings")
+
+
+def close_connections(session: Session, connections: Connections, request: pb.CloseConnectionsRequest) -> int:
+    """Close all the selected connections or none, and return their number. Raises `ServiceError`."""
+    if not (request.connection or request.user):
+        raise invalid_field("connection", "is empty: name a connection or a user")
+    if len(request.reason) > MAX_REASON_LENGTH:
+        raise invalid_field("reason", f"has {len(request.reason)} characters: use at most {MAX_REASON_LENGTH}")
+    caller = session.principal
+    users = {
+        each: each.user.name
+        for each in connections.visible_to(caller)
+        if each.user and request.connection in ("", each.id, each.peer) and request.user in ("", each.user.name)
+    }
+    if not users:
+        raise NotFoundError(f"no connection matches {request.connection or request.user!r:.260}: list the connections")
+    if not all(user == caller.name or caller.may_administer(each.virtual_host) for each, user in users.items()):
+        problem = f"user {caller.name!r} may close only its own connections: add administrator to its spec.tags"
+        raise PermissionDeniedError(problem, reason="ACCESS_DENIED")
+    text = ": ".join(filter(None, ("an administrator has closed the connection", request.reason)))
+    for connection, user in users.items():
+        session.record("connection closed", connection=connection.peer, owner=user, reason=request.reason)
+        connection.note("CLOSED_BY_ADMINISTRATOR", text)
+        connection.end(UnavailableError(text, reason="CLOSED_BY_ADMINISTRATOR"))
+    return len(users)
