@@ -3,7 +3,9 @@
 It writes protobuf's encoding directly, which for short ASCII text is a tag followed by AMQP's own bytes.
 """
 
+import re
 import struct
+from collections.abc import Iterable
 from functools import lru_cache
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -16,8 +18,9 @@ from forebay.store.queueing.publishing.topology import header_text
 
 DELAY_HEADER = "x-forebay-delay"
 ROUTING_HEADERS = frozenset({b"CC", b"BCC", b"x-delay", DELAY_HEADER.encode(), COPIES_HEADER.encode()})
-SHORT_ENTRY_BYTES = 128
-"""A smaller header has lengths of one byte in protobuf, and is cached, because most repeat from message to message."""
+SHORT_NAME_BYTES = 32
+SHORT_VALUE_BYTES = 89
+"""A header within both has lengths of one byte in protobuf, and is cached, because most repeat in the next message."""
 _TAGS = {
     name: tag(pb.Message.DESCRIPTOR.fields_by_name[name].number, LENGTH_DELIMITED)
     for name in ("content_type", "content_encoding", "correlation_id", "reply_to", "message_id")
@@ -28,6 +31,17 @@ _SHORT_ENTRY = b"%b%%c%b%%b%b%%b" % tuple(
 """Formats an entry of `headers` from its size, and from its name and value with their lengths."""
 _PROPERTIES = pb.Message.AMQP_PROPERTIES_FIELD_NUMBER
 _TEXT = ord("S")
+
+
+def _sized(sizes: Iterable[tuple[int, int]]) -> bytes:
+    """Return a pattern for one of these bytes, followed by the number of bytes that it stands for."""
+    return b"(?:%b)" % b"|".join(rb"\x%02x.{%d}" % each for each in sizes)
+
+
+_SHORT_NAME = _sized(enumerate(range(SHORT_NAME_BYTES + 1)))
+_SHORT_VALUE = rb"[SxAF]\x00\x00\x00" + _sized(enumerate(range(SHORT_VALUE_BYTES + 1)))
+_SHORT_ENTRIES = re.compile(b"(%b(?:%b|%b))|.+" % (_SHORT_NAME, _SHORT_VALUE, _sized(VALUE_SIZES.items())), re.DOTALL)
+"""Splits the leading short entries off a table, much faster than a loop. Any remainder gives one empty result."""
 
 
 def translate(data: bytes) -> tuple[bytes, pb.Message, dict[str, bytes], bool]:
@@ -71,16 +85,20 @@ def _layout(flags: int) -> list[tuple[str, int | None, bytes | None]]:
 
 def _header_entries(data: bytes, at: int, stop: int) -> dict[bytes, bytes]:
     """Return the serialized entries of a table by name. Of a repeated name, the last counts."""
-    entries = {}
-    size_of = VALUE_SIZES.get
-    read_length = LONG.unpack_from
+    entries: dict[bytes, bytes] = {}
     while at < stop:
-        end = at + data[at] + 2
-        size = size_of(data[end - 1])
-        end += read_length(data, end)[0] + 4 if size is None else size
-        name, serialized = (_short_entry if end - at < SHORT_ENTRY_BYTES else _entry)(data[at:end])
-        entries[name] = serialized
-        at = end
+        if short := _SHORT_ENTRIES.findall(data, at, stop):
+            if not short[-1]:
+                short.pop()
+            entries.update(map(_short_entry, short))
+            at += sum(map(len, short))
+        if at < stop:
+            end = at + data[at] + 2
+            size = VALUE_SIZES.get(data[end - 1])
+            end += LONG.unpack_from(data, end)[0] + LONG.size if size is None else size
+            name, serialized = _entry(data[at:end])
+            entries[name] = serialized
+            at = end
     if at > stop:
         raise _truncated()
     return entries
