@@ -4,7 +4,7 @@ import asyncio
 import shutil
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -33,12 +33,13 @@ from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.wal.log import WriteAheadLog
 from forebay.msgstore.wal.logged_indexes import LoggedIndexes
 from forebay.msgstore.wal.trimmer import LogTrimmer
+from forebay.msgstore.worker import Worker
 from forebay.runtime.allocator import reuse_large_buffers
 from forebay.runtime.clock import Clock
 from forebay.store.backing import queue_directory
 from forebay.store.backing.protocol import BackingQueue, get_damage
 from forebay.store.backing.queue_directory import DATA, in_thread
-from forebay.store.backing.registry import QueueEnvironment, open_queue
+from forebay.store.backing.registry import BUILT_IN, QueueEnvironment, open_queue
 from forebay.store.backing.scratch_disk import SCRATCH, ScratchDisk
 from forebay.store.incarnation import OWNER_MARK, renew_after_restore
 
@@ -110,6 +111,8 @@ class Storage:
     wal: WriteAheadLog
     logged: LoggedIndexes
     trimmer: LogTrimmer
+    writer: Worker = field(default_factory=lambda: Worker("store-commit"))
+    """Appends to the log."""
 
     @classmethod
     async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> "Storage":
@@ -246,7 +249,7 @@ class Storage:
         async with AsyncExitStack() as stack:
             levels = []
             for environment in chain.from_iterable(map(self._levels, uids)):
-                levels.append(await open_queue("variable", environment))
+                levels.append(await open_queue(BUILT_IN, environment))
                 stack.push_async_callback(in_thread, levels[-1].close)
             yield levels
 
@@ -254,7 +257,7 @@ class Storage:
         """Delete a queue that is not running, and drop its message references."""
         try:
             for environment in self._levels(uid):
-                queue = await open_queue("variable", environment)
+                queue = await open_queue(BUILT_IN, environment)
                 await in_thread(queue.erase)
         except MessageStoreError as error:
             log.warning("deleting an unreadable queue", uid=uid, problem=str(error))
@@ -281,6 +284,7 @@ class Storage:
         """Commit pending contents, empty the log and stop the threads."""
         self.logged.stopping = True
         try:
+            await in_thread(self.writer.close)
             await self.reclaimer.stop()
             await self.trimmer.stop()
             await in_thread(self._close_preloaded)

@@ -192,8 +192,8 @@ class HubHarness:
         """Stop everything without writing to disk."""
         self.is_open = False
         await self.tasks.close()
-        self.hub._committer._writer.close()
         storage = self.hub._storage
+        storage.writer.close()
         await storage.reclaimer.stop()
         await storage.trimmer.stop()
         for store in (storage.persistent, storage.transient):

@@ -21,7 +21,6 @@ from typing import Literal, NamedTuple, Protocol
 import structlog
 
 from forebay.msgstore import DiskFullError, JournalPosition, MessageStore, Put, StoreFailedError
-from forebay.msgstore.committer import Committer
 from forebay.msgstore.queue_index.journal import Removals, Urgent
 from forebay.msgstore.wal.logged_index import LoggedPosition
 from forebay.runtime.clock import Clock
@@ -250,8 +249,7 @@ class GroupCommitter:
         self._timer_deadline = inf
         self._lazy_timer: asyncio.TimerHandle | None = None
         self._waiting: list[asyncio.Future[None]] = []
-        self._writer: Committer[Callable[[], None]] = Committer("store-commit", _run_all, limit=1)
-        """Writes the log. A handoff to it costs far less than one to the pool."""
+        self._writer = storage.writer
         self._pool = ThreadPoolExecutor(WRITERS, "store-index")
 
     def add(self, participant: CommitParticipant) -> None:
@@ -343,7 +341,6 @@ class GroupCommitter:
         try:
             await self._sync_all()
         finally:
-            self._writer.close()
             self._pool.shutdown()
 
     # One commit
@@ -424,7 +421,7 @@ class GroupCommitter:
         if not (indexes or puts):
             return None
         self.writes += len(indexes)
-        return self._writer.send(partial(self._wal.append, indexes, puts, sync=sync, mode=mode))
+        return self._writer.run(partial(self._wal.append, indexes, puts, sync=sync, mode=mode))
 
     async def _store_contents(self, *, published: bool) -> None:
         """Commit the taken contents, or leave them for a retry. Without `published`, only dead letters are tried."""
@@ -573,11 +570,6 @@ class GroupCommitter:
             except DiskFullError:
                 self._written[participant] = None
             self._count_syncs(1, perf_counter() - started)
-
-
-def _run_all(jobs: Sequence[Callable[[], None]]) -> None:
-    for job in jobs:
-        job()
 
 
 def _write_part(batches: Sequence[tuple[CommitParticipant, Batch]], sync: bool, written: list[_WriteResult]) -> None:

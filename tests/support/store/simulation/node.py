@@ -3,6 +3,7 @@
 import asyncio
 import os
 import shutil
+from collections import deque
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import Context
 from functools import cache
@@ -268,6 +269,22 @@ class _InlineCommitter(committer.Committer):
                 self._settle(batch, self._attempt(batch))
 
 
+class _InlineWorker:
+    """A fake `Worker` that runs on the virtual loop."""
+
+    def __init__(self, name):
+        self._jobs = deque()
+
+    def run(self, work):
+        self._jobs.append(work)
+        return asyncio.get_running_loop().run_in_executor(None, lambda: self._jobs and self._jobs.popleft()())
+
+    def close(self):
+        while self._jobs:
+            with suppress(Exception):  # Its caller has been cancelled.
+                self._jobs.popleft()()
+
+
 class _Probe:
     """Takes as long as any disk operation of its process."""
 
@@ -348,14 +365,14 @@ def simulated():
             (replica.Replica, "apply", _tracked_apply(replica.Replica.apply)),
             (volume.Volume, "open", _tracked_open(volume.Volume.open)),
             (storage, "reuse_large_buffers", int),
+            (storage, "Worker", _InlineWorker),
             (service, "exit_immediately", _deposed),
             (volume, "BOOT_ID", SimpleNamespace(read_text=lambda: str(PROCESS.get().node.boot))),
             (registry, "entry_points", cached_entry_points),
             (configuration, "entry_points", cached_entry_points),
         ):
             stack.enter_context(patch.object(target, name, fake))
-        for module in ("forebay.msgstore.bodies.store", "forebay.store.queueing.group_committer"):
-            stack.enter_context(patch(f"{module}.Committer", _InlineCommitter))
+        stack.enter_context(patch("forebay.msgstore.bodies.store.Committer", _InlineCommitter))
         for name, value in SIZES.items():
             stack.enter_context(patch(name, value))
         OBSERVERS.add(observer)

@@ -239,7 +239,7 @@ class Replica:
         taken = [index.take() for index in self._changed]
         indexes = [position.owner for position in taken if isinstance(position, LoggedPosition)]
         if indexes or (sync and wal.unsynced):
-            await in_thread(partial(wal.append, indexes, puts, sync=sync))
+            await self.storage.writer.run(partial(wal.append, indexes, puts, sync=sync))
         self.storage.persistent.postponed = {}
         released, self._released = self._released, []
         self.storage.persistent.remove(released)
