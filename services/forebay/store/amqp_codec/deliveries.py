@@ -50,7 +50,7 @@ class DeliveryEncoder:
     ) -> list[tuple[bytes, bytes]]:
         """Return frames in pieces, each with the body above `large_bytes` that must follow it, if any.
 
-        `earlier` has each message's number of earlier deliveries. If `counted`, that becomes a header.
+        `earlier` has each message's number of earlier deliveries, or -1 if unknown. If `counted`, it becomes a header.
         """
         channel = self._channel
         max_body_bytes = large_bytes if large_bytes + OVERHEAD < self._frame_max else self._frame_max - OVERHEAD
@@ -64,9 +64,9 @@ class DeliveryEncoder:
                 self._origin = origin
                 self._prepare_method(message)
             properties = message.amqp_properties
-            if not properties or message.death or (count and counted):
+            if not properties or message.death or (counted and count > 0):
                 limit = self._frame_max - OVERHEAD - CONTENT.size
-                properties = for_delivery(pb.Message.FromString(content), count if counted else 0, limit)
+                properties = for_delivery(pb.Message.FromString(content), max(count, 0) if counted else 0, limit)
             body = message.body
             size = len(body)
             header = HEADER_START.pack(END, HEADER, channel, CONTENT.size + len(properties), BASIC, size)

@@ -9,6 +9,7 @@ from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.broker.loop_pass import DELIVERY, LoopPass
 from forebay.store.queueing.delivery.consumers import Consumer
+from forebay.store.queueing.delivery.uncertainty import earlier_deliveries
 from forebay.store.queueing.queue_process import QueueProcess, Settlement
 
 log = structlog.stdlib.get_logger(__name__)
@@ -27,7 +28,7 @@ class Receiver(Protocol):
     def deliver(
         self, subscription: "Subscription", contents: Sequence[bytes], earlier: Sequence[int], first: int
     ) -> None:
-        """Send stored messages, numbered from `first`. `earlier` has the number of earlier deliveries of each."""
+        """Send stored messages, numbered from `first`. `earlier` is as from `earlier_deliveries`."""
         ...
 
     def cancelled(self, subscription: "Subscription", error: ServiceError) -> None:
@@ -121,7 +122,10 @@ class Subscription:
         earlier: list[int] = []
         for run in runs:
             contents += run.contents or ()
-            earlier += run.deliveries or [0] * len(run.ids)
+            if consumer.uncertain_below and run.first < consumer.uncertain_below[run.level]:
+                earlier += earlier_deliveries(run, consumer.uncertain_below)
+            else:
+                earlier += run.deliveries or [0] * len(run.ids)
         self._receiver.deliver(self, contents, earlier, consumer.batch_first)
 
     def settle(self, settlements: Sequence[Settlement]) -> None:

@@ -395,10 +395,16 @@ class QueueHub:
             self._detached.pop(queue.uid, None)
             own = self._storage.temporary_environment() if queue.temporary else environment
             process = QueueProcess(queue, own, self._committer_of(queue), self._forward, hooks, self._followers)
-            process.on_started = lambda live: self.on_started(live)
+            process.on_started = partial(self._queue_started, process)
             process.start_gate = start_gate
             self._queues[queue.uid] = process
             process.start(self._tasks)
+
+    def _queue_started(self, process: QueueProcess, live: LiveQueue) -> None:
+        # A mirrored Store cannot tell how its previous primary has stopped.
+        crashed = bool(process.reason or self._followers) or not self._storage.persistent.report.clean
+        live.dispatcher.restore(crashed=crashed and not process.spec.internal)
+        self.on_started(live)
 
     async def _bind_when_ready(self) -> None:
         for process in self._configured().values():

@@ -2,7 +2,7 @@
 
 import heapq
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import chain, count
 from math import inf
 from typing import TYPE_CHECKING
@@ -82,6 +82,8 @@ class Consumer:
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
         self.splits_bursts = False
         """Whether it takes only its part of the ready messages while other consumers wait too."""
+        self.uncertain_below: Sequence[int] = ()
+        """The result of `uncertainty.restore_bounds` for its queue."""
         self.left = False
         self.failure: ServiceError | None = None
 

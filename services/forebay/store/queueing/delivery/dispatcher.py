@@ -19,10 +19,14 @@ from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.consumers import SENDING_SECONDS, Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
+from forebay.store.queueing.delivery.uncertainty import restore_bounds
 from forebay.store.queueing.group_committer import Followers
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 
 log = structlog.stdlib.get_logger(__name__)
+
+_UNNUMBERED = 1 << 62
+"""The sequence number of messages that never enter the queue, above that of all others."""
 
 
 @dataclass(slots=True)
@@ -100,11 +104,19 @@ class DeliveryDispatcher:
         """Called when the last consumer has gone."""
         self._guarded = guarded
         self.capacity = ConsumerCapacity(core.clock)
+        self._uncertain_below: Sequence[int] = ()
+
+    def restore(self, *, crashed: bool) -> None:
+        """Determine which messages may have been delivered before the queue started."""
+        self._uncertain_below = restore_bounds(self._core.backing, crashed=crashed)
+        if self._uncertain_below:
+            self._core.request_lazy_commit()
 
     # Delivery
     def attach(self, consumer: Consumer) -> None:
         """Add a consumer, which then calls `want`. Raises like `ConsumerSet.add`."""
         self.consumers.add(consumer)
+        consumer.uncertain_below = self._uncertain_below
         self.consumers.expect(consumer, self._core.clock.monotonic())
 
     def demand(self, count: int, size_bytes: int) -> int:
@@ -220,7 +232,7 @@ class DeliveryDispatcher:
             return False
         if len(self.consumers) > 1 or (count > 1 and count > consumer.capacity):
             return False
-        consumer.batch = arrivals.runs(0)
+        consumer.batch = arrivals.runs(_UNNUMBERED)
         core.counters.delivered += count
         core.counters.acked += count
         self._send(consumer, size_bytes)
@@ -230,6 +242,7 @@ class DeliveryDispatcher:
         """Assign the first message to a consumer that does not wait, unless those that wait take them all."""
         backing = self._core.backing
         self.holders[holder] = None
+        holder.uncertain_below = self._uncertain_below
         self.serve()
         while not (holder.batch or holder.left) and len(backing) > self.demand(len(backing), backing.octets):
             leading = asyncio.Event()

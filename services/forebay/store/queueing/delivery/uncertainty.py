@@ -1,0 +1,39 @@
+"""Which messages may have been delivered without a record: a delivery does not wait for its count to be durable."""
+
+from collections.abc import Sequence
+
+from forebay.msgstore.queue_index.marks import REMOVED
+from forebay.store.backing.positions import get_levels
+from forebay.store.backing.protocol import BackingQueue
+from forebay.store.backing.run import Run
+from forebay.store.incarnation import NOT_A_GAP
+
+UNCERTAIN_MARK = NOT_A_GAP + b"uncertain:"
+"""Followed by one byte, the priority. The value is the next sequence number at the last crash or failover."""
+UNKNOWN = -1
+"""Stands for the number of earlier deliveries of a message that has none on record, but may have had one."""
+
+
+def restore_bounds(backing: BackingQueue, *, crashed: bool) -> list[int]:
+    """Return the sequence number of each level below which counts may be too low; empty if all are exact.
+
+    Call it when the queue starts. The bounds are kept as marks, so that they outlast a clean restart.
+    """
+    marks = backing.marks()
+    bounds = []
+    for priority, level in enumerate(get_levels(backing)):
+        name = UNCERTAIN_MARK + bytes([priority])
+        stored = marks.get(name, 0)
+        bound = level.next_seq if crashed else stored
+        if not len(level):
+            bound = 0
+        if bound != stored:
+            backing.mark(name, bound or REMOVED)
+        bounds.append(bound)
+    return bounds if any(bounds) else []
+
+
+def earlier_deliveries(run: Run, bounds: Sequence[int]) -> list[int]:
+    """Return the number of earlier deliveries of each message, or `UNKNOWN`."""
+    counts = enumerate(run.deliveries or bytes(len(run.ids)), run.first)
+    return [times or (UNKNOWN if seq < bounds[run.level] else 0) for seq, times in counts]
