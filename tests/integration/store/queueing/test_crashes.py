@@ -82,7 +82,7 @@ async def test_consumers_are_notified_of_a_queue_crash_and_can_reattach(queues):
 )
 @pytest.mark.slow
 async def test_failure_in_any_backing_queue_method_does_not_affect_other_queues(queues, method):
-    await queues.open(queue("bad"), queue("good"))
+    await queues.open(queue("bad", max_bytes=1 << 20), queue("good"))
     await queues.publish("bad", b"before")
     bad, good = RecordingConsumer(queues.hub, "bad", credit=2), RecordingConsumer(queues.hub, "good")
     await bad.deliveries(1)
