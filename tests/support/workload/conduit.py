@@ -6,9 +6,11 @@ from functools import partial
 
 from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
 from forebay.runtime import UnavailableError
+from support.common.link_model import Link
+from support.common.lossy_proxy import LossyProxy
 from support.common.processes import Forked
 from support.conduit.server import FAST, ConduitProcess
-from support.workload.base import RESTARTS, Workload, number_of, numbered, until
+from support.workload.base import REDIS_FAULTS, RESTARTS, Workload, number_of, numbered, until
 
 COMMANDS = "/commands/all"
 READINGS = "/readings/all"
@@ -31,7 +33,7 @@ def _run_device(locator, ready, options):
 
 class ConduitWorkload(Workload):
     bursts = ((10, 10), (10_000, 20), (60, 20_000), (4, 500_000))
-    faults = ("power_off", "power_off_without_lease", "close_session")
+    faults = ("power_off", "power_off_without_lease", "cut_downlink", "close_session")
     lasting = frozenset({"SamplesLost", "PeerSilent", "SpillDataLost"})
 
     async def start(self):
@@ -48,13 +50,9 @@ class ConduitWorkload(Workload):
         self.publisher = await (await enter(self.client.attach())).publisher(COMMANDS)
         self.healthy = await enter(_device(self.server.locator))
         await self.client.create_subscription("archive", READINGS)
-        for reader in (self._receive(self.healthy.subscribe(COMMANDS)), self._consume()):
+        for reader in (_receive(self.healthy.subscribe(COMMANDS), self.commands), self._consume()):
             self.stack.push_async_callback(_end, asyncio.create_task(reader))
         await self._wait_until_settled()
-
-    async def _receive(self, subscription):
-        async for delivery in subscription:
-            self.commands += map(number_of, delivery.payloads)
 
     async def _consume(self):
         async with self.client.consume("archive") as consumer:
@@ -106,7 +104,10 @@ class ConduitWorkload(Workload):
         return device.lost_samples + publisher.unmatched
 
     async def check_round(self, step):
-        await until(partial(self._assert_delivered, step, await self.uploading))
+        failed_uploads = await self.uploading
+        may_fail = step.fault in (*RESTARTS, *REDIS_FAULTS)
+        assert may_fail or not failed_uploads, f"a healthy node has not taken {failed_uploads} readings"
+        await until(partial(self._assert_delivered, step, failed_uploads))
         await self._wait_until_settled()
 
     async def _assert_delivered(self, step, failed_uploads):
@@ -120,7 +121,7 @@ class ConduitWorkload(Workload):
         missing = set(numbers) - self.readings
         if len(missing) > failed_uploads:
             assert step.fault == "flush_redis", f"{len(missing)} readings are missing, and {failed_uploads} reported"
-            await self.assert_reported("SpillDataLost")
+            await self.assert_newly_reported("SpillDataLost")
 
         # After a flush, the node has to notice and store its subscription again before it is restarted.
         assert await self.redis.command("KEYS", "*:V"), "the durable subscription is not in Redis"
@@ -133,21 +134,44 @@ class ConduitWorkload(Workload):
         await self.client.close_session(peer_id=self.healthy.peer_id)
 
     async def power_off(self, **options):
-        """Let another device subscribe and die, and then send more than any window holds."""
+        """Let another device subscribe and die."""
         ready = self.directory / f"ready{self.sent}"
         main = partial(_run_device, self.server.locator, ready, options)
         device = await asyncio.to_thread(Forked, main, self.directory / "devices")
         self.stack.callback(device.kill)
         await until(partial(self._probe, ready.exists))
         device.kill()
+        await self._overfill_windows()
+
+    async def _overfill_windows(self):
         for _ in range(12):
             await self.publisher.publish([numbered(PROBE, 500_000)])
-        await until(partial(self.assert_reported, "SamplesLost"))
+        await until(partial(self.assert_newly_reported, "SamplesLost"))
 
     async def power_off_without_lease(self):
         """The device has an endless lease and cannot resume, like zhe's configuration for NB-IoT."""
         await self.power_off(lease=0, resume_period=0)
-        await until(partial(self.assert_reported, "PeerSilent"))
+        await until(partial(self.assert_newly_reported, "PeerSilent"))
+
+    async def cut_downlink(self):
+        """Let another device subscribe and stop hearing, while its keepalives still arrive."""
+        downlink = Link()
+        port = int(self.server.locator.rpartition(":")[2])
+        async with (
+            LossyProxy(("127.0.0.1", port), backward=downlink) as proxy,
+            _device(proxy.locator) as device,
+        ):
+            commands = []
+            self.stack.callback(asyncio.create_task(_receive(device.subscribe(COMMANDS), commands)).cancel)
+            await until(partial(self._probe, lambda: commands))
+            downlink.down = True
+            await self._overfill_windows()
+            await until(partial(self.assert_newly_reported, "PeerSilent"))
+
+
+async def _receive(subscription, numbers):
+    async for delivery in subscription:
+        numbers.extend(map(number_of, delivery.payloads))
 
 
 async def _end(task):

@@ -122,8 +122,11 @@ class DatagramReceiver:
         while position < len(messages) and peer.state is PeerState.ESTABLISHED:
             message = messages[position]
             if type(message) in SESSION_MESSAGES:
+                if type(message) is Pong:
+                    peer.record_answer(now)
                 sent += self._handle_session(message, source, now)
             elif isinstance(message, (AckNack, SelectiveAck)):
+                peer.record_answer(now)
                 sent += self._dispatch.outgoing(self._transmission.acknowledge(peer, message, now), now)
             elif isinstance(message, Synch):
                 sent += self._handle_synch(peer, message, now)

@@ -18,11 +18,11 @@ from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.publisher_manager import PublisherManager
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_housekeeper import SessionHousekeeper
-from forebay.protocols.conduit.session.session_manager import SessionManager
+from forebay.protocols.conduit.session.session_manager import AddressedMessage, SessionManager
 from forebay.protocols.conduit.session.silence import SilenceDetector
 from forebay.protocols.conduit.subscriber_manager import SubscriberManager
 from forebay.protocols.conduit.uri.syntax import check_uri
-from forebay.protocols.conduit.wire.messages import CloseReason, SubscriptionMode
+from forebay.protocols.conduit.wire.messages import CloseReason, Ping, SubscriptionMode
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Mapping, Sequence
@@ -115,10 +115,7 @@ class Node:
 
     def housekeep(self, now: float) -> float:
         """Do all work that is due and return the next due time. Collect the datagrams with `outgoing`."""
-        for peer in self._silence.silent(now):
-            cause = f"no answer for {self._silence.limit:g} s while acknowledgements were due"
-            self.report(peer, ProblemKind.SILENT, f"{cause}: check its power and its network")
-            peer.interrupt(cause)
+        self._check_silence(now)
         for peer in self.transmission.obstructing():
             peer.expire("the suspended session held up other subscribers", CloseReason.OK)
             self.wake()
@@ -358,6 +355,16 @@ class Node:
     def notify(self, event: PeerEvent) -> None:
         """Report a session event to the listener."""
         self._listener.peer_changed(event)
+
+    def _check_silence(self, now: float) -> None:
+        check = self._silence.check(now)
+        for peer in check.to_ping:
+            self._outbox += self._dispatch.addressed([AddressedMessage(Ping(0), peer.address, peer.peer_id)], now)
+        for peer in check.silent:
+            cause = f"no answer for {self._silence.limit:g} s while acknowledgements were due"
+            self.report(peer, ProblemKind.SILENT, f"{cause}: check its power, and that this node's datagrams reach it")
+            peer.unresponsive = True
+            peer.interrupt(cause)
 
     def _owing_peers(self) -> list[Peer]:
         slots = self.transmission.owing()

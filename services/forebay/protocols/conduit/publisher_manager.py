@@ -150,6 +150,8 @@ class PublisherManager:
         if writers := self._transmission.reaching(conduit, targets.peers):
             fan_out = FanOut(conduit, writers, Origin(None, uri, targets.peers))
             write = fan_out.write(MESSAGE_ENCODER, messages, now, reliable=reliable)
+            if reliable and targets.own:
+                fan_out.note_local_subscribers()
             self._collect_all(fan_out, now)
         else:
             default.check(MESSAGE_ENCODER, messages)
@@ -314,6 +316,8 @@ class PublisherManager:
         if targets.own:
             look_up = partial(self._declarations.own.targets, rid)
             self.loopback.add(publisher, rid, look_up, samples, reliable=settings.reliable)
+            if settings.reliable and (fan_out := self._routes[publisher].fan_out):
+                fan_out.note_local_subscribers()
 
     def _hold(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
         held = self._routes[publisher].held

@@ -125,6 +125,12 @@ class FanOut:
             written += count
         return written
 
+    def note_local_subscribers(self) -> None:
+        """Record that the full windows hold up subscribers on this node."""
+        for writer in self.writers:
+            if not writer.has_room(1, 1):
+                writer.delays_local = True
+
     def _note_full(self) -> None:
         """Record whom the full windows hold up."""
         if len(self.writers) > 1:

@@ -202,7 +202,7 @@ class TransmitManager:
             return {index for each in self.busy() for index in each.conduit.members.lagging(each.conduit.window.sent)}
 
     def obstructing(self) -> list[Peer]:
-        """Return the suspended peers that hold up connected ones, although their windows have grown to the limit."""
+        """Return the suspended peers that hold up other subscribers, although their windows are at the limit."""
         found: dict[Peer, None] = {}
         for writer in list(self._busy) if self._suspended else ():
             # Of a fleet that is cut off, few peers have samples waiting.
@@ -263,7 +263,7 @@ class TransmitManager:
             members = conduit.members
             behind = peer.index in members and members.acked(peer.index) == window.base
             return behind and conduit.stalled and len(members.lagging(window.base + 1)) < len(members)
-        if writer.has_room(1, 1) or not any(self._is_waiting(other) for other in writer.companions):
+        if writer.has_room(1, 1) or not (writer.delays_local or any(map(self._is_waiting, writer.companions))):
             return False
         if window.grows and not window.stretched:
             window.stretched = True

@@ -32,12 +32,14 @@ class _Blocked(NamedTuple):
 class ConduitWriter:
     """Orders the writes to one conduit and queues those that wait for window space."""
 
-    __slots__ = ("_blocked", "_full_at", "companions", "conduit")
+    __slots__ = ("_blocked", "_full_at", "companions", "conduit", "delays_local")
 
     def __init__(self, conduit: TransmitConduit) -> None:
         self.conduit = conduit
         self.companions: set[ConduitWriter] = set()
         """Writers to other subscribers of samples that are waiting for this one."""
+        self.delays_local = False
+        """Whether subscribers on this node are waiting for this one too."""
         self._blocked: deque[_Blocked] = deque()
         self._full_at = -1
         """The window's free bytes when it was last found full."""
@@ -158,8 +160,9 @@ class ConduitWriter:
         """Continue the waiting writes, and expire those whose deadline has passed."""
         blocked = self._blocked
         if not self.blocked:
-            if self.companions and self.has_room(1, 1):
+            if (self.companions or self.delays_local) and self.has_room(1, 1):
                 self.companions.clear()
+                self.delays_local = False
             return
         self.conduit.proceed(now)
         for late in [each for each in blocked if each.write.deadline <= now]:

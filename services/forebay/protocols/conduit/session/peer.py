@@ -43,6 +43,7 @@ class Peer:
         "_lock",
         "address",
         "announced",
+        "answered",
         "challenge",
         "client",
         "close_reason",
@@ -72,6 +73,7 @@ class Peer:
         "suspended",
         "suspended_at",
         "tries",
+        "unresponsive",
         "wants_all",
         "zhe",
     )
@@ -130,6 +132,10 @@ class Peer:
         """The lease that the peer advertised, in seconds."""
         self.heard = 0.0
         """Time of the last datagram from the peer."""
+        self.answered = 0.0
+        """Time of the last acknowledgement or PONG, which shows that the peer hears this node."""
+        self.unresponsive = False
+        """Whether the peer has stopped answering, so that only an answer renews the lease."""
         self.sent = 0.0
         """Time of the last unicast datagram to the peer."""
         self.established_at = 0.0
@@ -177,9 +183,18 @@ class Peer:
 
     def hear(self, now: float) -> None:
         """Renew the lease."""
-        self.heard, self.interruption = now, ""
-        if self.suspended:
-            self._changed(self)
+        self.heard = now
+        if not self.unresponsive:
+            self.interruption = ""
+            if self.suspended:
+                self._changed(self)
+
+    def record_answer(self, now: float) -> None:
+        """Record an acknowledgement or a PONG."""
+        self.answered = now
+        if self.unresponsive:
+            self.unresponsive = False
+            self.hear(now)
 
     def interrupt(self, reason: str) -> None:
         """End the lease early."""

@@ -139,7 +139,8 @@ class SessionHousekeeper:
             )
         else:
             reason = peer.interruption or f"lease expired: nothing received for {peer.lease:g} s"
-            self._sessions.problems.record(ProblemKind.LEASE_EXPIRED, peer.address, peer.peer_id, reason)
+            if not peer.unresponsive:  # That has been reported already.
+                self._sessions.problems.record(ProblemKind.LEASE_EXPIRED, peer.address, peer.peer_id, reason)
             if not (peer.resumable and peer.announced):
                 peer.expire(reason, CloseReason.OK)
                 return

@@ -2,7 +2,9 @@
 
 import pytest
 
+from forebay.protocols.conduit.conduits.ack_holds import Hold
 from forebay.protocols.conduit.wire import header
+from support.common.link_model import Link
 from support.conduit.simulated_network import GROUP, Impairments, SimNet
 
 RID = 3
@@ -150,7 +152,7 @@ def test_dead_peer_with_a_long_lease_is_named_and_does_not_block_the_others(grou
     write = node.write(publisher, *[bytes(1000)] * 1000)
     net.run_until(lambda: not write.pending and node.node.settled, limit=20.0)
     assert node.peers == {healthy.peer_id}
-    assert problems[0] == ("silent", "dead")
+    assert problems == [("silent", "dead")]
 
 
 def test_peer_with_a_long_lease_that_answers_may_refuse_samples_for_any_time():
@@ -162,3 +164,60 @@ def test_peer_with_a_long_lease_that_answers_may_refuse_samples_for_any_time():
     node.write(publisher, b"waits")
     net.run(60.0)
     assert (node.listener.changes, node.node.settled) == (["connected"], False)
+
+
+def publisher_and_device(net, lease=5.0, resume_period=60.0):
+    options = {"group": None, "lease": lease, "session": {"resume_period": resume_period}}
+    node = net.start("node", **options)
+    device = net.start("device", peers=("node",), **options)
+    device.subscribe(RID)
+    publisher = node.publish(RID)
+    net.run(5.0)
+    return node, publisher, device
+
+
+@pytest.mark.parametrize("resume_period", [0.0, 60.0])
+def test_peer_that_sends_but_cannot_hear_does_not_block_the_others(resume_period):
+    net = SimNet(12)
+    healthy = net.start("healthy", group=None, peers=("node",))
+    healthy.subscribe(RID)
+    node, publisher, _ = publisher_and_device(net, 0.0, resume_period)
+    net.links["node", "device"] = Link(loss=1.0)
+    write = node.write(publisher, *[bytes(1000)] * 1000)
+    net.run_until(lambda: not write.pending, limit=20.0)
+    assert node.peers == {healthy.peer_id}
+
+
+def test_session_resumes_without_loss_when_the_peer_hears_again():
+    net = SimNet(13)
+    node, publisher, device = publisher_and_device(net)
+    net.links["node", "device"] = Link(loss=1.0)
+    node.write(publisher, b"waits")
+    net.run(40.0)
+    assert [(each.kind, each.address) for each in node.listener.problems] == [("silent", "device")]
+    assert node.listener.changes == ["connected", "disconnected"]
+    net.links.clear()
+    net.run_until(lambda: node.node.settled, limit=5.0)
+    assert device.received[RID] == [b"waits"]
+
+
+@pytest.mark.parametrize("lease", [0.0, 5.0])
+def test_peer_may_withhold_acknowledgements_for_any_time(lease):
+    net = SimNet(14)
+    node, publisher, device = publisher_and_device(net, lease=lease)
+    device.subscribe(RID, lambda _: device.node.reception.holds.take(Hold()))
+    node.write(publisher, b"is being stored")
+    net.run(60.0)
+    assert (node.listener.changes, node.node.settled) == (["connected"], False)
+
+
+def test_suspended_peer_does_not_block_subscribers_on_the_publishing_node():
+    net = SimNet(15)
+    node, publisher, _ = publisher_and_device(net)
+    node.subscribe(RID)
+    net.kill("device")
+    for _ in range(20):
+        write = node.write(publisher, *[bytes(1000)] * 500)
+        net.run_until(lambda write=write: not write.pending, limit=10.0)
+    assert len(node.received[RID]) == 10_000
+    assert node.listener.failures
