@@ -186,6 +186,12 @@ class LifecycleManager:
             await self._changed()
         return data
 
+    async def purge_for_space(self, data_ids: Sequence[str], expendable: Callable[[CatalogEntry], bool]) -> None:
+        """Delete detached data before its retention ends, unless it has been reattached or renamed meanwhile."""
+        async with self._lock:
+            found = filter(None, map(self.report.detached.get, data_ids))
+            await self._erase([data for data in found if expendable(data.entry)], "disk-pressure")
+
     async def allow_unmanaged(self) -> None:
         """Raise the format version, before the first unmanaged data is created."""
         if self._catalog.version < catalog_file.VERSION:

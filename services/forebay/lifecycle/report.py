@@ -1,5 +1,6 @@
 """Reports detached, purged and missing data in the log, in metrics and as degradations."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 from typing import NamedTuple
@@ -50,7 +51,7 @@ class DetachedDataReport:
         self.save_error = ""
         """The error from the last attempt to save the catalog, if it failed."""
         self._clock = clock
-        self._purged = {"command": 0, "retention": 0}
+        self._purged = Counter(command=0, retention=0)
         self._expiries: list[tuple[float, DetachedData]] = []
         self._missing: set[str] = set()
 

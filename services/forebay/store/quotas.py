@@ -52,6 +52,11 @@ class Quota:
         self.costs.clear()
         self.total_cost = 0
 
+    @property
+    def is_limited(self) -> bool:
+        """Whether any virtual host has a configured limit."""
+        return any(self.limit(host) is not None for host in self._tenants.limits)
+
     def limit(self, host: str) -> int | None:
         """Return the configured limit of a virtual host."""
         return getattr(self._tenants.limits.get(host), self._setting, None)
@@ -104,6 +109,7 @@ class Reserves:
     """The `free` part of a budget, and the `unused` part of each virtual host's reserve."""
 
     def __init__(self, free: int, unused: Mapping[str, int]) -> None:
+        self.holders = len(unused)
         self.total_unused = sum(unused.values())
         self._free = max(0, free)
         self._unused = unused
@@ -114,7 +120,7 @@ class Reserves:
 
     def is_shared_by(self, host: str) -> bool:
         """Return whether another virtual host than this one has a reserve."""
-        return len(self._unused) > (host in self._unused)
+        return self.holders > (host in self._unused)
 
     def room(self, host: str) -> int:
         """Return what a virtual host may still take: its own reserve, and what is reserved for nobody."""

@@ -165,6 +165,8 @@ class StoreService(BaseService[Store, Selection]):
                 tenants.set_limits(selection.resource.spec.virtual_hosts)
             self._callers.end_changed(previous)
             self._connections.tick()
+            if self._serving and self._serving.started:
+                self._serving.review_bindings((selection.resource or self._backend.store).spec)
 
     async def _configure(self, resource: Store, selection: Selection) -> Sequence[ResourceResult]:
         if failed := self._listeners.configure(resource, selection.document, self._tasks):
@@ -243,6 +245,7 @@ class StoreService(BaseService[Store, Selection]):
         self._servicer.block(hub.blocked)
         self._serving = ServingStore(hub, self._lifecycle, self._connections, self._tasks, self._clock)
         await self._serving.load()
+        self._serving.review_bindings(spec)
         return self._serving
 
     async def _become_primary(self, pod: Pod) -> None:
@@ -326,6 +329,7 @@ class StoreService(BaseService[Store, Selection]):
         found = [*self._slowness(), *self._listeners.degradations()]
         mirrors = self._replica.degradations() if self._replica else ()
         if self._serving:
+            found += self._serving.degradations()
             return [*found, *degradations(self._serving.hub), *mirrors, *self._lifecycle.report.degradations()]
         return [*found, *mirrors] if self._election else [*found, self._refusal or NOT_CONFIGURED]
 

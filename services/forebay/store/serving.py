@@ -1,5 +1,6 @@
 """What exists only while a pod serves clients: the queues, the broker, and the state of the protocols."""
 
+import asyncio
 from collections.abc import Callable, Iterator
 from functools import partial
 
@@ -8,20 +9,28 @@ from prometheus_client.metrics_core import Metric
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.runtime.clock import Clock
+from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.amqp.connection import AmqpConnection
 from forebay.store.amqp.routes import Routes
+from forebay.store.broker.binding_owners import describe_suspended
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.exchanges import RECORD_BYTES
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import Connections
 from forebay.store.management.queues import QueueReports
 from forebay.store.management.server import ManagementServer
 from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
+from forebay.store.mqtt.retained import TOPIC_BYTES
 from forebay.store.mqtt.server import MqttServer
+from forebay.store.mqtt.sessions import SESSION_BYTES
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.service_metrics import service_metrics
+from forebay.store.tenancy.disk_shares import DiskShares
+from forebay.store.tenancy.undo_copies import UndoCopies
+from forebay.store.tenancy.usage import collect_usage
 
 
 class ServingStore:
@@ -40,6 +49,14 @@ class ServingStore:
         self._amqp_routes = Routes(self.broker.topology)
         self._lifecycle = lifecycle
         self._tasks = tasks
+        self._connections = connections
+        quotas = connections.quotas
+        quotas.definitions.item_cost = RECORD_BYTES
+        quotas.sessions.item_cost = SESSION_BYTES
+        quotas.retained.item_cost = TOPIC_BYTES
+        self._disk = DiskShares(hub, quotas.stored_bytes, self.broker.gates, self.mqtt.stored_bytes, clock)
+        self._undo_copies = UndoCopies(lifecycle, hub.inspect, lambda: self._disk.shortage, clock)
+        self._running: list[asyncio.Task[None]] = []
 
     async def load(self) -> None:
         """Recover what clients have declared and subscribed to."""
@@ -50,9 +67,25 @@ class ServingStore:
     def serve(self, spec: StoreSpec) -> None:
         """Apply the settings and, the first time, start serving. All queues must be bound."""
         self.mqtt.context.settings = spec.mqtt
+        self.review_bindings(spec)
+        self._disk.free_limit = spec.storage.free_limit
+        self._disk.check()
         if not self.started:
             self.started = True
             self.mqtt.start(self._tasks)
+            self.hub.memory.on_check = self._disk.check
+            self._running.append(self._tasks.spawn("disk shares", self._disk.run))
+            self._running.append(self._tasks.spawn("undo copies", self._undo_copies.run))
+
+    def review_bindings(self, spec: StoreSpec) -> None:
+        """Suspend the bindings that the present users and grants do not allow, and resume the others."""
+        self.broker.binding_owners.review(self._connections.authenticator.users.by_name, spec.grants)
+
+    def degradations(self) -> Iterator[Degradation]:
+        """Yield the problems of single tenants."""
+        yield from (Degradation("VirtualHostFull", problem) for problem in self._disk.full.values())
+        if suspended := self.broker.binding_owners.suspended:
+            yield Degradation("BindingsSuspended", describe_suspended(suspended))
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
         """Return the protocol of each listener."""
@@ -73,6 +106,9 @@ class ServingStore:
 
     async def close(self) -> None:
         """Close each part before those that it writes to."""
+        for task in self._running:
+            task.cancel()
+        await asyncio.gather(*self._running, return_exceptions=True)
         await self._management.close()
         await self.mqtt.close()
         await self.broker.close()
@@ -84,4 +120,5 @@ class ServingStore:
         if self.started:
             yield from service_metrics(self.hub.snapshot(), self.broker.list_queues(UNRESTRICTED))
             yield from self.broker.collect()
+            yield from collect_usage(self._connections)
         yield from administration.collect(self.mqtt)

@@ -203,8 +203,17 @@ class Storage:
     def configure(self, spec: StoreSpec) -> None:
         """Apply a Store's memory and disk limits."""
         self.indexes.memory_budget = spec.memory.limit // UNSAVED_MEMORY_DIVISOR
-        self.reclaimer.low_space_bytes = int(spec.storage.free_limit * LOW_SPACE_FACTOR)
+        self.keep_free(spec.storage.free_limit)
         self.trimmer.update_limit()
+
+    def keep_free(self, size: int) -> None:
+        """Reclaim all garbage whenever the free space comes close to this many bytes."""
+        self.reclaimer.low_space_bytes = int(size * LOW_SPACE_FACTOR)
+
+    @property
+    def size_bytes(self) -> int:
+        """The disk space of all messages and indexes, with their garbage."""
+        return self.persistent.size_bytes + self.transient.size_bytes + self.indexes.total.size
 
     @property
     def recount_needed(self) -> bool:

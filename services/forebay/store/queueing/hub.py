@@ -228,6 +228,11 @@ class QueueHub:
         return self.router.forward(source, letters, self._now_ms, done)
 
     # Inspection
+    @property
+    def storage(self) -> Storage:
+        """The disk and the message stores."""
+        return self._storage
+
     def list(self) -> Sequence[pb.QueueStatus]:
         """Return the status of all queues, sorted by name."""
         return _statuses(self._served())

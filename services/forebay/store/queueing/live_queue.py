@@ -214,7 +214,7 @@ class LiveQueue:
         for position in admitted.oversized:
             confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
         confirm.note(admitted.refused, REFUSED, admitted.reason)
-        if core.spec.overflow == "reject-publish-dead-letter":
+        if core.spec.overflow == "reject-publish-dead-letter" and not admitted.host_full:
             self._dead_letter_refused(incoming, admitted.refused, confirm)
 
     def _enter_uncommitted(self, arrivals: Arrivals, incoming: IncomingBatch) -> None:

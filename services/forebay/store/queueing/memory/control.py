@@ -27,6 +27,8 @@ class MemoryControl:
     ) -> None:
         self.check_due = check_due
         self.queues = MemoryMonitor()
+        self.on_check: Callable[[], object] = self.queues.stored.measure
+        """Called at each check, so that a burst cannot outrun the limits of its virtual host."""
         self.intake = Intake(shares.intake, shares.largest_message, process.can_receive)
         self.deliveries = TransferBudget(shares.deliveries)
         self.shares = shares
@@ -52,6 +54,7 @@ class MemoryControl:
         """Enforce the shares, and return the bytes that messages use."""
         self._grown = 0
         self.check_process()
+        self.on_check()
         used = self.queues.check(self.shares)
         # The queues of a fanout share one body, which the intake has counted once.
         return used - max(0, self.queues.uncommitted - self.intake.pinned)

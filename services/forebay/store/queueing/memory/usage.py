@@ -11,6 +11,7 @@ from forebay.store.backing.positions import get_levels
 from forebay.store.memory_shares import MemoryShares
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD
+from forebay.store.queueing.stored_bytes import StoredBytes
 
 HELD_RUN_OVERHEAD = 900
 """Estimated bytes per run of held messages, including its entry with a consumer or in the redelivery schedule."""
@@ -84,12 +85,14 @@ class MemoryMonitor:
         """Bytes that await their commit, counted once for each queue."""
         self.forgotten = 0
         """Number of times that a queue has forgotten a publisher."""
+        self.stored = StoredBytes()
         self._changed: dict[LiveQueue, None] = {}
         self._limited: set[LiveQueue] = set()
 
     def changed(self, queue: LiveQueue) -> None:
         """Include a queue in the next check."""
         self._changed[queue] = None
+        self.stored.changed.add(queue)
 
     def used(self) -> int:
         """Return the bytes that the messages of all queues use."""

@@ -26,6 +26,8 @@ class Admission:
     """Those of `refused` that exceed the queue's whole size limit, so that a retry cannot succeed."""
     broken: bool = False
     """The queue is not running, so a retry may succeed."""
+    host_full: bool = False
+    """The virtual host may store no more, so nothing that is refused becomes a dead letter."""
     overdue: Set[int] = frozenset()
     """Those of `kept` that have expired on arrival. They are stored so that their dead letters cannot be lost."""
 

@@ -43,6 +43,8 @@ class MessageRouter:
         """Like `reconfiguring`, while the clients' declarations are being read."""
         self.reconfiguring = True
         """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
+        self.screen: Callable[[IncomingBatch, Admitted], None] | None = None
+        """Sees what the queues have admitted from a publisher, and may refuse more."""
         self._committer = committer
         self._start = os.urandom(8)
         self._ids = 0
@@ -61,6 +63,8 @@ class MessageRouter:
             for at, reason in oversized.items():
                 confirm.note([at], TOO_LARGE, reason)
         admitted = [(queue, queue.admit(incoming, positions, name, confirm.first)) for queue, positions in shares]
+        if self.screen:
+            self.screen(incoming, admitted)
         targets = fanouts(shares, len(incoming.contents))
         if name:
             if 0 in (takers := _takers(targets, admitted)):

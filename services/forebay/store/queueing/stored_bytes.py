@@ -1,0 +1,33 @@
+"""Adds up the size of the messages in each virtual host's queues, at a cost that idle queues do not raise."""
+
+from collections import Counter
+
+from forebay.store.queueing.live_queue import LiveQueue
+from forebay.util.qualified_names import split
+
+
+class StoredBytes:
+    """The Store's own queues belong to no virtual host, and are left out."""
+
+    def __init__(self) -> None:
+        self.changed: set[LiveQueue] = set()
+        self._by_host: Counter[str] = Counter()
+        self._by_queue: dict[LiveQueue, tuple[str, int]] = {}
+
+    def measure(self) -> Counter[str]:
+        """Return the bytes by virtual host."""
+        for queue in self.changed:
+            if before := self._by_queue.pop(queue, None):
+                self._by_host[before[0]] -= before[1]
+            if not (queue.ended or queue.core.spec.internal) and (size := size_of(queue)):
+                host = split(queue.core.spec.name)[0]
+                self._by_queue[queue] = host, size
+                self._by_host[host] += size
+        self.changed.clear()
+        return self._by_host.copy()
+
+
+def size_of(queue: LiveQueue) -> int:
+    """Return the size of a queue's messages, in whichever state they are."""
+    core = queue.core
+    return core.backing.octets + core.backing.unacked_octets + core.uncommitted_bytes

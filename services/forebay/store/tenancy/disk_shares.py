@@ -1,0 +1,131 @@
+"""Stops the publishers of a virtual host that exceeds its stored bytes, or would take the reserve of another."""
+
+import asyncio
+from collections.abc import Callable, Mapping
+
+import structlog
+
+from forebay.runtime.clock import Clock
+from forebay.store.alarms import HYSTERESIS
+from forebay.store.broker.publish_gate import PublishGate
+from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.router import DELAYED, Admitted
+from forebay.store.queueing.stored_bytes import size_of
+from forebay.store.quotas import Quota, Reserves
+from forebay.store.tenancy.delayed_bytes import DelayedBytes
+from forebay.util.qualified_names import split
+
+log = structlog.stdlib.get_logger(__name__)
+
+CHECK_SECONDS = 0.25
+
+
+class DiskShares:
+    """Measures periodically, so a message costs nothing. `mqtt_bytes` returns what MQTT stores, by virtual host."""
+
+    def __init__(
+        self,
+        hub: QueueHub,
+        quota: Quota,
+        gates: Mapping[str, PublishGate],
+        mqtt_bytes: Callable[[], Mapping[str, int]],
+        clock: Clock,
+    ) -> None:
+        self.free_limit = 0
+        """The Store's `storage.freeLimit`."""
+        self.full: dict[str, str] = {}
+        """The reason for each virtual host whose publishers are stopped."""
+        self._hub = hub
+        self._quota = quota
+        self._gates = gates
+        self._mqtt_bytes = mqtt_bytes
+        self._clock = clock
+        self._delayed = DelayedBytes()
+        self._free = 0
+        self._reserved = 0
+        quota.budget = lambda: quota.total_cost + max(0, self._free - self.free_limit)
+
+    @property
+    def shortage(self) -> int:
+        """The bytes that must be freed to clear the disk alarm and to cover all reserves."""
+        return max(0, int((self.free_limit + self._reserved) * (1 + HYSTERESIS)) - self._free)
+
+    async def run(self) -> None:
+        """Check until cancelled."""
+        while True:
+            await self._clock.sleep(CHECK_SECONDS)
+            self.check()
+
+    def check(self) -> None:
+        """Measure, and stop or release publishers."""
+        self._measure()
+        reserves = self._quota.reserves()
+        hosts = [host for host, size in self._quota.counts.items() if size]
+        is_shared = reserves.holders > 1 or any(map(reserves.is_shared_by, hosts))
+        self._reserved = reserves.total_unused if is_shared else 0
+        self._hub.storage.keep_free(self.free_limit + self._reserved)
+        for host in {*hosts, *self.full}:
+            if bool(problem := self._problem(host, reserves)) != (host in self.full):
+                self._set_full(host, problem)
+        router = self._hub.router
+        router.screen = (
+            self._screen if is_shared or self.full or self._quota.is_limited or DELAYED in router.internal else None
+        )
+
+    def _measure(self) -> None:
+        storage = self._hub.storage
+        sizes = self._hub.memory.queues.stored.measure()
+        sizes.update(self._mqtt_bytes())
+        if (delayed := self._hub.router.internal.get(DELAYED)) and delayed.live:
+            sizes.update(self._delayed.measure(int(self._clock.wall() * 1000), size_of(delayed.live)))
+        # The queues of a fanout share their bodies, which must not inflate the budget and thereby the reserves.
+        scale = min(1.0, storage.size_bytes / max(1, sizes.total()))
+        self._quota.clear()
+        for host, size in sizes.items():
+            self._quota.add(host, size, int(size * scale))
+        self._free = storage.disk.free_bytes()
+
+    def _problem(self, host: str, reserves: Reserves) -> str:
+        quota = self._quota
+        margin = HYSTERESIS if host in self.full else 0.0
+        if problem := quota.limit_problem(host, 1 + int((quota.limit(host) or 0) * margin)):
+            return problem
+        if reserves.unused(host) or not (reserves.total_unused and quota.counts[host]):
+            return ""  # No reserve is at stake, so only the disk alarm applies.
+        return quota.reserve_problem(host, 1 + int(reserves.total_unused * margin), reserves)
+
+    def _set_full(self, host: str, problem: str) -> None:
+        gate = self._gates[host]
+        gate.full = problem
+        if problem:
+            self.full[host] = problem
+            self._quota.refusals[host] += 1
+            log.warning("a virtual host is full; its publishers are stopped", virtual_host=host, problem=problem)
+        else:
+            del self.full[host]
+            log.info("a virtual host may publish again", virtual_host=host)
+            asyncio.get_running_loop().call_soon(gate.resume)
+
+    def _screen(self, incoming: IncomingBatch, admitted: Admitted) -> None:
+        for queue, admission in admitted:
+            # AMQP and MQTT route their own messages, and wait at the gate. A gRPC stream can serve several hosts.
+            if self.full and not incoming.messages.targets:
+                self._refuse(incoming, admission, "" if queue.spec.internal else queue.spec.name)
+            if queue.spec.delays:
+                for at in admission.kept:
+                    message = incoming.messages.read[at]
+                    size = incoming.sizes[at]
+                    self._delayed.add(split(message.exchange)[0], size, incoming.taken_ms, message.delay_ms)
+
+    def _refuse(self, incoming: IncomingBatch, admission: Admission, queue: str) -> None:
+        """Refuse the messages of full virtual hosts. `queue` is empty if all virtual hosts share it."""
+        if queue and split(queue)[0] not in self.full:
+            return
+        hosts = {at: split(queue or incoming.messages.read[at].exchange)[0] for at in admission.kept}
+        if refused := [at for at, host in hosts.items() if host in self.full]:
+            admission.kept = [at for at, host in hosts.items() if host not in self.full]
+            admission.refused = sorted([*admission.refused, *refused])
+            admission.reason = self.full[hosts[refused[0]]]
+        admission.host_full = True

@@ -1,0 +1,198 @@
+"""Limits of virtual hosts and users, repairs and credentials, with real clients."""
+
+import asyncio
+import json
+
+import pika
+import pytest
+
+from forebay.client import NotFoundError
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from integration.store_access.clients import assert_ended, connect, connections
+from support.common.eventually import eventually
+
+EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")
+pytestmark = pytest.mark.slow
+
+
+async def start(server, **limits):
+    server.spec["virtualHosts"] = [{"name": "shop", "limits": limits}]
+    server.user("shop", "shop", permissions=[{"virtualHost": "shop", **EVERYTHING}])
+    await server.start()
+
+
+def shop(server, password="shop"):  # noqa: S107
+    return connect(server, "shop", password, "shop")
+
+
+def confirming(connection):
+    channel = connection.channel()
+    channel.confirm_delivery()
+    return channel
+
+
+async def usage(server, resource):
+    async with server.client() as store:
+        entries = (await store.status()).usage
+    return next((each.used, each.limit) for each in entries if (each.virtual_host, each.resource) == ("shop", resource))
+
+
+async def reasons(server):
+    return {each.reason for each in (await server.status()).degradations}
+
+
+async def test_limits_of_a_virtual_host_name_it_and_spare_the_others(server):
+    await start(server, maxConnections=1, maxQueues=1)
+    with shop(server) as connection:
+        with pytest.raises(pika.exceptions.AMQPConnectionError, match="'shop' has reached its limit of 1 connections"):
+            shop(server)
+        connection.channel().queue_declare("first", durable=True)
+        with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="maxQueues"):
+            connection.channel().queue_declare("second")
+        connection.channel().queue_declare("first", durable=True)
+        connection.channel().basic_consume("amq.rabbitmq.reply-to", print, auto_ack=True)
+        with connect(server) as other:
+            other.channel().queue_declare("second")
+        assert await usage(server, "connections") == (1, 1)
+    await server.kill()
+    await server.start()
+    assert await usage(server, "queues") == (1, 1)
+    with shop(server) as connection:
+        connection.channel().queue_delete("first")
+        connection.channel().queue_declare("second")
+
+
+async def test_limits_of_a_user_span_its_connections_and_end_none(server):
+    await start(server)
+    with shop(server) as first:
+        server.users["shop"]["limits"] = {"maxConnections": 2, "maxChannels": 1}
+        await server.applied()
+        first.channel().close()
+        first.channel()
+        second = shop(server)
+        with pytest.raises(pika.exceptions.AMQPConnectionError, match="user 'shop' has reached its limit of 2"):
+            shop(server)
+        with pytest.raises(pika.exceptions.ConnectionClosedByBroker, match=r"530.*maxChannels"):
+            second.channel()
+    with shop(server) as again:
+        assert again.channel().is_open
+
+
+async def publish_outcomes(server, *messages):
+    async with server.open_channel() as channel:
+        call = StoreServiceStub(channel).Publish(iter([pb.PublishRequest(first=1, messages=messages)]))
+        return [confirm.outcome async for response in call for confirm in response.confirms]
+
+
+@pytest.mark.parametrize("delay_ms", [0, 3_600_000])
+async def test_full_virtual_host_is_stopped_alone_until_it_has_room(server, delay_ms):
+    async def is_full():
+        return "VirtualHostFull" in await reasons(server)
+
+    async def is_blocked():
+        return any("maxStoredBytes" in each.blocked for each in await connections(server))
+
+    await start(server, maxStoredBytes="1MiB")
+    large = pb.Message(exchange="shop::", address="big", body=bytes(1_100_000), delay_ms=delay_ms)
+    async with server.client() as store:
+        await store.declare_queue("shop::big")
+        await publish_outcomes(server, large)
+        await eventually(is_full)
+        outcomes = await publish_outcomes(server, large, pb.Message(address="orders", delay_ms=delay_ms))
+        assert outcomes == [pb.OUTCOME_REFUSED, pb.OUTCOME_CONFIRMED]
+        channel = confirming(shop(server))
+        waiting = asyncio.create_task(asyncio.to_thread(channel.basic_publish, "", "big", b"kept"))
+        await eventually(is_blocked)
+        with connect(server) as other:
+            confirming(other).basic_publish("", "orders", b"x")
+        await store.purge("amq.delayed" if delay_ms else "shop::big")
+        await waiting
+    assert channel.basic_get("big")[2] == b"kept"
+    channel.connection.close()
+
+
+async def test_disk_pressure_erases_a_deleted_queue_but_not_one_that_left_the_configuration(server):
+    async def purged():
+        return (await server.metrics()).get(("forebay_detached_purged_messages_total", "disk-pressure"))
+
+    await server.start()
+    async with server.client() as store:
+        await store.declare_queue("mistake")
+        await store.publish("mistake", b"x", exchange="")
+        await store.publish("orders", b"kept")
+        await store.delete_queue("mistake")
+        server.forget("orders")
+        server.spec["storage"] = {"size": "2TiB", "freeLimit": "1TiB"}
+        await server.applied()
+        assert await eventually(purged) == 1
+        server.queue("orders")
+        await server.applied()
+        assert [each.message.body for each in await store.get("orders", 5)] == [b"kept"]
+
+
+async def test_rotation_ends_only_the_logins_of_a_removed_password(server):
+    await start(server)
+    old = shop(server)
+    server.secrets["shop"] = {"password": "new", "old": "shop"}
+    server.users["shop"]["secondPasswordFrom"] = {"secretRef": {"name": "shop", "key": "old"}}
+    await server.applied()
+    with shop(server, "new") as new:
+        assert old.channel().is_open
+        assert [each.second_password for each in await connections(server)] == [True, False]
+        shop(server).close()
+        del server.users["shop"]["secondPasswordFrom"]
+        await server.applied()
+        assert_ended(old, "password was removed")
+        assert new.channel().is_open
+    with pytest.raises(pika.exceptions.ProbableAuthenticationError):
+        shop(server)
+
+
+async def test_binding_routes_only_while_its_user_is_allowed_to_create_it(server):
+    async def routes():
+        message = pb.Message(exchange="shop::amq.fanout")
+        return await publish_outcomes(server, message) == [pb.OUTCOME_CONFIRMED]
+
+    await start(server)
+    with shop(server) as connection:
+        connection.channel().queue_declare("tap", durable=True)
+        connection.channel().queue_bind("tap", "amq.fanout")
+    user = server.users.pop("shop")
+    await server.applied()
+    assert await routes()
+    server.user("shop", "shop", permissions=[{"virtualHost": "shop", **EVERYTHING, "read": "^tap$"}])
+    await server.applied()
+    assert not await routes()
+    del server.users["shop"]
+    await server.applied()
+    await server.stop()
+    await server.start()
+    assert not await routes()
+    assert "BindingsSuspended" in await reasons(server)
+    server.users["shop"] = user
+    await server.applied()
+    assert await routes()
+
+
+async def test_destructive_actions_are_logged_with_their_user(server):
+    await start(server)
+    connection = shop(server)
+    channel = connection.channel()
+    channel.queue_declare("jobs")
+    channel.exchange_declare("events")
+    channel.queue_bind("jobs", "events")
+    channel.queue_unbind("jobs", "events")
+    channel.queue_purge("jobs")
+    channel.queue_delete("jobs")
+    channel.exchange_delete("events")
+    async with server.client() as store:
+        with pytest.raises(NotFoundError):
+            await store.close_connections(user="guest")
+        assert await store.close_connections(user="shop", reason="it leaks") == 1
+    assert_ended(connection, "it leaks")
+    await eventually(lambda: "connection closed" in server.log_text())
+    entries = [json.loads(line) for line in server.log_text().splitlines() if '"audit"' in line]
+    own = dict.fromkeys(("binding deleted", "queue purged", "queue deleted", "exchange deleted"), "shop")
+    assert {each["event"]: each["user"] for each in entries} == own | {"connection closed": "anonymous"}
+    assert all("127.0.0.1" in each["peer"] for each in entries)
