@@ -243,7 +243,9 @@ class StoreService(BaseService[Store, Selection]):
         hub.require_replicas(self._minimum)
         hub.on_blocked = self._servicer.block
         self._servicer.block(hub.blocked)
-        self._serving = ServingStore(hub, self._lifecycle, self._connections, self._tasks, self._clock)
+        self._serving = ServingStore(
+            self._identity[1], hub, self._lifecycle, self._connections, self._tasks, self._clock
+        )
         await self._serving.load()
         self._serving.review_bindings(spec)
         return self._serving

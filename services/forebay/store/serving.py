@@ -19,8 +19,7 @@ from forebay.store.broker.broker import Broker
 from forebay.store.broker.exchanges import RECORD_BYTES
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import Connections
-from forebay.store.management.queues import QueueReports
-from forebay.store.management.server import ManagementServer
+from forebay.store.management.api import management_api
 from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
 from forebay.store.mqtt.retained import TOPIC_BYTES
@@ -37,7 +36,13 @@ class ServingStore:
     """Owns an open hub and everything above it, and starts and stops them in order."""
 
     def __init__(
-        self, hub: QueueHub, lifecycle: LifecycleManager, connections: Connections, tasks: Supervisor, clock: Clock
+        self,
+        name: str,
+        hub: QueueHub,
+        lifecycle: LifecycleManager,
+        connections: Connections,
+        tasks: Supervisor,
+        clock: Clock,
     ) -> None:
         self.hub = hub
         self.broker = Broker(hub, lifecycle, clock, connections.quotas)
@@ -45,7 +50,7 @@ class ServingStore:
         self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
         self.started = False
         """Whether clients may use it."""
-        self._management = ManagementServer(QueueReports(self.broker.list_queues).routes())
+        self._management = management_api(name, self.broker, connections)
         self._amqp_routes = Routes(self.broker.topology)
         self._lifecycle = lifecycle
         self._tasks = tasks

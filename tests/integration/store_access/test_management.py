@@ -5,12 +5,13 @@ import asyncio
 import aiohttp
 import pytest
 
-from integration.store_access.clients import connect
+from integration.store_access.clients import assert_ended, connect
+from support.common.eventually import eventually
 
 
 async def get(server, path, login="guest:guest@", method="GET"):
     async with aiohttp.request(method, f"http://{login}127.0.0.1:{server.listen('management')}/api/{path}") as response:
-        return response.status, await response.json()
+        return response.status, await response.json(content_type=None)
 
 
 @pytest.fixture
@@ -47,11 +48,17 @@ async def test_bad_requests_get_their_status(store):
         ("queues/%2F", "guest:wrong@"): 401,
         ("queues/%2F/a%2Fb%20c", "keda:keda@"): 404,
         ("queues/missing",): 404,
-        ("overview",): 404,
+        ("shovels",): 404,
         ("queues/%2F?page=0",): 400,
         ("queues/%2F?page=1&use_regex=true&name=(",): 400,
         ("queues/" + "x" * 9000,): 400,
-        ("queues/%2F/orders", "guest:guest@", "DELETE"): 405,
+        ("queues/%2F/orders", "guest:guest@", "POST"): 405,
+        ("queues/%2F/orders", "guest:guest@", "DELETE"): 400,
+        ("queues/%2F/missing", "guest:guest@", "DELETE"): 404,
+        ("queues/%2F/new", "keda:keda@", "PUT"): 401,
+        ("queues/%2F/amq.default", "guest:guest@", "PUT"): 400,
+        ("queues/%2F/a%2Fb%20c/contents", "keda:keda@", "DELETE"): 401,
+        ("bindings/%2F/e/amq.direct/q/orders", "guest:guest@", "POST"): 400,
     }
     assert {request: (await get(store, *request))[0] for request in expected} == expected
 
@@ -75,6 +82,48 @@ async def test_raw_requests_are_answered_after_a_half_close_and_never_logged(sto
         assert expected in response
     assert "HANDSHAKE_TIMEOUT" not in store.log_text()
     assert "Z3Vlc3Q" not in store.log_text()
+
+
+@pytest.mark.slow
+async def test_no_route_shows_another_virtual_host_or_a_password(store):
+    store.spec["virtualHosts"] = [{"name": "hidden", "limits": {"maxQueues": 5}}]
+    store.queue("private", virtualHost="hidden")
+    store.user("hidden", "hidden", permissions=[{"virtualHost": "hidden", "read": ".*"}])
+    store.users["guest"]["tags"] = ["administrator"]
+    await store.applied()
+    routes = (
+        "overview queues exchanges bindings connections consumers vhosts vhost-limits users permissions definitions"
+    )
+    with connect(store, "hidden", "hidden", "hidden") as connection:
+        connection.channel().basic_consume("private", print)
+        for route in routes.split():
+            status, answer = await get(store, route)
+            assert (status, "hidden" in str(answer), "password" in str(answer)) == (200, False, False), route
+            assert route == "overview" or "hidden" in str(await get(store, route, "hidden:hidden@"))
+        assert (await get(store, "connections/username/hidden", method="DELETE"))[0] == 404
+
+
+@pytest.mark.slow
+async def test_only_an_administrator_closes_the_connection_of_another_user_even_at_the_limit(store):
+    store.spec["virtualHosts"] = [{"name": "/", "limits": {"maxConnections": 1}}]
+    connection = connect(store)
+    for tags, expected in ([], 404), (["monitoring"], 401), (["administrator"], 204):
+        store.users["keda"]["tags"] = tags
+        await store.applied()
+        assert (await get(store, "connections/username/guest", "keda:keda@", "DELETE"))[0] == expected
+    assert_ended(connection, "administrator")
+
+
+@pytest.mark.slow
+async def test_health_check_fails_during_an_alarm(store):
+    async def fails():
+        return (await get(store, "health/checks/alarms"))[0] == 503
+
+    assert not await fails()
+    store.spec["storage"] = {"size": "2TiB", "freeLimit": "1TiB"}
+    await store.applied()
+    await eventually(fails)
+    assert (await get(store, "nodes"))[1][0]["disk_free_alarm"]
 
 
 @pytest.mark.slow

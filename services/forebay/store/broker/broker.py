@@ -174,6 +174,10 @@ class Broker:
         """Return whether a queue exists."""
         return name in self._hub.router.queues
 
+    def queue_names(self) -> list[str]:
+        """Return the sorted names of all queues but the Store's own."""
+        return sorted(self._hub.router.queues)
+
     def queue(self, name: str) -> QueueProcess:
         """Return a queue, without checking any permission. Raises `NotFoundError`."""
         return self._hub.queue(name)

@@ -1,90 +1,129 @@
-"""The two routes of RabbitMQ's management API that KEDA and Flower read: `/api/queues/HOST` and `.../HOST/NAME`."""
+"""The routes that read queues and their consumers."""
 
-import math
-import time
-from collections import OrderedDict
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+import asyncio
+from collections.abc import Callable
+from typing import TypeVar
 
+from forebay.api.queue_settings import BY_ARGUMENT
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import errors
-from forebay.store.access.principal import Principal
-from forebay.store.access.user import compile_once
-from forebay.store.management.server import Request, Route
+from forebay.runtime.errors import NotFoundError
+from forebay.store.access.principal import Permission
+from forebay.store.broker import arguments
+from forebay.store.broker.broker import Broker
+from forebay.store.broker.subscription import UNLIMITED
+from forebay.store.management.rates import Rates
+from forebay.store.management.routes import Json, Request, Route
+from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import split
 
-PAGE_SIZE, MAX_PAGE_SIZE = 100, 500
-RATE_SECONDS = 5.0
-"""Minimum interval between the two samples of a rate."""
-MAX_SAMPLES = 20_000
+T = TypeVar("T")
+QUEUES_PER_TURN = 200
+STATES = {pb.QUEUE_STATE_RUNNING: "running", pb.QUEUE_STATE_CRASHED: "crashed"}
 
 
 class QueueReports:
-    """Describes queues as RabbitMQ does. Rates are averages between requests, so unwatched queues cost nothing."""
+    """Describes queues as RabbitMQ does."""
 
-    def __init__(
-        self, queues: Callable[[Principal], Sequence[pb.QueueStatus]], now: Callable[[], float] = time.monotonic
-    ) -> None:
-        self._queues = queues
-        self._now = now
-        self._samples: OrderedDict[str, tuple[float, Sequence[int], Sequence[float]]] = OrderedDict()
+    def __init__(self, broker: Broker) -> None:
+        self._broker = broker
+        self._rates = Rates()
+        self._listing = asyncio.Lock()
+        """One long listing at a time bounds their memory."""
 
     def routes(self) -> list[Route]:
-        """Return the routes of queues."""
-        return [Route("GET", "/api/queues/{host}", self.answer), Route("GET", "/api/queues/{host}/{name}", self.answer)]
+        """Return the routes."""
+        return [
+            Route("GET", "queues", self.queues),
+            Route("GET", "queues/{host}", self.queues),
+            Route("GET", "queues/{host}/{name}", self._queue),
+            Route("GET", "consumers", self._consumers),
+            Route("GET", "consumers/{host}", self._consumers),
+        ]
 
-    def answer(self, request: Request) -> object:
-        """Return the JSON value of a response. Raises `ServiceError`."""
-        named = ((*split(queue.name), queue) for queue in self._queues(request.principal) if not queue.internal)
-        queues = {name: queue for host, name, queue in named if host == request.path["host"]}
-        if wanted := request.path.get("name"):
-            if wanted not in queues:
-                raise errors.NotFoundError(f"the queue {wanted!r} does not exist, or the user may not see it")
-            return self._describe(queues[wanted])
-        if "page" not in request.query:
-            return [self._describe(queue) for queue in queues.values()]
-        try:
-            return self._page(queues, request.query)
-        except ValueError as error:
-            raise errors.InvalidArgumentError(f"page, page_size or name is invalid: {error}") from None
+    async def queues(self, request: Request) -> list[Json]:
+        """Describe the queues that a request covers."""
+        return await self._each(request, self._describe)
 
-    def _page(self, queues: Mapping[str, pb.QueueStatus], query: Mapping[str, str]) -> dict[str, Any]:
-        page = int(query["page"])
-        size = int(query.get("page_size", PAGE_SIZE))
-        text = query.get("name", "")
-        if page < 1 or not 1 <= size <= MAX_PAGE_SIZE:
-            raise ValueError(f"pages start at 1, and have 1 to {MAX_PAGE_SIZE} items")
-        if query.get("use_regex") == "true":
-            pattern = compile_once(f"(?i){text}")
-            names = [name for name in queues if pattern.search(name.encode())]
-        else:
-            names = [name for name in queues if text.lower() in name.lower()]
-        items = [self._describe(queues[name]) for name in names[(page - 1) * size : page * size]]
-        counts = {"item_count": len(items), "filtered_count": len(names), "total_count": len(queues)}
-        return {"items": items, "page": page, "page_size": size, "page_count": math.ceil(len(names) / size), **counts}
+    async def _queue(self, request: Request) -> Json:
+        queue = visible_queue(request)
+        return self._describe(queue) | {"consumer_details": _consumers(request, queue)}
 
-    def _describe(self, queue: pb.QueueStatus) -> dict[str, Any]:
-        host, name = split(queue.name)
-        counts = {"publish": queue.counters.published, "deliver_get": queue.counters.delivered}
-        rates = zip(counts, self._rates(queue.name, tuple(counts.values())), strict=True)
+    async def _consumers(self, request: Request) -> list[Json]:
+        return [one for each in await self._each(request, lambda queue: _consumers(request, queue)) for one in each]
+
+    async def _each(self, request: Request, describe: Callable[[QueueProcess], T]) -> list[T]:
+        found = []
+        async with self._listing:
+            for number, name in enumerate(self._broker.queue_names(), 1):
+                if request.shows(name) and self._broker.has_queue(name):
+                    found.append(describe(self._broker.queue(name)))
+                if not number % QUEUES_PER_TURN:
+                    await asyncio.sleep(0)
+        return found
+
+    def _describe(self, queue: QueueProcess) -> Json:
+        status = self._broker.with_declaration(queue.status())
+        host, name = split(status.name)
+        declaration = status.declaration
+        is_declared = status.HasField("declaration")
         return {
             "name": name,
             "vhost": host,
-            "durable": queue.durable,
-            "consumers": queue.consumers,
-            "messages": queue.ready + queue.unacked,
-            "messages_ready": queue.ready,
-            "messages_unacknowledged": queue.unacked,
-            "message_stats": counts | {f"{key}_details": {"rate": rate} for key, rate in rates},
+            "type": "quorum" if status.always_persistent else "classic",
+            "state": STATES.get(status.state, "down"),
+            "durable": status.durable,
+            "auto_delete": declaration.auto_delete,
+            "exclusive": declaration.exclusive,
+            "arguments": arguments.parse(declaration.arguments) if is_declared else _equivalent_arguments(queue.spec),
+            "consumers": status.consumers,
+            "consumer_capacity": status.consumer_capacity,
+            "messages": status.ready + status.unacked,
+            "messages_ready": status.ready,
+            "messages_unacknowledged": status.unacked,
+            "message_bytes": status.ready_bytes + status.unacked_bytes,
+            "message_bytes_ready": status.ready_bytes,
+            "message_bytes_unacknowledged": status.unacked_bytes,
+            "message_stats": self._rates.message_stats(status),
         }
 
-    def _rates(self, queue: str, counts: Sequence[int]) -> Sequence[float]:
-        now = self._now()
-        then, previous, rates = self._samples.setdefault(queue, (now, counts, (0.0, 0.0)))
-        if now - then >= RATE_SECONDS:
-            rates = [max(0, new - old) / (now - then) for new, old in zip(counts, previous, strict=True)]
-            self._samples[queue] = now, counts, rates
-        self._samples.move_to_end(queue)
-        if len(self._samples) > MAX_SAMPLES:
-            self._samples.popitem(last=False)
-        return rates
+
+def visible_queue(request: Request) -> QueueProcess:
+    """Return the queue in a request's path. Raises `NotFoundError`."""
+    broker = request.session.broker
+    if not (request.shows(request.name()) and broker.has_queue(request.name())):
+        raise NotFoundError(f"the queue {request.path['name']!r} does not exist, or the user may not see it")
+    return broker.queue(request.name())
+
+
+def _equivalent_arguments(spec: QueueSpec) -> Json:
+    """Return the arguments with which a client would declare a StoreQueue."""
+    found = {
+        name: setting.value.to_argument(value)
+        for name, setting in BY_ARGUMENT.items()
+        if (value := getattr(spec, setting.attribute)) != getattr(QueueSpec, setting.attribute)
+    }
+    if spec.dead_letter_exchange is not None:
+        found["x-dead-letter-exchange"] = split(spec.dead_letter_exchange)[1]
+    return found
+
+
+def _consumers(request: Request, queue: QueueProcess) -> list[Json]:
+    host, name = split(queue.spec.name)
+    principal = request.session.principal
+    if not (principal.may_monitor(host) or principal.may(Permission.READ, queue.spec.name)):
+        return []
+    active = "single_active" if queue.spec.single_active_consumer else "up"
+    return [
+        {
+            "consumer_tag": each.name,
+            "queue": {"name": name, "vhost": host},
+            "channel_details": {"connection_name": each.peer},
+            "prefetch_count": 0 if each.prefetch == UNLIMITED else each.prefetch,
+            "exclusive": each.exclusive,
+            "active": each.active,
+            "activity_status": active if each.active else "waiting",
+            "arguments": {"x-priority": each.priority} if each.priority else {},
+        }
+        for each in queue.describe().consumers
+    ]

@@ -3,19 +3,25 @@
 import asyncio
 import json
 from base64 import b64decode
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
-from typing import NamedTuple, cast
+from typing import cast
 
 from aiohttp import hdrs, web
+from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import errors
 from forebay.runtime.grpc.interceptor import to_service_error
-from forebay.store.access.principal import Principal
+from forebay.store.broker.arguments import MAX_BRACKETS
+from forebay.store.broker.broker import Broker
+from forebay.store.broker.session import Session
 from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.store.management.listing import shaped
+from forebay.store.management.routes import Json, Reply, Request, Route
 
 MAX_LINE_BYTES = 8192
 MAX_REQUEST_BYTES = 32 << 10
@@ -29,34 +35,16 @@ STATUSES: dict[type[Exception], HTTPStatus] = {
 }
 
 
-class Request(NamedTuple):
-    """The request of a user who has logged in."""
-
-    principal: Principal
-    path: Mapping[str, str]
-    """The decoded variables of the route's path."""
-    query: Mapping[str, str]
-
-
-class Route(NamedTuple):
-    """An operation. The variable `{host}` of its path is a virtual host to which the user must have access."""
-
-    method: str
-    path: str
-    answer: Callable[[Request], object]
-    """Returns the JSON value of the response, or raises `ServiceError`."""
-
-
 class ManagementServer:
     """The application that all management connections share."""
 
-    def __init__(self, routes: Sequence[Route]) -> None:
+    def __init__(self, broker: Broker, routes: Sequence[Route]) -> None:
         application = web.Application(middlewares=[_report_errors])
         for route in routes:
             # A name may contain braces, which aiohttp's default pattern excludes.
-            path = route.path.replace("}", ":[^/]+}")
+            path = "/api/" + route.path.replace("}", ":[^/]+}")
             for form in (path, f"{path}/", f"/{path}"):  # The last results from a base URL that ends with a slash.
-                application.router.add_route(route.method, form, partial(_answer, route))
+                application.router.add_route(route.method, form, partial(_answer, broker, route))
         application.on_response_prepare.append(_close_after)
         self._runner = web.AppRunner(application, shutdown_timeout=CLOSE_SECONDS)
 
@@ -109,7 +97,7 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
 
     def eof_received(self) -> bool:  # type: ignore[override]
         """Stay open for the response to a request."""
-        return self._received_bytes > 0
+        return self._received_bytes > 0 and self._output.can_write_eof()  # TLS has no half-close.
 
     def connection_lost(self, exc: BaseException | None) -> None:
         """See `asyncio.Protocol`."""
@@ -153,12 +141,45 @@ def parse_credentials(authorization: str) -> tuple[str, bytes]:
         raise errors.UnauthenticatedError("send a StoreUser's name and password with Basic authentication") from None
 
 
-async def _answer(route: Route, request: web.Request) -> web.Response:
+async def _answer(broker: Broker, route: Route, request: web.Request) -> web.Response:
     client = _client_of(request)
-    principal = await client.login(*parse_credentials(request.headers.get(hdrs.AUTHORIZATION, "")))
+    credentials = parse_credentials(request.headers.get(hdrs.AUTHORIZATION, ""))
+    content = await request.read()  # Before `opened`, which ends the handshake's deadline.
+    principal = await client.login(*credentials)
+    if principal.device:
+        raise errors.PermissionDeniedError("a device may use only MQTT: log in as another StoreUser")
     client.opened(request.match_info.get("host", principal.default_host))
+    # A form on another site can send a POST with the browser's login, but not with this type.
+    if route.method == "POST" and request.content_type != "application/json":
+        raise errors.InvalidArgumentError("expected the header Content-Type: application/json")
     query = {name: value for name, value in request.query.items() if value}
-    return _response(HTTPStatus.OK, route.answer(Request(principal, request.match_info, query)))
+    session = Session(broker, principal, client.peer)
+    try:
+        answer = await route.answer(Request(session, request.match_info, query, parse_body(content), request.headers))
+    except errors.ServiceError as error:
+        client.refused(error.reason, error.message)
+        return _response(*_describe(_as_in_rabbitmq(error)))
+    return _response(*answer) if isinstance(answer, Reply) else _response(HTTPStatus.OK, shaped(answer, query))
+
+
+def parse_body(content: bytes) -> Json:
+    """Return the JSON object in a request, which may be empty. Raises `InvalidArgumentError`."""
+    with suppress(ValueError, RecursionError):
+        body = json.loads(content.strip() or b"{}")
+        # Neither a lone surrogate nor NaN could be stored, or sent in a later response.
+        json.dumps(body, ensure_ascii=False, allow_nan=False).encode()
+        if isinstance(body, dict) and content.count(b"[") + content.count(b"{") <= MAX_BRACKETS:
+            return body
+    raise errors.InvalidArgumentError(f"expected a JSON object with at most {MAX_BRACKETS} arrays and objects")
+
+
+def _as_in_rabbitmq(error: errors.ServiceError) -> errors.ServiceError:
+    """Give a refused operation one of the statuses that RabbitMQ's tools can explain."""
+    if error.reason == "ACCESS_DENIED":
+        return errors.UnauthenticatedError(error.message)
+    if isinstance(error, errors.PermissionDeniedError | errors.FailedPreconditionError | errors.ResourceExhaustedError):
+        return errors.InvalidArgumentError(error.message)
+    return error
 
 
 @web.middleware
@@ -171,9 +192,9 @@ async def _report_errors(request: web.Request, handler: Handler) -> web.StreamRe
         response.headers[hdrs.ALLOW] = allowed
         return response
     except web.HTTPNotFound:
-        problem = "only /api/queues/HOST and /api/queues/HOST/NAME exist; write the host / as %2F"
+        problem = "a Store does not have this route: see the manual, and write the virtual host / as %2F"
         return _refuse(request, errors.NotFoundError(problem))
-    except web.HTTPBadRequest:
+    except (web.HTTPBadRequest, web.RequestPayloadError, HttpProcessingError, ConnectionError):
         return _refuse(request, _malformed())
     except Exception as failure:  # noqa: BLE001 an unexpected error is logged, and only its id is sent
         return _refuse(request, to_service_error(failure))
@@ -204,8 +225,11 @@ def _describe(error: errors.ServiceError) -> tuple[HTTPStatus, object]:
     return status, {"error": status.phrase, "reason": error.message}
 
 
-def _response(status: HTTPStatus, value: object) -> web.Response:
-    response = web.json_response(value, status=status, headers={"X-Content-Type-Options": "nosniff"})
+def _response(status: HTTPStatus, value: object, location: str = "") -> web.Response:
+    response = web.Response(status=status) if value is None else web.json_response(value, status=status)
+    response.headers["X-Content-Type-Options"] = "nosniff"
+    if location:
+        response.headers[hdrs.LOCATION] = location
     if status is HTTPStatus.UNAUTHORIZED:
         response.headers[hdrs.WWW_AUTHENTICATE] = 'Basic realm="Forebay"'
     response.force_close()

@@ -1,0 +1,110 @@
+"""The routes that list and close connections, and that read users and their permissions."""
+
+from http import HTTPStatus
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import NotFoundError
+from forebay.store.access.user import User
+from forebay.store.listeners.connections import Connection, Connections
+from forebay.store.management.routes import Json, Reply, Request, Route
+from forebay.store.tenancy import repairs
+
+
+class ClientReports:
+    """The name of a connection is its client's address."""
+
+    def __init__(self, connections: Connections) -> None:
+        self._connections = connections
+
+    def routes(self) -> list[Route]:
+        """Return the routes."""
+        return [
+            Route("GET", "connections", self.connections),
+            Route("GET", "vhosts/{host}/connections", self.connections),
+            Route("GET", "connections/username/{user}", self.connections),
+            Route("GET", "connections/{name}", self._connection),
+            Route("DELETE", "connections/username/{user}", self._close),
+            Route("DELETE", "connections/{name}", self._close),
+            Route("GET", "whoami", self._whoami),
+            Route("GET", "users", self.users),
+            Route("GET", "permissions", self.permissions),
+        ]
+
+    async def connections(self, request: Request) -> list[Json]:
+        """Describe the connections that a request covers."""
+        return [
+            _describe(each)
+            for each in self._connections.visible_to(request.session.principal)
+            if request.covers(each.virtual_host) and request.path.get("name") in (None, each.peer)
+            if each.user and request.path.get("user") in (None, each.user.name)
+        ]
+
+    async def users(self, request: Request) -> list[Json]:
+        """Describe the caller, and the users of the virtual hosts that it administers, without any credentials."""
+        return [_describe_user(user) for user in self._users() if _shown_hosts(request, user)]
+
+    async def permissions(self, request: Request) -> list[Json]:
+        """Describe the permissions of those users."""
+        return [
+            {"user": user.name, "vhost": host, **user.hosts[host].model_dump(include={"configure", "write", "read"})}
+            for user in self._users()
+            for host in _shown_hosts(request, user)
+        ]
+
+    async def topic_permissions(self, request: Request) -> list[Json]:
+        """Describe their restrictions on routing keys."""
+        return [
+            {"user": user.name, "vhost": host, "exchange": each.exchange, "write": each.write, "read": each.read}
+            for user in self._users()
+            for host in _shown_hosts(request, user)
+            for each in user.hosts[host].topics
+        ]
+
+    async def _whoami(self, request: Request) -> Json:
+        return _describe_user(self._connections.authenticator.without_credentials(request.session.principal.name))
+
+    async def _connection(self, request: Request) -> Json:
+        if found := await self.connections(request):
+            return found[0]
+        raise NotFoundError(f"the connection {request.path['name']!r} does not exist, or the user may not see it")
+
+    async def _close(self, request: Request) -> Reply:
+        reason = request.headers.get("X-Reason", "").encode(errors="replace").decode()
+        selection = pb.CloseConnectionsRequest(
+            connection=request.path.get("name", ""), user=request.path.get("user", ""), reason=reason
+        )
+        repairs.close_connections(request.session, self._connections, selection)
+        return Reply(HTTPStatus.NO_CONTENT)
+
+    def _users(self) -> list[User]:
+        return sorted(self._connections.authenticator.users.by_name.values(), key=lambda user: user.name)
+
+
+def _shown_hosts(request: Request, user: User) -> list[str]:
+    caller = request.session.principal
+    return [host for host in user.hosts if user is caller or caller.may_administer(host)]
+
+
+def _describe_user(user: User) -> Json:
+    limits = {"max-connections": user.login.limits.max_connections, "max-channels": user.login.limits.max_channels}
+    stated = {name: limit for name, limit in limits.items() if limit is not None}
+    return {"name": user.name, "tags": list(user.spec.tags), "limits": stated}
+
+
+def _describe(connection: Connection) -> Json:
+    status = connection.status()
+    return {
+        "name": status.peer,
+        "vhost": status.virtual_host,
+        "user": status.user,
+        "type": "network",
+        "protocol": status.protocol,
+        "state": "blocked" if status.blocked else "running",
+        "peer_host": connection.address.host,
+        "peer_port": connection.address.port,
+        "ssl": status.tls,
+        "channels": status.channels,
+        "connected_at": status.since.ToMilliseconds(),
+        "user_provided_name": status.name,
+        "client_properties": {"connection_name": status.name, "product": status.client},
+    }

@@ -1,0 +1,66 @@
+"""Exports what a user may see in the format of RabbitMQ's definitions, without credentials."""
+
+from collections.abc import Iterable
+
+from forebay.store.management.clients import ClientReports
+from forebay.store.management.exchanges import list_bindings, list_exchanges
+from forebay.store.management.overview import Overview, covered_hosts
+from forebay.store.management.queues import QueueReports
+from forebay.store.management.routes import Json, Request, Route
+from forebay.store.queueing.publishing.topology import BUILT_IN_EXCHANGES
+
+QUEUE_KEYS = ("name", "vhost", "type", "durable", "auto_delete", "arguments")
+EXCHANGE_KEYS = (*QUEUE_KEYS, "internal")
+BINDING_KEYS = ("source", "vhost", "destination", "destination_type", "routing_key", "arguments")
+
+
+class Definitions:
+    """Built-in exchanges, exclusive queues, and implicit or suspended bindings are left out."""
+
+    def __init__(self, overview: Overview, queues: QueueReports, clients: ClientReports) -> None:
+        self._overview = overview
+        self._queues = queues
+        self._clients = clients
+
+    def routes(self) -> list[Route]:
+        """Return the routes."""
+        return [Route("GET", "definitions", self._of_store), Route("GET", "definitions/{host}", self._of_host)]
+
+    async def _of_store(self, request: Request) -> Json:
+        return {
+            **self._overview.product,
+            "vhosts": [{"name": host} for host in covered_hosts(request)],
+            "users": await self._clients.users(request),
+            "permissions": await self._clients.permissions(request),
+            "topic_permissions": await self._clients.topic_permissions(request),
+            **await self._objects(request),
+        }
+
+    async def _of_host(self, request: Request) -> Json:
+        objects = await self._objects(request)
+        for items in objects.values():
+            for item in items:
+                del item["vhost"]
+        return {**self._overview.product, **objects}
+
+    async def _objects(self, request: Request) -> dict[str, list[Json]]:
+        queues = [each for each in await self._queues.queues(request) if not each["exclusive"]]
+        exported = {(each["vhost"], each["name"]) for each in queues}
+        exchanges = [each for each in await list_exchanges(request) if each["name"] not in BUILT_IN_EXCHANGES]
+        bindings = [
+            each
+            for each in await list_bindings(request)
+            if each["source"] and "suspended" not in each
+            if each["destination_type"] == "exchange" or (each["vhost"], each["destination"]) in exported
+        ]
+        limits = await self._overview.limits(request)
+        return {
+            "parameters": [each | {"component": "vhost-limits", "name": "limits"} for each in limits],
+            "queues": _only(queues, QUEUE_KEYS),
+            "exchanges": _only(exchanges, EXCHANGE_KEYS),
+            "bindings": _only(bindings, BINDING_KEYS),
+        }
+
+
+def _only(items: Iterable[Json], keys: tuple[str, ...]) -> list[Json]:
+    return [{key: item[key] for key in keys} for item in items]

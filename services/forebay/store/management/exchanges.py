@@ -1,0 +1,139 @@
+"""The routes that read exchanges and bindings."""
+
+import json
+from collections.abc import Iterable
+from hashlib import sha256
+from urllib.parse import quote
+
+from forebay.runtime.errors import NotFoundError
+from forebay.store.broker import arguments
+from forebay.store.management.queues import visible_queue
+from forebay.store.management.routes import Json, Request, Route
+from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
+from forebay.util.qualified_names import qualify, split
+
+BETWEEN = "bindings/{host}/e/{source}/{kind}/{name}"
+"""The path of the bindings from one exchange to one queue or exchange."""
+
+
+async def list_exchanges(request: Request) -> list[Json]:
+    """Describe the exchanges that a request covers."""
+    exchanges = request.session.broker.topology.exchanges
+    return [_describe_exchange(exchanges[name]) for name in sorted(filter(request.shows, exchanges))]
+
+
+async def list_bindings(request: Request) -> list[Json]:
+    """Describe the bindings that a request covers, with those of the default exchange."""
+    broker = request.session.broker
+    return _describe_all(request, [*map(_implicit, broker.queue_names()), *broker.topology.bindings])
+
+
+def is_to_exchange(request: Request) -> bool:
+    """Return whether the destination in a `BETWEEN` path is an exchange."""
+    if request.path["kind"] not in ("q", "e"):
+        raise NotFoundError("the destination of a binding is q/QUEUE or e/EXCHANGE")
+    return request.path["kind"] == "e"
+
+
+def named_binding(request: Request) -> Binding:
+    """Return the binding whose `properties_key` ends a `BETWEEN` path. Raises `NotFoundError`."""
+    found = _between(request) if request.shows(request.name()) else []
+    # Scripts often give the routing key as it is.
+    by_key = {each.key: each for each in found if not each.arguments} | {properties_key(each): each for each in found}
+    if request.path["key"] not in by_key:
+        raise NotFoundError(f"no such binding has the properties_key {request.path['key']!r}: list the bindings")
+    return by_key[request.path["key"]]
+
+
+def properties_key(binding: Binding) -> str:
+    """Return the name that tells the bindings between the same two objects apart."""
+    key = quote(binding.key, safe="").replace("~", "%7E")
+    return f"{key}~{sha256(binding.arguments.encode()).hexdigest()[:12]}" if binding.arguments else key or "~"
+
+
+async def _exchange(request: Request) -> Json:
+    return _describe_exchange(_visible_exchange(request))
+
+
+async def _of_queue(request: Request) -> list[Json]:
+    name = visible_queue(request).spec.name
+    return _describe_all(request, [_implicit(name), *request.session.broker.topology.bindings_to(name)])
+
+
+async def _from_exchange(request: Request) -> list[Json]:
+    source = split(_visible_exchange(request).name)[1]
+    return [each for each in await list_bindings(request) if each["source"] == source]
+
+
+async def _to_exchange(request: Request) -> list[Json]:
+    name = _visible_exchange(request).name
+    return _describe_all(request, request.session.broker.topology.bindings_to(name, exchange=True))
+
+
+async def _list_between(request: Request) -> list[Json]:
+    return _describe_all(request, _between(request))
+
+
+async def _binding(request: Request) -> Json:
+    return _describe_all(request, [named_binding(request)])[0]
+
+
+def _between(request: Request) -> list[Binding]:
+    found = request.session.broker.topology.bindings_to(request.name(), exchange=is_to_exchange(request))
+    return [each for each in found if each.source == request.name("source")]
+
+
+def _visible_exchange(request: Request) -> ExchangeSpec:
+    spec = request.session.broker.topology.exchanges.get(request.name())
+    if spec is None or not request.shows(spec.name):
+        raise NotFoundError(f"the exchange {request.path['name']!r} does not exist, or the user may not see it")
+    return spec
+
+
+def _implicit(queue: str) -> Binding:
+    host, name = split(queue)
+    return Binding(qualify(host, ""), queue, name)
+
+
+def _describe_exchange(spec: ExchangeSpec) -> Json:
+    exchange = arguments.exchange_message(spec)
+    host, name = split(spec.name)
+    return {
+        "name": name,
+        "vhost": host,
+        "type": exchange.type,
+        "durable": exchange.durable,
+        "auto_delete": exchange.auto_delete,
+        "internal": exchange.internal,
+        "arguments": arguments.parse(exchange.arguments),
+    }
+
+
+def _describe_all(request: Request, bindings: Iterable[Binding]) -> list[Json]:
+    return [
+        {
+            "source": split(each.source)[1],
+            "vhost": split(each.source)[0],
+            "destination": split(each.destination)[1],
+            "destination_type": "exchange" if each.to_exchange else "queue",
+            "routing_key": each.key,
+            "arguments": json.loads(each.arguments) if each.arguments else {},
+            "properties_key": properties_key(each),
+            **({"suspended": True} if request.session.broker.topology.is_suspended(each) else {}),
+        }
+        for each in sorted(each for each in bindings if request.shows(each.destination))
+    ]
+
+
+ROUTES = (
+    Route("GET", "exchanges", list_exchanges),
+    Route("GET", "exchanges/{host}", list_exchanges),
+    Route("GET", "exchanges/{host}/{name}", _exchange),
+    Route("GET", "exchanges/{host}/{name}/bindings/source", _from_exchange),
+    Route("GET", "exchanges/{host}/{name}/bindings/destination", _to_exchange),
+    Route("GET", "queues/{host}/{name}/bindings", _of_queue),
+    Route("GET", "bindings", list_bindings),
+    Route("GET", "bindings/{host}", list_bindings),
+    Route("GET", BETWEEN, _list_between),
+    Route("GET", BETWEEN + "/{key}", _binding),
+)
