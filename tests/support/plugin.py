@@ -38,6 +38,8 @@ GROUPS = {
     "tests/integration/kubectl/": "apiserver",
 }
 """Path prefixes whose tests run in one worker, because they share a fixture that takes seconds to start."""
+FIRST = ("tests/unit/", "tests/compat/", "tests/integration/msgstore/", "tests/integration/store")
+"""Path prefixes of the tests that guard stored messages. They start before all others if there is a deadline."""
 QUICK_TIER = "not slow and not external"
 """The marker expression of `make test`."""
 SLOW_MODULE = re.compile(rb"^pytestmark = (\[.*)?pytest\.mark\.(slow|external|inn)(,.*\]|\])?$", re.MULTILINE)
@@ -159,6 +161,9 @@ class ByGroup(LoadScopeScheduling):
         for group in dict.fromkeys(GROUPS.values()):
             if group in self.workqueue:
                 self.workqueue.move_to_end(group, last=False)
+        first = next((scope for scope in self.workqueue if scope.startswith(FIRST)), None)
+        if first and "TEST_DEADLINE" in os.environ:
+            self.workqueue.move_to_end(first, last=False)
         # xdist scans a worker's units after every test, so drop the finished ones.
         units = self.assigned_work[node]
         self.assigned_work[node] = {scope: tests for scope, tests in units.items() if not all(tests.values())}
