@@ -88,7 +88,12 @@ async def test_connections_outlast_the_idle_timeout_of_the_server(valkey, monkey
     monkeypatch.setattr(connection, "KEEPALIVE_SECONDS", 0.1)
     await valkey.command("CONFIG", "SET", "timeout", 6)
     async with connect(valkey.url) as spill:
-        await asyncio.sleep(1.5)
+
+        async def are_older():
+            """Redis counts whole seconds, so the idle connection below has to be clearly the youngest."""
+            return any(int(client["age"]) >= 2 for client in await valkey.command("CLIENT LIST"))
+
+        await eventually(are_older, every=0.2)
         reader, writer = await asyncio.open_connection("127.0.0.1", valkey.port)
         assert await reader.read() == b""
         writer.close()

@@ -61,7 +61,8 @@ class OfferResult:
 class CounterMonitor:
     """Polls the counters of all peers continuously and records inconsistencies."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, interval: float) -> None:
+        self._interval = interval
         self.polls = 0
         self.violations: list[str] = []
         self._http = aiohttp.ClientSession()
@@ -74,7 +75,7 @@ class CounterMonitor:
             with suppress(aiohttp.ClientError, OSError):
                 async with self._http.get(self._url) as response:
                     self._check(parse_counters(await response.text()))
-            await asyncio.sleep(0.03)
+            await asyncio.sleep(self._interval)
 
     def _check(self, found: CountersByPeer) -> None:
         self.polls += 1
@@ -96,6 +97,7 @@ class OutfeedServer(ServiceHarness):
     """One Outfeed with its peers."""
 
     kind, child_kind = "Outfeed", "Peerfeed"
+    monitor_interval = 0.03
 
     def __init__(
         self, directory: Path, redis: str, outfeed: Spec | None = None, *, watch: bool = True, command: bool = False
@@ -137,7 +139,7 @@ class OutfeedServer(ServiceHarness):
         self.channel = grpc.aio.insecure_channel(self.address, [("grpc.use_local_subchannel_pool", 1)])
         self.stub = OutfeedServiceStub(self.channel)
         if self._watch and not self._monitor:
-            self._monitor = CounterMonitor(self.page_url("metrics"))
+            self._monitor = CounterMonitor(self.page_url("metrics"), self.monitor_interval)
         await super().start()
         await eventually(lambda: not self._monitor or self._monitor.polls)
 

@@ -34,6 +34,8 @@ LIMIT = {"backlog": {"maxArticleBytes": "4MB"}}
 class DefaultOutfeed(OutfeedServer):
     """Has none of the short timers of other tests."""
 
+    monitor_interval = 0.5
+
     def factory(self):
         return partial(_create, self.data)
 
@@ -110,10 +112,16 @@ class OutfeedWorkload(Workload):
             dead = (await self.server.peers())["dead"]
             assert dead.backlog.entries == dead.counters.queued > 0, dead
 
+        def expire():
+            return self._compact(
+                CompactionLimits(oldest=int(time.time() + 1) * 1000), [self.server.uids["Peerfeed/dead"]]
+            )
+
+        # Articles that were dropped during an outage of Redis have left entries, which would distort the count.
+        await expire()
         await self.burst(Round(10, 500, "compact", 0))
         await until(is_in_redis)
-        limits = CompactionLimits(oldest=int(time.time() + 1) * 1000)
-        (result,) = await self._compact(limits, [self.server.uids["Peerfeed/dead"]])
+        (result,) = await expire()
         assert result.entries_in >= 10, result
         assert (result.entries_out, result.skipped.total()) == (0, 0), result
         await self.server.drained("dead", every=0.2)
