@@ -7,6 +7,8 @@ from hashlib import sha256
 
 from forebay.api import Violation
 from forebay.api.kinds import CHILD_KINDS
+from forebay.api.password_file import shorten_hashes
+from forebay.api.secrets import OptionalReference
 from forebay.runtime import ConfigDocument, InvalidArgumentError, Secret
 from forebay.runtime.config.document import encode, inflated, parsed
 from forebay_operator.body import Body, Identity, identity_of
@@ -109,14 +111,16 @@ def _resolved(
     for body in bodies:
         for path, reference in references_in(body):
             value = secrets.get(qualified_name(body, reference), {}).get(reference.key)
-            if value is None:
+            if value is not None:
+                # Otherwise 10,000 devices would not fit in the document.
+                value = shorten_hashes(value) if "passwordsFrom" in path else value
+                found.setdefault(qualified_name(body, reference), {})[reference.key] = Secret(value)
+            elif not isinstance(reference, OptionalReference):
                 problem = f"Secret {reference.name} is missing, or has no text under key {reference.key}: add it"
                 missing_secrets[identity_of(body)] = (
                     *missing_secrets.get(identity_of(body), ()),
                     Violation(path, problem),
                 )
-            else:
-                found.setdefault(qualified_name(body, reference), {})[reference.key] = Secret(value)
     return found, missing_secrets
 
 

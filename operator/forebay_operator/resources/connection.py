@@ -3,6 +3,7 @@
 from urllib.parse import quote
 
 from forebay.api.v1alpha1 import Service, Store, StoreUser
+from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay.util.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body
@@ -65,7 +66,7 @@ def _uris(store: Store, user: StoreUser, password: str) -> dict[str, str]:
     amqp = user.username, f"/{quote(host, safe='')}"
     mqtt = user.username if host == DEFAULT_HOST else f"{host}:{user.username}", ""
     uris = {}
-    for scheme, (login, path) in {"amqp": amqp, "amqps": amqp, "mqtt": mqtt, "mqtts": mqtt}.items():
+    for scheme, (login, path) in ({"amqp": amqp, "amqps": amqp} | dict.fromkeys(MQTT_LISTENERS, mqtt)).items():
         if listener := store.spec.listeners.user_listeners.get(scheme):
             credentials = f"{quote(login, safe='')}:{quote(password, safe='')}"
             uris[f"{scheme.upper()}_URI"] = f"{scheme}://{credentials}@{_host(store)}:{listener.port}{path}"

@@ -14,7 +14,7 @@ from forebay_operator.resources.network import external_service
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
 from forebay_operator.settings import Settings
 
-ENCRYPTED = ("grpc", "amqps", "mqtts")
+ENCRYPTED = ("grpc", "amqps", "mqtts", "wss")
 
 
 def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list[Body]:

@@ -133,7 +133,7 @@ def _permission(wanted: Permission, grant: Grant) -> Body:
         "write": _narrowed("write", wanted.write, (*writable, TOPIC)),
         "read": _narrowed("read", wanted.read, (*readable, TOPIC)),
         "topics": [addresses, *(each.given() for each in topics.values())],
-    }
+    } | ({"mqtt": [each.given() for each in wanted.mqtt]} if wanted.mqtt else {})
 
 
 def _narrowed(field: str, expression: str, granted: Sequence[str]) -> str:

@@ -17,7 +17,7 @@ from forebay.api.document import Document
 from forebay.api.errors import ManifestError, SecretError
 from forebay.api.inheritance import apply_defaults
 from forebay.api.manifest_files import find_documents
-from forebay.api.secrets import Secrets, add_secret, is_secret, references, secret_value
+from forebay.api.secrets import OptionalReference, Secrets, add_secret, is_secret, references, secret_value
 from forebay.api.store_names import foreign_namespace, name_violations
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference
 from forebay.api.violations import Path as FieldPath
@@ -194,7 +194,8 @@ def _missing_secrets(parsed: ParsedManifest, secrets: Secrets) -> Iterator[Viola
         try:
             secret_value(secrets, f"{parsed.namespace}/{reference.name}", reference.key)
         except SecretError as error:
-            yield Violation(path, str(error))
+            if not isinstance(reference, OptionalReference):
+                yield Violation(path, str(error))
 
 
 def _named_parents(value: Mapping[str, Any], model: type[Resource]) -> dict[str, tuple[str, str]]:

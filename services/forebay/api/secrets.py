@@ -20,12 +20,17 @@ Secrets = Mapping[str, Mapping[str, str]]
 FIELDS = {"apiVersion", "kind", "metadata", "type", "data", "stringData", "immutable"}
 
 
+class OptionalReference(SecretReference):
+    """Reference to a key that the Secret need not have."""
+
+
 def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretReference]]:
     """Yield the path and value of each Secret reference within `value`, which is itself located at `path`."""
     if isinstance(value, SecretReference):
         yield path, value
     elif isinstance(value, CertificateSecret):
         yield from ((path, SecretReference(name=value.name, key=key)) for key in value.required_keys)
+        yield from ((path, OptionalReference(name=value.name, key=key)) for key in value.optional_keys)
     elif isinstance(value, BaseModel):
         for name, inner in vars(value).items():
             if inner and not isinstance(inner, str | int | dict):

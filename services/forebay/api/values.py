@@ -279,6 +279,15 @@ class ParsedText(Text):
 
 
 @dataclass(frozen=True)
+class SchemaText(Text):
+    """A string whose pattern is in the schema, for lists that are too long for the cost limit of CEL rules."""
+
+    def schema(self) -> dict[str, Any]:
+        """Return a string schema with the pattern."""
+        return super().schema() | {"pattern": self.pattern}
+
+
+@dataclass(frozen=True)
 class IpText(ParsedText):
     """An IP address or network. Its pattern need only outline IPv6, which its CEL rule checks in full."""
 

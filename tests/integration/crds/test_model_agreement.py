@@ -276,6 +276,9 @@ GOOD = [
     ("Store", "virtualHosts", [[{"name": "/"}, {"name": "A b"}]]),
     ("StoreExchange", "exchangeBindings", [[{"exchange": "amq.match", "headers": {"A b": "c d"}, "match": "any"}]]),
     ("StoreUser", "passwordFrom", [FROM_SECRET]),
+    ("Store", "listeners", [{"ws": {}, "wss": {"allowedOrigins": ["https://a.example", "http://[::1]:3000"]}}]),
+    ("StoreUser", "devices", [{"passwordsFrom": [FROM_SECRET]}]),
+    ("StoreUser", "permissions", [[{"mqtt": [{"usernames": ["a/b"], "publish": ["#", "/+/é-{clientId}/#"]}]}]]),
     ("StoreUser", "permissions", [[{"read": ".*", "topics": [{"exchange": "a", "write": "^{username}"}]}]]),
     ("StoreQueue", "queueName", ["celery@A_1", "amq"]),
     (

@@ -30,7 +30,12 @@ class Paho:
         self._replies, self._messages, self._ends = Queue(), Queue(), Queue()
         clean = None if version == 5 else not persistent
         self.client = client = paho.Client(
-            paho.CallbackAPIVersion.VERSION2, name, clean, protocol=version, reconnect_on_failure=False
+            paho.CallbackAPIVersion.VERSION2,
+            name,
+            clean,
+            protocol=version,
+            transport=stated.pop("transport", "tcp"),
+            reconnect_on_failure=False,
         )
         client.on_connect = client.on_publish = client.on_subscribe = client.on_unsubscribe = lambda *all: (
             self._replies.put(all[2:])

@@ -1,9 +1,11 @@
 """Debian's Mosquitto on a free loopback port, without persistence."""
 
+import hashlib
 import os
 import pwd
 import subprocess
 import tempfile
+from base64 import b64encode
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -20,24 +22,35 @@ PROGRAM = Path("/usr/sbin/mosquitto")
 class Mosquitto(NamedTuple):
     port: int
     pid: int
+    configuration: Path
 
 
-def _start(directory: Path, port: int) -> subprocess.Popen[bytes]:
-    settings = f"listener {port} 127.0.0.1\nuser {pwd.getpwuid(os.getuid()).pw_name}\n"
-    (directory / "conf").write_text(settings + "allow_anonymous true\nconnection_messages false\n")
+def password_line(name: str, password: str) -> str:
+    """Return a line in the default format of mosquitto_passwd 2.0, with a salt that depends only on the name."""
+    salt = hashlib.sha256(name.encode()).digest()[:12]
+    digest = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, 101)
+    return f"{name}:$7$101${b64encode(salt).decode()}${b64encode(digest).decode()}\n"
+
+
+def _start(directory: Path, port: int, settings: str) -> subprocess.Popen[bytes]:
+    common = f"listener {port} 127.0.0.1\nuser {pwd.getpwuid(os.getuid()).pw_name}\nconnection_messages false\n"
+    (directory / "conf").write_text(f"{common}{settings}\n")
     with (directory / "log").open("wb") as log:
         return subprocess.Popen([PROGRAM, "-c", directory / "conf"], stderr=log, preexec_fn=die_with_parent)
 
 
 @asynccontextmanager
-async def run_mosquitto() -> AsyncIterator[Mosquitto]:
+async def run_mosquitto(settings: str = "allow_anonymous true") -> AsyncIterator[Mosquitto]:
     if not os.access(PROGRAM, os.X_OK):
         missing("mosquitto is not installed")
-    with tempfile.TemporaryDirectory(prefix="mosquitto-") as name, _start(Path(name), port := free_port()) as process:
+    with (
+        tempfile.TemporaryDirectory(prefix="mosquitto-") as name,
+        _start(Path(name), port := free_port(), settings) as process,
+    ):
         read_log = Path(name, "log").read_text
         try:
             await eventually(lambda: " running\n" in read_log() or process.poll() is not None)
             assert process.poll() is None, read_log()
-            yield Mosquitto(port, process.pid)
+            yield Mosquitto(port, process.pid, Path(name, "conf"))
         finally:
             process.kill()

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:9335e908f20415fbc4ff7146b7bbad29ecab77052e25edde2a58f0e301a23d5b
+    forebay.dev/checksum: sha256:303e5e5302f9398b5edf4b8be5542cf86d950d9de258ad50abaadd1719328830
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1247,8 +1247,8 @@ spec:
                         type: object
                         properties:
                           secretRef:
-                            description: Secret with the server's `tls.crt` and `tls.key`, and the `ca.crt` that verifies
-                              client certificates.
+                            description: Secret with the server's `tls.crt` and `tls.key` and, optionally, a `ca.crt` that
+                              verifies clients.
                             type: object
                             properties:
                               name:
@@ -1261,6 +1261,10 @@ spec:
                                     or digit
                             required:
                             - name
+                          requireClientCertificate:
+                            description: Whether every client needs a trusted certificate, also one that logs in with a password.
+                            type: boolean
+                            default: false
                         required:
                         - secretRef
                   mqtt:
@@ -1302,8 +1306,8 @@ spec:
                         type: object
                         properties:
                           secretRef:
-                            description: Secret with the server's `tls.crt` and `tls.key`, and the `ca.crt` that verifies
-                              client certificates.
+                            description: Secret with the server's `tls.crt` and `tls.key` and, optionally, a `ca.crt` that
+                              verifies clients.
                             type: object
                             properties:
                               name:
@@ -1316,6 +1320,93 @@ spec:
                                     or digit
                             required:
                             - name
+                          requireClientCertificate:
+                            description: Whether every client needs a trusted certificate, also one that logs in with a password.
+                            type: boolean
+                            default: false
+                        required:
+                        - secretRef
+                  ws:
+                    description: Listener for MQTT over WebSocket, without TLS. Disabled if omitted.
+                    type: object
+                    properties:
+                      address:
+                        description: Address to listen on. Defaults to 127.0.0.1, and in Kubernetes to all addresses.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
+                      port:
+                        description: Port to listen on.
+                        type: integer
+                        minimum: 1
+                        maximum: 65535
+                        default: 8083
+                      allowedOrigins:
+                        description: Web pages that may connect. If empty, all may, but only pages from a loopback address
+                          can use a `loopbackOnly` user or the browser's client certificate.
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 253
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[A-Za-z][-+.A-Za-z0-9]*://[^/*?#@ ]+/?$")
+                            message: expected an origin without a path, e.g. https://app.example.com
+                        maxItems: 64
+                        x-kubernetes-list-type: atomic
+                  wss:
+                    description: Listener for MQTT over WebSocket, with TLS. Disabled if omitted.
+                    type: object
+                    properties:
+                      address:
+                        description: Address to listen on. Defaults to 127.0.0.1, and in Kubernetes to all addresses.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
+                      port:
+                        description: Port to listen on.
+                        type: integer
+                        minimum: 1
+                        maximum: 65535
+                        default: 8084
+                      allowedOrigins:
+                        description: Web pages that may connect. If empty, all may, but only pages from a loopback address
+                          can use a `loopbackOnly` user or the browser's client certificate.
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 253
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[A-Za-z][-+.A-Za-z0-9]*://[^/*?#@ ]+/?$")
+                            message: expected an origin without a path, e.g. https://app.example.com
+                        maxItems: 64
+                        x-kubernetes-list-type: atomic
+                      tls:
+                        description: 'Custom certificate. Default: the certificate of the gRPC server.'
+                        type: object
+                        properties:
+                          secretRef:
+                            description: Secret with the server's `tls.crt` and `tls.key` and, optionally, a `ca.crt` that
+                              verifies clients.
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
+                            required:
+                            - name
+                          requireClientCertificate:
+                            description: Whether every client needs a trusted certificate, also one that logs in with a password.
+                            type: boolean
+                            default: false
                         required:
                         - secretRef
                   management:
@@ -1387,6 +1478,14 @@ spec:
                     != self.grpc.port'
                   message: must differ from grpc.port; change one of them
                   fieldPath: .mqtts.port
+                - rule: '!(has(self.ws) && has(self.ws.port) && has(self.grpc) && has(self.grpc.port)) || self.ws.port !=
+                    self.grpc.port'
+                  message: must differ from grpc.port; change one of them
+                  fieldPath: .ws.port
+                - rule: '!(has(self.wss) && has(self.wss.port) && has(self.grpc) && has(self.grpc.port)) || self.wss.port
+                    != self.grpc.port'
+                  message: must differ from grpc.port; change one of them
+                  fieldPath: .wss.port
                 - rule: '!(has(self.management) && has(self.management.port) && has(self.grpc) && has(self.grpc.port)) ||
                     self.management.port != self.grpc.port'
                   message: must differ from grpc.port; change one of them
@@ -1407,6 +1506,14 @@ spec:
                     != self.health.port'
                   message: must differ from health.port; change one of them
                   fieldPath: .mqtts.port
+                - rule: '!(has(self.ws) && has(self.ws.port) && has(self.health) && has(self.health.port)) || self.ws.port
+                    != self.health.port'
+                  message: must differ from health.port; change one of them
+                  fieldPath: .ws.port
+                - rule: '!(has(self.wss) && has(self.wss.port) && has(self.health) && has(self.health.port)) || self.wss.port
+                    != self.health.port'
+                  message: must differ from health.port; change one of them
+                  fieldPath: .wss.port
                 - rule: '!(has(self.management) && has(self.management.port) && has(self.health) && has(self.health.port))
                     || self.management.port != self.health.port'
                   message: must differ from health.port; change one of them
@@ -1423,6 +1530,14 @@ spec:
                     != self.amqp.port'
                   message: must differ from amqp.port; change one of them
                   fieldPath: .mqtts.port
+                - rule: '!(has(self.ws) && has(self.ws.port) && has(self.amqp) && has(self.amqp.port)) || self.ws.port !=
+                    self.amqp.port'
+                  message: must differ from amqp.port; change one of them
+                  fieldPath: .ws.port
+                - rule: '!(has(self.wss) && has(self.wss.port) && has(self.amqp) && has(self.amqp.port)) || self.wss.port
+                    != self.amqp.port'
+                  message: must differ from amqp.port; change one of them
+                  fieldPath: .wss.port
                 - rule: '!(has(self.management) && has(self.management.port) && has(self.amqp) && has(self.amqp.port)) ||
                     self.management.port != self.amqp.port'
                   message: must differ from amqp.port; change one of them
@@ -1435,6 +1550,14 @@ spec:
                     != self.amqps.port'
                   message: must differ from amqps.port; change one of them
                   fieldPath: .mqtts.port
+                - rule: '!(has(self.ws) && has(self.ws.port) && has(self.amqps) && has(self.amqps.port)) || self.ws.port !=
+                    self.amqps.port'
+                  message: must differ from amqps.port; change one of them
+                  fieldPath: .ws.port
+                - rule: '!(has(self.wss) && has(self.wss.port) && has(self.amqps) && has(self.amqps.port)) || self.wss.port
+                    != self.amqps.port'
+                  message: must differ from amqps.port; change one of them
+                  fieldPath: .wss.port
                 - rule: '!(has(self.management) && has(self.management.port) && has(self.amqps) && has(self.amqps.port)) ||
                     self.management.port != self.amqps.port'
                   message: must differ from amqps.port; change one of them
@@ -1443,13 +1566,40 @@ spec:
                     != self.mqtt.port'
                   message: must differ from mqtt.port; change one of them
                   fieldPath: .mqtts.port
+                - rule: '!(has(self.ws) && has(self.ws.port) && has(self.mqtt) && has(self.mqtt.port)) || self.ws.port !=
+                    self.mqtt.port'
+                  message: must differ from mqtt.port; change one of them
+                  fieldPath: .ws.port
+                - rule: '!(has(self.wss) && has(self.wss.port) && has(self.mqtt) && has(self.mqtt.port)) || self.wss.port
+                    != self.mqtt.port'
+                  message: must differ from mqtt.port; change one of them
+                  fieldPath: .wss.port
                 - rule: '!(has(self.management) && has(self.management.port) && has(self.mqtt) && has(self.mqtt.port)) ||
                     self.management.port != self.mqtt.port'
                   message: must differ from mqtt.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.ws) && has(self.ws.port) && has(self.mqtts) && has(self.mqtts.port)) || self.ws.port !=
+                    self.mqtts.port'
+                  message: must differ from mqtts.port; change one of them
+                  fieldPath: .ws.port
+                - rule: '!(has(self.wss) && has(self.wss.port) && has(self.mqtts) && has(self.mqtts.port)) || self.wss.port
+                    != self.mqtts.port'
+                  message: must differ from mqtts.port; change one of them
+                  fieldPath: .wss.port
                 - rule: '!(has(self.management) && has(self.management.port) && has(self.mqtts) && has(self.mqtts.port)) ||
                     self.management.port != self.mqtts.port'
                   message: must differ from mqtts.port; change one of them
+                  fieldPath: .management.port
+                - rule: '!(has(self.wss) && has(self.wss.port) && has(self.ws) && has(self.ws.port)) || self.wss.port != self.ws.port'
+                  message: must differ from ws.port; change one of them
+                  fieldPath: .wss.port
+                - rule: '!(has(self.management) && has(self.management.port) && has(self.ws) && has(self.ws.port)) || self.management.port
+                    != self.ws.port'
+                  message: must differ from ws.port; change one of them
+                  fieldPath: .management.port
+                - rule: '!(has(self.management) && has(self.management.port) && has(self.wss) && has(self.wss.port)) || self.management.port
+                    != self.wss.port'
+                  message: must differ from wss.port; change one of them
                   fieldPath: .management.port
                 - rule: '!(has(self.relay) && has(self.relay.port) && has(self.amqp) && has(self.amqp.port)) || self.relay.port
                     != self.amqp.port'
@@ -1467,18 +1617,26 @@ spec:
                     != self.mqtts.port'
                   message: must differ from mqtts.port; change one of them
                   fieldPath: .relay.port
+                - rule: '!(has(self.relay) && has(self.relay.port) && has(self.ws) && has(self.ws.port)) || self.relay.port
+                    != self.ws.port'
+                  message: must differ from ws.port; change one of them
+                  fieldPath: .relay.port
+                - rule: '!(has(self.relay) && has(self.relay.port) && has(self.wss) && has(self.wss.port)) || self.relay.port
+                    != self.wss.port'
+                  message: must differ from wss.port; change one of them
+                  fieldPath: .relay.port
                 - rule: '!(has(self.relay) && has(self.relay.port) && has(self.management) && has(self.management.port)) ||
                     self.relay.port != self.management.port'
                   message: must differ from management.port; change one of them
                   fieldPath: .relay.port
                 - rule: '!(has(self.relay) && has(self.relay.port) && has(self.grpc) && has(self.grpc.port) && (has(self.amqp)
-                    || has(self.amqps) || has(self.mqtt) || has(self.mqtts) || has(self.management))) || self.relay.port !=
-                    self.grpc.port'
+                    || has(self.amqps) || has(self.mqtt) || has(self.mqtts) || has(self.ws) || has(self.wss) || has(self.management)))
+                    || self.relay.port != self.grpc.port'
                   message: must differ from grpc.port; change one of them
                   fieldPath: .relay.port
                 - rule: '!(has(self.relay) && has(self.relay.port) && has(self.health) && has(self.health.port) && (has(self.amqp)
-                    || has(self.amqps) || has(self.mqtt) || has(self.mqtts) || has(self.management))) || self.relay.port !=
-                    self.health.port'
+                    || has(self.amqps) || has(self.mqtt) || has(self.mqtts) || has(self.ws) || has(self.wss) || has(self.management)))
+                    || self.relay.port != self.health.port'
                   message: must differ from health.port; change one of them
                   fieldPath: .relay.port
                 default:
@@ -1556,6 +1714,10 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                       message: expected a name without control characters
+                  ignoreUnknownLogins:
+                    description: Whether a client whose user name has no password in the Store counts as one without credentials.
+                    type: boolean
+                    default: false
                   maxSessionExpiry:
                     description: Time for which a persistent session is kept without a connection. An MQTT 5 client can ask
                       for less.
@@ -1634,6 +1796,7 @@ spec:
                       message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1m30s
                 default:
+                  ignoreUnknownLogins: false
                   maxSessionExpiry: 7d
                   maxSubscriptions: 10000
                   maxSessionMessages: 100000
@@ -2021,7 +2184,7 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
                   listeners:
-                    description: 'Listeners to expose. Default: `grpc`, and `amqps` and `mqtts` if they are enabled.'
+                    description: 'Listeners to expose. Default: `grpc`, and `amqps`, `mqtts` and `wss` if they are enabled.'
                     type: array
                     items:
                       type: string
@@ -2031,8 +2194,10 @@ spec:
                       - amqps
                       - mqtt
                       - mqtts
+                      - ws
+                      - wss
                       - management
-                    maxItems: 6
+                    maxItems: 8
                     x-kubernetes-list-type: set
             x-kubernetes-validations:
             - rule: self.minInSyncReplicas <= self.mirrors + 1
@@ -2041,7 +2206,8 @@ spec:
             - rule: '!self.?externalService.?listeners.hasValue() || (has(self.listeners.amqp) || !(''amqp'' in self.externalService.listeners))
                 && (has(self.listeners.amqps) || !(''amqps'' in self.externalService.listeners)) && (has(self.listeners.mqtt)
                 || !(''mqtt'' in self.externalService.listeners)) && (has(self.listeners.mqtts) || !(''mqtts'' in self.externalService.listeners))
-                && (has(self.listeners.management) || !(''management'' in self.externalService.listeners))'
+                && (has(self.listeners.ws) || !(''ws'' in self.externalService.listeners)) && (has(self.listeners.wss) ||
+                !(''wss'' in self.externalService.listeners)) && (has(self.listeners.management) || !(''management'' in self.externalService.listeners))'
               message: must be enabled in spec.listeners
               fieldPath: .externalService.listeners
             - rule: '!self.?pod.?resources.?requests.?memory.hasValue() && !self.?pod.?resources.?limits.?memory.hasValue()'

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d6ee6aca536026cdf0266274c14a98eb75ce1516eb93b7a6490f4a4bd3a3ced3
+    forebay.dev/checksum: sha256:fa18a6a51e40cddfd280a08fa8abe29b479779884b2e49ac616ba481efe8e4e9
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -181,9 +181,41 @@ spec:
                 - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                   message: expected a name without control characters
               devices:
-                description: A fleet of MQTT clients that log in as this user, each with its own certificate.
+                description: A fleet of MQTT clients that log in as this user, each with its own password or certificate.
                 type: object
                 properties:
+                  passwordsFrom:
+                    description: Password files. Each name in them is a device. A changed line affects only its own device.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        secretRef:
+                          description: Secret key that contains a file written by `mosquitto_passwd`.
+                          type: object
+                          properties:
+                            name:
+                              description: Name of the Secret.
+                              type: string
+                              maxLength: 253
+                              x-kubernetes-validations:
+                              - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                  or digit
+                            key:
+                              description: Key within the Secret's data.
+                              type: string
+                              maxLength: 253
+                              x-kubernetes-validations:
+                              - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                                message: expected letters, digits, '-', '_' and '.'
+                          required:
+                          - name
+                          - key
+                      required:
+                      - secretRef
+                    maxItems: 64
+                    x-kubernetes-list-type: atomic
                   caFrom:
                     description: Source of the authority. The common name of a client's certificate is the device's name,
                       for which `{device}` stands in topic patterns.
@@ -224,8 +256,11 @@ spec:
                         message: expected a name without control characters
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
-                required:
-                - caFrom
+                x-kubernetes-validations:
+                - rule: has(self.caFrom) || has(self.passwordsFrom)
+                  message: is required; set one of caFrom or passwordsFrom
+                  reason: FieldValueRequired
+                  fieldPath: .caFrom
               loopbackOnly:
                 description: Whether the user may only connect from a loopback address.
                 type: boolean
@@ -309,6 +344,53 @@ spec:
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
                       - exchange
+                    mqtt:
+                      description: If not empty, the user may write to and read from `amq.topic`, with these topics only,
+                        over every protocol.
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          usernames:
+                            description: 'Login or device names to which the rule applies, before the rules without names.
+                              Default: all.'
+                            type: array
+                            items:
+                              type: string
+                              maxLength: 255
+                              pattern: ^[^\x00-\x1f\x7f]+$
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                          publish:
+                            description: Topics that the client may publish to.
+                            type: array
+                            items:
+                              type: string
+                              maxLength: 255
+                              pattern: ^(([+]|([^/+#{\x00-\x1f\x7f]|[{](username|clientId)[}])*)/)*(([+]|([^/+#{\x00-\x1f\x7f]|[{](username|clientId)[}])*)|#)$
+                            maxItems: 250
+                            x-kubernetes-list-type: atomic
+                          subscribe:
+                            description: Topics that the client may receive. A wider subscription is accepted, and delivers
+                              only these.
+                            type: array
+                            items:
+                              type: string
+                              maxLength: 255
+                              pattern: ^(([+]|([^/+#{\x00-\x1f\x7f]|[{](username|clientId)[}])*)/)*(([+]|([^/+#{\x00-\x1f\x7f]|[{](username|clientId)[}])*)|#)$
+                            maxItems: 250
+                            x-kubernetes-list-type: atomic
+                          deny:
+                            description: Exceptions from `publish` and `subscribe`.
+                            type: array
+                            items:
+                              type: string
+                              maxLength: 255
+                              pattern: ^(([+]|([^/+#{\x00-\x1f\x7f]|[{](username|clientId)[}])*)/)*(([+]|([^/+#{\x00-\x1f\x7f]|[{](username|clientId)[}])*)|#)$
+                            maxItems: 250
+                            x-kubernetes-list-type: atomic
+                      maxItems: 1000
+                      x-kubernetes-list-type: atomic
                 maxItems: 100
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:

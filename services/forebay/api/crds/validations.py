@@ -36,6 +36,7 @@ from forebay.api.values import (
     Number,
     PrefixedStringMap,
     RegularExpression,
+    SchemaText,
     Size,
     StringMap,
     Text,
@@ -83,7 +84,7 @@ def value_validations(value: ValueType) -> Iterator[Validation]:
         yield Validation(rule, f"expected {value.expected}")
     elif isinstance(value, RegularExpression):
         yield Validation("''.find(self) == ''", f"expected {value.bounds}")
-    elif isinstance(value, Text) and not value.secret:
+    elif isinstance(value, Text) and not (value.secret or isinstance(value, SchemaText)):
         yield Validation(cel.matches("self", value.pattern), f"expected {value.expected}")
     else:
         yield from _bounds_validations(value)

@@ -152,6 +152,8 @@ from forebay.api.v1alpha1.store import (
     StoreSpec,
     StoreStorage,
     VirtualHost,
+    WsListener,
+    WssListener,
 )
 from forebay.api.v1alpha1.storeexchange import (
     ExchangeBinding,
@@ -164,6 +166,8 @@ from forebay.api.v1alpha1.storequeue import DeadLetterAddress, Overflow, StoreQu
 from forebay.api.v1alpha1.storeuser import (
     AuthoritySource,
     Devices,
+    MqttRule,
+    PasswordFileSource,
     Permission,
     StoreUser,
     StoreUserSpec,
@@ -276,6 +280,7 @@ __all__ = [
     "MessageLimits",
     "Metadata",
     "MqttListener",
+    "MqttRule",
     "MqttSettings",
     "MqttsListener",
     "MulticastGroup",
@@ -295,6 +300,7 @@ __all__ = [
     "OutfeedSpec",
     "OutfeedStorage",
     "Overflow",
+    "PasswordFileSource",
     "PasswordSource",
     "PeerBacklog",
     "PeerConduit",
@@ -367,4 +373,6 @@ __all__ = [
     "VirtualHost",
     "Weekday",
     "Window",
+    "WsListener",
+    "WssListener",
 ]

@@ -2,7 +2,7 @@
 
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import Field, model_validator
+from pydantic import ConfigDict, Field, model_validator
 
 from forebay.api.model import Items, Model
 from forebay.api.values import Integer, Text
@@ -109,6 +109,16 @@ class CertificateSecret(NamedSecret):
     """Reference to a Secret in the same namespace with the keys `tls.crt`, `tls.key` and `ca.crt`."""
 
     required_keys: ClassVar[tuple[str, ...]] = ("tls.crt", "tls.key", "ca.crt")
+    optional_keys: ClassVar[tuple[str, ...]] = ()
+
+
+class ServerCertificateSecret(CertificateSecret):
+    """Reference to a Secret in the same namespace with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`."""
+
+    model_config = ConfigDict(from_attributes=True)  # Programs may pass a `CertificateSecret`.
+
+    required_keys: ClassVar[tuple[str, ...]] = ("tls.crt", "tls.key")
+    optional_keys: ClassVar[tuple[str, ...]] = ("ca.crt",)
 
 
 class SecretReference(Model):

@@ -18,16 +18,17 @@ from forebay.api.rules import (
     StaysPositive,
     Transition,
 )
-from forebay.api.v1alpha1.metadata import CertificateSecret, Resource, ServiceMetadata
+from forebay.api.v1alpha1.metadata import Resource, ServerCertificateSecret, ServiceMetadata
 from forebay.api.v1alpha1.scheduledbackup import RestoreSource
 from forebay.api.v1alpha1.service import Access, BindAddress, ClientName, GrpcListener, HealthListener, Port, ServerTls
 from forebay.api.v1alpha1.store_grant import MAX_GRANTS, Grant
 from forebay.api.v1alpha1.storeexchange import AmqpName, VirtualHostName
 from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, VolumeOptions, memory_set_by
-from forebay.api.values import Duration, Integer, Number, Size, Text
+from forebay.api.values import Duration, Flag, Integer, Number, Size, Text
 from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
-USER_LISTENERS = ("amqp", "amqps", "mqtt", "mqtts", "management")
+MQTT_LISTENERS = ("mqtt", "mqtts", "ws", "wss")
+USER_LISTENERS = ("amqp", "amqps", *MQTT_LISTENERS, "management")
 """The optional listeners, to which StoreUsers log in."""
 
 
@@ -57,8 +58,10 @@ class AmqpListener(Model):
 class StoreListenerTls(Model):
     """Certificate of a TLS listener."""
 
-    secret_ref: CertificateSecret
-    """Secret with the server's `tls.crt` and `tls.key`, and the `ca.crt` that verifies client certificates."""
+    secret_ref: ServerCertificateSecret
+    """Secret with the server's `tls.crt` and `tls.key` and, optionally, a `ca.crt` that verifies clients."""
+    require_client_certificate: Flag = False
+    """Whether every client needs a trusted certificate, also one that logs in with a password."""
 
 
 class AmqpsListener(Model):
@@ -95,8 +98,34 @@ class MqttsListener(Model):
 class ManagementTls(Model):
     """TLS settings of the management listener."""
 
-    secret_ref: CertificateSecret | None = None
+    secret_ref: ServerCertificateSecret | None = None
     """Secret with a custom certificate. Default: the certificate of the gRPC server."""
+
+
+Origin = Annotated[
+    str, Text(r"^[A-Za-z][-+.A-Za-z0-9]*://[^/*?#@ ]+/?$", "an origin without a path, e.g. https://app.example.com")
+]
+
+
+class WsListener(Model):
+    """Listener for MQTT over WebSocket, without TLS."""
+
+    address: BindAddress | None = None
+    """Address to listen on. Defaults to 127.0.0.1, and in Kubernetes to all addresses."""
+    port: Port = 8083
+    """Port to listen on."""
+    allowed_origins: Annotated[Items[Origin], Field(max_length=64)] = ()
+    """Web pages that may connect. If empty, all may, but only pages from a loopback address can use a `loopbackOnly`
+    user or the browser's client certificate."""
+
+
+class WssListener(WsListener):
+    """Listener for MQTT over WebSocket, with TLS."""
+
+    port: Port = 8084
+    """Port to listen on."""
+    tls: StoreListenerTls | None = None
+    """Custom certificate. Default: the certificate of the gRPC server."""
 
 
 class ManagementListener(Model):
@@ -117,7 +146,7 @@ class RelayListener(Model):
     """Port to listen on."""
 
 
-UserListener = AmqpListener | AmqpsListener | MqttListener | MqttsListener | ManagementListener
+UserListener = AmqpListener | AmqpsListener | MqttListener | MqttsListener | WsListener | ManagementListener
 
 
 class StoreListeners(Model):
@@ -144,10 +173,19 @@ class StoreListeners(Model):
     """MQTT listener without TLS. Disabled if omitted."""
     mqtts: MqttsListener | None = None
     """MQTT listener with TLS. Disabled if omitted."""
+    ws: WsListener | None = None
+    """Listener for MQTT over WebSocket, without TLS. Disabled if omitted."""
+    wss: WssListener | None = None
+    """Listener for MQTT over WebSocket, with TLS. Disabled if omitted."""
     management: ManagementListener | None = None
     """HTTP listener for RabbitMQ's management API. Disabled if omitted."""
     relay: RelayListener = RelayListener()
     """Listener through which mirrors relay the optional listeners to the primary. Only used with mirrors."""
+
+    @property
+    def serve_mqtt(self) -> bool:
+        """Whether any listener for MQTT is enabled."""
+        return any(getattr(self, name) for name in MQTT_LISTENERS)
 
     @property
     def user_listeners(self) -> dict[str, UserListener]:
@@ -163,6 +201,8 @@ class ExposedListener(StrEnum):
     AMQPS = "amqps"
     MQTT = "mqtt"
     MQTTS = "mqtts"
+    WS = "ws"
+    WSS = "wss"
     MANAGEMENT = "management"
 
 
@@ -172,7 +212,7 @@ class StoreExternalService(ServiceOptions):
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("listeners"),)
 
     listeners: Annotated[Items[ExposedListener], Field(max_length=len(ExposedListener))] = ()
-    """Listeners to expose. Default: `grpc`, and `amqps` and `mqtts` if they are enabled."""
+    """Listeners to expose. Default: `grpc`, and `amqps`, `mqtts` and `wss` if they are enabled."""
 
 
 class VirtualHostLimits(Model):
@@ -204,6 +244,8 @@ class MqttSettings(Model):
 
     anonymous_user: AmqpName | None = None
     """Login name of the StoreUser that clients without credentials become. If omitted, they are refused."""
+    ignore_unknown_logins: Flag = False
+    """Whether a client whose user name has no password in the Store counts as one without credentials."""
     max_session_expiry: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
     """Time for which a persistent session is kept without a connection. An MQTT 5 client can ask for less."""
     max_subscriptions: Annotated[int, Integer(1, 100_000, "subscriptions")] = 10_000

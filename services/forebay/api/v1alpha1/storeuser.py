@@ -6,16 +6,40 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import AtMostOne, Distinct, Immutable, Rule, Transition
+from forebay.api.rules import AtLeastOne, AtMostOne, Distinct, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Resource, SecretReference, StoreReference
 from forebay.api.v1alpha1.peer_settings import PasswordSource
-from forebay.api.v1alpha1.storeexchange import AmqpName, VirtualHostName
-from forebay.api.values import Flag, Integer, RegularExpression
+from forebay.api.v1alpha1.storeexchange import CONTROLS, AmqpName, VirtualHostName
+from forebay.api.values import Flag, Integer, RegularExpression, SchemaText
 from forebay.util.qualified_names import DEFAULT_HOST
 
 Pattern = Annotated[str, RegularExpression()]
 
 MAX_REVOKED = 10_000
+MAX_MQTT_RULES = 20_000
+MAX_FILTERS = 250
+
+_LEVEL = rf"([+]|([^/+#{{{CONTROLS}]|[{{](username|clientId)[}}])*)"
+MQTT_FILTER = SchemaText(
+    rf"^({_LEVEL}/)*({_LEVEL}|#)$",
+    "an MQTT filter, with + and a final # as whole levels, and no placeholder but {username} and {clientId}",
+    255,
+)
+MqttFilters = Annotated[Items[Annotated[str, MQTT_FILTER]], Field(max_length=MAX_FILTERS)]
+LoginName = Annotated[str, SchemaText(rf"^[^{CONTROLS}]+$", "a name without control characters", 255)]
+
+
+class MqttRule(Model):
+    """Topics as MQTT filters. `{username}` stands for the login or device name, and `{clientId}` for the client ID."""
+
+    usernames: Annotated[Items[LoginName], Field(max_length=MAX_MQTT_RULES)] | None = None
+    """Login or device names to which the rule applies, before the rules without names. Default: all."""
+    publish: MqttFilters = ()
+    """Topics that the client may publish to."""
+    subscribe: MqttFilters = ()
+    """Topics that the client may receive. A wider subscription is accepted, and delivers only these."""
+    deny: MqttFilters = ()
+    """Exceptions from `publish` and `subscribe`."""
 
 
 class TopicPermission(Model):
@@ -44,6 +68,8 @@ class Permission(Model):
     """Queues that the user may consume from and purge, and sources of its bindings. If empty, none."""
     topics: Annotated[Items[TopicPermission], Field(max_length=32)] = ()
     """Restrictions on routing keys. Topic exchanges that are not listed allow every key."""
+    mqtt: Annotated[Items[MqttRule], Field(max_length=MAX_MQTT_RULES)] = ()
+    """If not empty, the user may write to and read from `amq.topic`, with these topics only, over every protocol."""
 
 
 class AuthoritySource(Model):
@@ -53,10 +79,21 @@ class AuthoritySource(Model):
     """Secret key that contains one or more PEM certificates."""
 
 
-class Devices(Model):
-    """MQTT clients that log in with the certificates of one authority."""
+class PasswordFileSource(Model):
+    """Source of a password file."""
 
-    ca_from: AuthoritySource
+    secret_ref: SecretReference
+    """Secret key that contains a file written by `mosquitto_passwd`."""
+
+
+class Devices(Model):
+    """MQTT clients that log in with their own passwords, or with the certificates of one authority."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (AtLeastOne(("caFrom", "passwordsFrom")),)
+
+    passwords_from: Annotated[Items[PasswordFileSource], Field(max_length=64)] | None = None
+    """Password files. Each name in them is a device. A changed line affects only its own device."""
+    ca_from: AuthoritySource | None = None
     """Source of the authority. The common name of a client's certificate is the device's name,
     for which `{device}` stands in topic patterns."""
     revoked: Annotated[Items[AmqpName], Field(max_length=MAX_REVOKED)] = ()
@@ -101,7 +138,7 @@ class StoreUserSpec(Model):
     certificate_name: AmqpName | None = None
     """Name in a client certificate that identifies the user, over AMQPS (mechanism `EXTERNAL`), MQTTS and gRPC."""
     devices: Devices | None = None
-    """A fleet of MQTT clients that log in as this user, each with its own certificate."""
+    """A fleet of MQTT clients that log in as this user, each with its own password or certificate."""
     loopback_only: Flag = False
     """Whether the user may only connect from a loopback address."""
     permissions: Annotated[Items[Permission], Field(max_length=100)] = ()

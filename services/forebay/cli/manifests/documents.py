@@ -4,6 +4,7 @@ import contextlib
 from pathlib import Path
 
 from forebay.api import Manifests, references
+from forebay.api.secrets import OptionalReference
 from forebay.msgstore import RealDisk, replace
 from forebay.msgstore.reserve import NO_SPACE
 from forebay.runtime import ConfigDocument, Secret
@@ -17,8 +18,9 @@ def build_document(manifests: Manifests, revision: int) -> ConfigDocument:
     for resource in manifests.resources:
         namespace = resource.metadata.namespace
         for _, reference in references(resource):
-            value = Secret(manifests.secret(namespace, reference))
-            secrets.setdefault(f"{namespace}/{reference.name}", {})[reference.key] = value
+            name = f"{namespace}/{reference.name}"
+            if not isinstance(reference, OptionalReference) or reference.key in manifests.secrets.get(name, {}):
+                secrets.setdefault(name, {})[reference.key] = Secret(manifests.secret(namespace, reference))
     return ConfigDocument(revision, tuple(resource.manifest() for resource in manifests.resources), secrets)
 
 

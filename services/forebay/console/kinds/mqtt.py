@@ -20,7 +20,7 @@ USER = Field("user", "User", "Required if several sessions have the client ID.")
 def serves_mqtt(item: Item) -> bool:
     """Return whether a Store has an MQTT listener, or may have one because its spec is unknown."""
     resource = item.resource
-    return not resource or any(resource.value("listeners", name) is not None for name in ("mqtt", "mqtts"))
+    return not resource or any(resource.value("listeners", name) is not None for name in ("mqtt", "mqtts", "ws", "wss"))
 
 
 async def list_sessions(call: Call) -> list[Table]:

@@ -37,7 +37,7 @@ class CertificateChecker:
 
     def __init__(self, authorities: Path | None) -> None:
         self._path = authorities
-        self._pem = b""
+        self._pem: bytes | None = b""
         self._trusted: set[Certificate] = set()
         self._removed: set[Certificate] = set()
         self._distrusted = lru_cache(CACHED)(self._is_distrusted)
@@ -51,9 +51,9 @@ class CertificateChecker:
                 return True
         return False
 
-    def trust(self, pem: bytes) -> None:
-        """Replace the trusted CAs. Raises `ValueError` unless they are PEM certificates."""
-        trusted = set(_load(pem))
+    def trust(self, pem: bytes | None) -> None:
+        """Replace the trusted CAs; None removes all. Raises `ValueError` unless they are PEM certificates."""
+        trusted = set() if pem is None else set(_load(pem))
         self._pem, self._trusted, self._removed = pem, trusted, (self._removed | self._trusted) - trusted
         self._distrusted.cache_clear()
 

@@ -47,9 +47,16 @@ def listener_context(pem: bytes, authorities: bytes = b"") -> ssl.SSLContext:
         context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password="")
     if authorities:
         context.load_verify_locations(cadata=authorities.decode("ascii", "ignore"))
-        context.verify_mode, context.num_tickets = ssl.CERT_OPTIONAL, 0
-        context.options |= ssl.OP_NO_TICKET  # A resumed session would skip the verification.
+        verify_clients(context, required=False)
     return context
+
+
+def verify_clients(context: ssl.SSLContext, *, required: bool) -> None:
+    """Make a server ask its clients for certificates."""
+    context.verify_mode = ssl.CERT_REQUIRED if required else ssl.CERT_OPTIONAL
+    # A resumed session would skip the verification.
+    context.num_tickets = 0
+    context.options |= ssl.OP_NO_TICKET
 
 
 class SocketTls:

@@ -1,20 +1,20 @@
 """Checks logins against the current users, and limits the rate at which passwords can be guessed."""
 
 from collections import OrderedDict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
+from forebay.api.password_file import MAX_NAME_LENGTH
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.runtime.network.address import Address
-from forebay.store.access.device import Device
+from forebay.store.access.hashing import PasswordChecker
 from forebay.store.access.principal import Principal
-from forebay.store.access.user import User
+from forebay.store.access.user import MqttClient, User
 from forebay.store.access.users import Users
 
 FREE_GUESSES, GUESS_SECONDS = 10, 5.0
 """An address may try this many wrong passwords for a user at once, and then one per interval."""
 MAX_TRACKED = 10_000
-MAX_DEVICE_LENGTH = 128
 
 
 class Authenticator:
@@ -23,6 +23,7 @@ class Authenticator:
     def __init__(self, clock: Clock) -> None:
         self.users = Users()
         self._clock = clock
+        self._checker = PasswordChecker()
         self._failures: OrderedDict[tuple[str, str], tuple[float, int | None]] = OrderedDict()
         """By address and user: when all failures are forgotten, and the hash of the last wrong password."""
 
@@ -34,28 +35,67 @@ class Authenticator:
         for user in users.by_name.values():
             user.limit_to(users.hosts)
             user.login = users.logins[user.name]
-            user.revoked_devices = users.revoked_devices.get(user.name, frozenset())
         self.users = users
 
-    def by_password(self, name: str, password: bytes, peer: Address) -> User:
+    def has_password(self, name: str) -> bool:
+        """Return whether a user or device can log in with this name."""
+        return name in self.users.by_device or (name in self.users.logins and bool(self.users.logins[name].passwords))
+
+    def by_password(self, name: str, password: bytes, peer: Address, loopback: bool) -> User:
         """Return the user with this password. Raises `UnauthenticatedError`."""
         user = self.users.by_name.get(name)
         if user is None or not user.login.passwords:
+            if name in self.users.by_device:
+                raise _failed(f"{name!r} is in a password file, which is only for MQTT: give it its own StoreUser")
             raise _failed(f"no valid StoreUser with a password has the name {name[:255]!r}")
-        _check_origin(user, peer.is_loopback)
-        key, now = (peer.host, name), self._clock.monotonic()
-        until, last = self._failures.get(key, (now, None))
-        if until - now > (FREE_GUESSES - 1) * GUESS_SECONDS:
+        _check_origin(user, loopback)
+        self._check_guesses(name, peer)
+        if not user.login.matching(password):
+            raise self._wrong_password(name, password, peer)
+        return user
+
+    async def by_device_password(
+        self, name: str, password: bytes, peer: Address, loopback: bool, is_connected: Callable[[], bool]
+    ) -> User:
+        """Return the user whose password file has this name and password. Raises `UnauthenticatedError`."""
+
+        def is_wanted() -> bool:
+            return is_connected() and not self._is_throttled(name, peer)
+
+        self._check_guesses(name, peer)
+        hashed = self.users.by_device[name].login.fleet.passwords[name]
+        accepted = await self._checker.accepts(hashed, password, is_wanted)
+        # Other guesses and new configurations may have arrived meanwhile.
+        self._check_guesses(name, peer)
+        user = self.users.by_device.get(name)
+        if accepted is None or user is None or user.login.fleet.passwords[name] != hashed:
+            raise _failed(f"the device {name!r} left or was changed while its password waited to be checked")
+        _check_origin(user, loopback)
+        if not accepted:
+            raise self._wrong_password(name, password, peer)
+        user.check_device(name)
+        return user
+
+    def _is_throttled(self, name: str, peer: Address) -> bool:
+        failure = self._failures.get((peer.host, name))
+        return failure is not None and failure[0] - self._clock.monotonic() > (FREE_GUESSES - 1) * GUESS_SECONDS
+
+    def _check_guesses(self, name: str, peer: Address) -> None:
+        if self._is_throttled(name, peer):
             raise _failed(f"{peer.host} has tried too many passwords for {name!r}: stop that client", "LOGIN_THROTTLED")
-        if user.login.matching(password):
-            return user
+
+    def _wrong_password(self, name: str, password: bytes, peer: Address) -> UnauthenticatedError:
+        """Count a guess, and return its error."""
+        key = peer.host, name
+        now = self._clock.monotonic()
+        until, last = self._failures.get(key, (now, None))
         # A client that repeats an outdated password is not guessing, and may share its address with others.
         if hash(password) != last:
             self._failures[key] = max(until, now) + GUESS_SECONDS, hash(password)
             self._failures.move_to_end(key)
             if len(self._failures) > MAX_TRACKED:
                 self._failures.popitem(last=False)
-        raise _failed(f"wrong password for {name!r}")
+        return _failed(f"wrong password for {name!r}")
 
     def by_certificate(self, names: Sequence[str], loopback: bool) -> User:
         """Return the user that a verified certificate names. Raises `UnauthenticatedError`."""
@@ -69,8 +109,8 @@ class Authenticator:
         """Return the user whose fleet a verified certificate belongs to. Raises `UnauthenticatedError`."""
         if (user := self.users.by_authority.get(authority)) is None:
             raise _failed("no valid StoreUser has the certificate's authority in spec.devices")
-        if not (0 < len(device) <= MAX_DEVICE_LENGTH and device.isprintable() and set(device).isdisjoint("/+#*")):
-            expected = f"1 to {MAX_DEVICE_LENGTH} characters other than / + # *"
+        if not (0 < len(device) <= MAX_NAME_LENGTH and device.isprintable() and set(device).isdisjoint("/+#*")):
+            expected = f"1 to {MAX_NAME_LENGTH} characters other than / + # *"
             raise _failed(f"the certificate's common name is {device!r:.140}: issue it with {expected}")
         user.check_device(device)
         _check_origin(user, loopback)
@@ -86,12 +126,13 @@ class Authenticator:
     def principal(self, name: str, device: str) -> Principal:
         """Return the current permissions of a user or one of its devices. Raises `UnauthenticatedError`."""
         user = self.without_credentials(name)
-        return Device(user, device) if device else user
+        return MqttClient(user, device) if device else user
 
 
 def _check_origin(user: User, loopback: bool) -> None:
     if user.spec.loopback_only and not loopback:
-        raise _failed(f"{user.name!r} has spec.loopbackOnly: connect over loopback, or as another user")
+        remedy = "connect over loopback, and from a web page only if it is local or in the listener's allowedOrigins"
+        raise _failed(f"{user.name!r} has spec.loopbackOnly: {remedy}")
 
 
 def _failed(problem: str, reason: str = "LOGIN_FAILED") -> UnauthenticatedError:

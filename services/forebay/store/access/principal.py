@@ -57,6 +57,18 @@ class Principal:
         """Return whether it may read a message directly from a topic exchange."""
         return self.may(Permission.READ, exchange) and self.may_use_topic(Permission.READ, exchange, routing_key)
 
+    def has_filters(self, exchange: str) -> bool:
+        """Return whether MQTT filters define its topics on an exchange."""
+        return False
+
+    def readable_parts(self, exchange: str, pattern: str) -> list[str]:
+        """Return MQTT filters within `pattern` that match at least the topics that it may receive."""
+        return [pattern]
+
+    def for_client(self, client_id: str) -> "Principal":
+        """Return its permissions as the MQTT client with this ID."""
+        return self
+
     def may_forward_to(self, exchange: str) -> bool:
         """Return whether messages may reach a topic exchange on its behalf with routing keys that nobody checks."""
         return True

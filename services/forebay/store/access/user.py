@@ -1,9 +1,9 @@
-"""A user of a Store: its password and its permissions."""
+"""A user of a Store: its passwords, its permissions and its MQTT clients."""
 
 import hashlib
 from base64 import b64decode
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import reduce
 from hmac import compare_digest
 from typing import Any
 
@@ -11,17 +11,16 @@ import re2
 
 from forebay.api.v1alpha1.storeuser import StoreUserSpec, UserLimits, UserTag
 from forebay.runtime.errors import UnauthenticatedError
+from forebay.store.access.filters import Rules, TopicFilters
+from forebay.store.access.fleet import Fleet
+from forebay.store.access.patterns import compile_pattern, matches, with_names
 from forebay.store.access.principal import Permission, Principal
+from forebay.store.access.topic_access import TOPIC_EXCHANGE, TopicAccess
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
-DEVICE = r"[^\x00-\x{10FFFF}]"
-"""Stands for `{device}` in a pattern. It matches nothing, until a device puts its name there."""
 SALT_BYTES = 4
 ALGORITHMS = {16: "md5", 32: "sha256", 64: "sha512"}
 """RabbitMQ's hash functions, by the size of their digest."""
-CACHED_PATTERNS, CACHED_MATCHES = 512, 4096
-PATTERN_BYTES = 256 << 10
-"""Memory that one compiled pattern may use."""
 
 
 @dataclass(frozen=True)
@@ -56,6 +55,7 @@ class LoginSettings:
 
     passwords: tuple[PasswordHash, ...] = ()
     limits: UserLimits = field(default_factory=UserLimits)
+    fleet: Fleet = field(default_factory=Fleet)
 
     def matching(self, password: bytes) -> PasswordHash | None:
         """Return the hash that accepts a password."""
@@ -66,10 +66,8 @@ class LoginSettings:
         return not previous.passwords or any(each in self.passwords for each in previous.passwords)
 
 
-class User(Principal):
+class User(TopicAccess):
     """One version of a StoreUser. A change other than of `login` revokes it, and creates another."""
-
-    restricted = True
 
     def __init__(
         self,
@@ -78,27 +76,45 @@ class User(Principal):
         login: LoginSettings,
         authorities: frozenset[bytes] = frozenset(),
         team: str = "",
+        topic_name: str | None = None,
     ) -> None:
         """Raises `ValueError` if a pattern is too complex."""
         self.name = name
         self.spec = spec
         self.team = team
         self.login = login
+        self.topic_name = name if topic_name is None else topic_name
         self.authorities = authorities
         """The CA certificates of its fleet, in DER."""
-        self.revoked_devices: frozenset[str] = frozenset()
         self.revoked = False
         self.hosts = {each.virtual_host: each for each in spec.permissions}
         self.topics: dict[tuple[str, Permission], str] = {}
         for host, granted in self.hosts.items():
             for topic in granted.topics:
                 for permission in (Permission.WRITE, Permission.READ):
-                    pattern = getattr(topic, permission).replace("{username}", re2.escape(name))
-                    pattern = pattern.replace("{vhost}", re2.escape(host)).replace("{device}", DEVICE)
+                    pattern = getattr(topic, permission).replace("{vhost}", re2.escape(host))
                     self.topics[qualify(host, topic.exchange), permission] = pattern
-                    compile_pattern(pattern)
+                    compile_pattern(with_names(pattern, name, ""))
             for permission in Permission:
                 compile_pattern(getattr(granted, permission))
+        self._common_rules = {
+            host: reduce(Rules.plus, (each for each in granted.mqtt if each.usernames is None), Rules())
+            for host, granted in self.hosts.items()
+            if granted.mqtt
+        }
+        super().__init__(self.topics, self.filters_of(name, ""))
+
+    def filters_of(self, name: str, client_id: str) -> dict[str, TopicFilters]:
+        """Return the MQTT filters for a login or device name, by exchange."""
+        own = self.login.fleet.rules.get(name, {})
+        return {
+            qualify(host, TOPIC_EXCHANGE): TopicFilters((own.get(host, Rules()), common), name, client_id)
+            for host, common in self._common_rules.items()
+        }
+
+    def for_client(self, client_id: str) -> Principal:
+        """See `Principal`."""
+        return MqttClient(self, "", client_id) if self._common_rules else self
 
     @property
     def default_host(self) -> str:
@@ -111,9 +127,14 @@ class User(Principal):
 
     def check_device(self, device: str) -> None:
         """Raise `UnauthenticatedError` if a device of its fleet is revoked."""
-        if device in self.revoked_devices:
+        if device in self.login.fleet.revoked:
             problem = f"the device {device!r} is in spec.devices.revoked of the user {self.name!r}"
             raise UnauthenticatedError(problem, reason="DEVICE_REVOKED")
+
+    def has_device(self, device: str) -> bool:
+        """Return whether a device still belongs to its fleet."""
+        fleet = self.login.fleet
+        return device not in fleet.revoked and (bool(self.authorities) or device in fleet.passwords)
 
     def revoke(self) -> None:
         """Deny everything from now on, also to operations that have already started."""
@@ -123,6 +144,8 @@ class User(Principal):
         """See `Principal`."""
         host, name = split(resource)
         granted = self.hosts.get(host)
+        if resource in self._filters and permission is not Permission.CONFIGURE:
+            return granted is not None
         return granted is not None and matches(getattr(granted, permission), name)
 
     def may_enter(self, host: str) -> bool:
@@ -137,25 +160,30 @@ class User(Principal):
         """See `Principal`."""
         return UserTag.ADMINISTRATOR in self.spec.tags and host in self.hosts
 
-    def may_forward_to(self, exchange: str) -> bool:
+
+class MqttClient(TopicAccess):
+    """One client of a user, possibly a device of its fleet. It has the user's permissions, with its own names."""
+
+    def __init__(self, user: User, device: str, client_id: str = "") -> None:
+        super().__init__(user.topics, user.filters_of(device or user.name, client_id))
+        self.name = user.name
+        self.device = device
+        self.team = user.team
+        self.topic_name = user.topic_name
+        self._user = user
+
+    @property
+    def default_host(self) -> str:
         """See `Principal`."""
-        return self.topics.get((exchange, Permission.WRITE), ".*") in (".*", "^.*", "^.*$")
+        return self._user.default_host
 
-    def may_use_topic(self, permission: Permission, exchange: str, routing_key: str) -> bool:
+    def may(self, permission: Permission, resource: str) -> bool:
         """See `Principal`."""
-        pattern = self.topics.get((exchange, permission))
-        return pattern is None or matches(pattern, routing_key)
+        return (not self.device or self._user.has_device(self.device)) and self._user.may(permission, resource)
 
-
-@lru_cache(CACHED_PATTERNS)
-def compile_pattern(pattern: str) -> Any:
-    """Compile a regular expression that searches bytes in linear time. Raises `ValueError`."""
-    options = re2.Options()
-    options.log_errors, options.never_capture, options.max_mem = False, True, PATTERN_BYTES
-    try:
-        return re2.compile(pattern.encode(), options)
-    except re2.error:
-        raise ValueError(f"the pattern {pattern!r} is not in RE2 syntax, or too complex: simplify it") from None
+    def for_client(self, client_id: str) -> Principal:
+        """See `Principal`."""
+        return MqttClient(self._user, self.device, client_id) if self._filters else self
 
 
 def compile_once(pattern: str) -> Any:
@@ -163,16 +191,3 @@ def compile_once(pattern: str) -> Any:
     compiled = compile_pattern.__wrapped__(pattern)
     re2.purge()
     return compiled
-
-
-def _search(pattern: str, text: str) -> bool:
-    return bool(pattern) and compile_pattern(pattern).search(text.encode(errors="replace")) is not None
-
-
-_cached_search = lru_cache(CACHED_MATCHES)(_search)
-
-
-def matches(pattern: str, text: str) -> bool:
-    """Return whether a permission's pattern occurs in a name."""
-    # A name that is too long to be valid must not fill the cache.
-    return pattern == ".*" or (_cached_search if len(text) <= 255 else _search)(pattern, text)

@@ -10,10 +10,13 @@ from forebay.api import read_objects
 from forebay.api.store_names import team_of
 from forebay.api.v1alpha1 import Store, StoreUser
 from forebay.api.v1alpha1.peer_settings import PasswordSource
+from forebay.api.v1alpha1.storeuser import MqttRule, Permission
 from forebay.runtime.base_service import NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.security.peer_certificates import der_certificates
+from forebay.store.access.fleet import Fleet
+from forebay.store.access.topic_access import name_in_address
 from forebay.store.access.user import LoginSettings, PasswordHash, User
 from forebay.util.qualified_names import DEFAULT_HOST
 
@@ -31,11 +34,12 @@ class Users:
     """None for the certificate of an invalid user."""
     by_authority: dict[bytes, User] = field(default_factory=dict)
     """The users with a fleet, by CA certificate in DER."""
-    revoked_devices: dict[str, frozenset[str]] = field(default_factory=dict)
-    """By login name."""
+    by_device: dict[str, User] = field(default_factory=dict)
+    """The users with password files, by the names in those."""
     logins: dict[str, LoginSettings] = field(default_factory=dict)
     """By login name. A user gets its settings when the configuration is applied."""
     hosts: set[str] = field(default_factory=lambda: {DEFAULT_HOST})
+    serves_mqtt: bool = False
     violations: dict[str, FieldViolation] = field(default_factory=dict)
     """By resource name."""
 
@@ -56,6 +60,9 @@ class Users:
             if reading.identity == ("Store", *store):
                 stated = _stated_hosts(manifest, self.hosts)
                 users.hosts |= stated if isinstance(resource, Store) else stated & self.hosts
+                users.serves_mqtt = (
+                    resource.spec.listeners.serve_mqtt if isinstance(resource, Store) else self.serves_mqtt
+                )
             elif reading.kind == KIND:
                 with suppress(KeyError, TypeError):
                     if (reading.namespace, manifest["spec"]["storeRef"]["name"]) == store:
@@ -67,8 +74,8 @@ class Users:
             try:
                 if shared := next((key for key in _unique_fields(each) if counts[key] > 1), None):
                     raise FieldError(shared[0], f"another StoreUser has {shared[1]!r} too: change or remove one")
-                login = LoginSettings(users._passwords(each, document), each.spec.limits)
-                user = self._user(each, login, _authorities(each, document))
+                login = LoginSettings(users._passwords(each, document), each.spec.limits, Fleet.read(each, document))
+                user = self._user(each, login, _authorities(each, document), serves_mqtt=users.serves_mqtt)
                 if not user.authorities.isdisjoint(users.by_authority):
                     raise FieldError("spec.devices.caFrom", "another StoreUser has this authority: use one per fleet")
                 if name := each.spec.certificate_name:
@@ -77,10 +84,29 @@ class Users:
                 users.by_name[user.name] = user
                 users.logins[user.name] = login
                 users.by_authority |= dict.fromkeys(user.authorities, user)
-                users.revoked_devices[user.name] = frozenset(each.spec.devices.revoked if each.spec.devices else ())
             except FieldError as error:
                 users.violations[each.metadata.name] = error.violation
+        users._index_devices(self.by_device)
+        users._report_fleets(valid)
         return users
+
+    def _report_fleets(self, resources: Iterable[StoreUser]) -> None:
+        for each in resources:
+            if each.username in self.logins and (violation := self.logins[each.username].fleet.violation):
+                self.violations.setdefault(each.metadata.name, violation)
+
+    def _index_devices(self, previous: dict[str, User]) -> None:
+        """Give each login name one owner: a user with its own password, or else the fleet that already serves it."""
+        for device, user in previous.items():
+            if user.name in self.logins and device in self.logins[user.name].fleet.passwords:
+                self.by_device[device] = self.by_name[user.name]
+        for name, login in self.logins.items():
+            for device in list(login.fleet.passwords):
+                if device in self.logins and self.logins[device].passwords:
+                    self.by_device.pop(device, None)
+                    login.fleet.give_up(device, device)
+                elif (owner := self.by_device.setdefault(device, self.by_name[name])).name != name:
+                    login.fleet.give_up(device, owner.name)
 
     def _passwords(self, user: StoreUser, document: ConfigDocument) -> tuple[PasswordHash, ...]:
         spec = user.spec
@@ -99,20 +125,33 @@ class Users:
     def _has_fleet(self, name: str) -> bool:
         return name in self.by_name and bool(self.by_name[name].authorities)
 
-    def _user(self, resource: StoreUser, login: LoginSettings, authorities: frozenset[bytes]) -> User:
-        spec = resource.spec.model_copy(update=dict.fromkeys(LIVE_FIELDS))
+    def _user(
+        self, resource: StoreUser, login: LoginSettings, authorities: frozenset[bytes], *, serves_mqtt: bool
+    ) -> User:
+        permissions = tuple(map(_without_named_rules, resource.spec.permissions))
+        spec = resource.spec.model_copy(update=dict.fromkeys(LIVE_FIELDS) | {"permissions": permissions})
         team = team_of(resource.metadata.name)
+        # Without MQTT, a name is inserted as it is, like in RabbitMQ.
+        has_patterns = any("{username}" in topic.write + topic.read for each in permissions for topic in each.topics)
+        topic_name = name_in_address(resource.username) if serves_mqtt and has_patterns else resource.username
         known = self.by_name.get(resource.username)
         if (
             known
-            and (known.spec, known.authorities, known.team) == (spec, authorities, team)
+            and (known.spec, known.authorities, known.team, known.topic_name) == (spec, authorities, team, topic_name)
             and login.continues(known.login)
+            and login.fleet.rules.get(known.name) == known.login.fleet.rules.get(known.name)
         ):
             return known
         try:
-            return User(resource.username, spec, login, authorities, team)
+            return User(resource.username, spec, login, authorities, team, topic_name)
         except ValueError as error:
             raise FieldError("spec.permissions", str(error)) from None
+
+
+def _without_named_rules(granted: Permission) -> Permission:
+    """Remove the rules that `Fleet` holds. An empty rule remains, because having none would allow other topics."""
+    common = tuple(each for each in granted.mqtt if each.usernames is None)
+    return granted.model_copy(update={"mqtt": common or (MqttRule(),)}) if granted.mqtt else granted
 
 
 def _stated_hosts(manifest: dict[str, Any], default: set[str]) -> set[str]:
@@ -128,7 +167,7 @@ def _unique_fields(user: StoreUser) -> list[tuple[str, str]]:
 
 
 def _authorities(user: StoreUser, document: ConfigDocument) -> frozenset[bytes]:
-    if user.spec.devices is None:
+    if user.spec.devices is None or user.spec.devices.ca_from is None:
         return frozenset()
     secret, path = user.spec.devices.ca_from.secret_ref, "spec.devices.caFrom.secretRef"
     try:

@@ -23,6 +23,10 @@ class Client(Protocol):
         """Authenticate by password, or by certificate if that is None. Raises `UnauthenticatedError`."""
         ...
 
+    def has_password(self, name: str) -> bool:
+        """Return whether a user or device can log in with this name."""
+        ...
+
     async def login_anonymously(self, name: str) -> Principal:
         """Act as the user that clients without credentials become. Raises like `login`."""
         ...

@@ -5,13 +5,14 @@ import math
 import secrets
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, cast
 
 import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
+from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import (
@@ -29,9 +30,8 @@ from forebay.runtime.grpc.socket_context import SocketContext
 from forebay.runtime.network.address import Address
 from forebay.runtime.security.peer_certificates import PeerCertificate
 from forebay.store.access.authenticator import Authenticator
-from forebay.store.access.device import Device
 from forebay.store.access.principal import Principal
-from forebay.store.access.user import PasswordHash, User
+from forebay.store.access.user import MqttClient, PasswordHash, User
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
@@ -78,6 +78,8 @@ class Connection(asyncio.Protocol):
         self.listener, self.address, self.peer = listener, address, str(address)
         self.id = secrets.token_hex(6)
         self.has_certificate = False
+        self.is_local = address.is_loopback
+        """Whether it may log in as a `loopbackOnly` user."""
         self.since = time.time()
         self.started = time.monotonic()
         self.deadline = self.started + HANDSHAKE_SECONDS
@@ -93,6 +95,8 @@ class Connection(asyncio.Protocol):
         self._fleet: tuple[bytes, str] | None = None
         """The authority and common name of a device's certificate."""
         self._device = ""
+        self._device_entry: object = None
+        """What the fleet said about the device at its login."""
         self._certificate: PeerCertificate | None = None
         self._password: PasswordHash | None = None
         """The one that it has logged in with."""
@@ -123,33 +127,47 @@ class Connection(asyncio.Protocol):
 
     async def login(self, name: str, password: bytes | None) -> Principal:
         """See `Client`."""
-        authenticator, loopback = self._owner.authenticator, self.address.is_loopback
-        if password is not None:
-            user = await self._log_in(partial(authenticator.by_password, name, password, self.address))
-            self._password = user.login.matching(password)
-            return user
-        if self._fleet is None:
-            return await self._log_in(partial(authenticator.by_certificate, self._names, loopback))
-        (authority, self._device), self._fleet = self._fleet, None
-        return Device(
-            await self._log_in(partial(authenticator.by_authority, authority, self._device, loopback)), self._device
-        )
+        authenticator = self._owner.authenticator
+        async with self._logging_in():
+            if password is None and self._fleet:
+                authority, self._device = self._fleet
+                self._fleet = None
+                self.user = authenticator.by_authority(authority, self._device, self.is_local)
+            elif password is None:
+                self.user = authenticator.by_certificate(self._names, self.is_local)
+            elif self.listener in MQTT_LISTENERS and name in authenticator.users.by_device:
+                self._device = name
+                self.user = await authenticator.by_device_password(
+                    name, password, self.address, self.is_local, lambda: self.transport is not None
+                )
+            else:
+                self.user = authenticator.by_password(name, password, self.address, self.is_local)
+                self._password = self.user.login.matching(password)
+        if not self._device:
+            return self.user
+        self._device_entry = self.user.login.fleet.entry(self._device)
+        return MqttClient(self.user, self._device)
+
+    def has_password(self, name: str) -> bool:
+        """See `Client`."""
+        return self._owner.authenticator.has_password(name)
 
     async def login_anonymously(self, name: str) -> Principal:
         """See `Client`."""
-        return await self._log_in(
-            partial(self._owner.authenticator.without_credentials, name, self.address.is_loopback)
-        )
+        async with self._logging_in():
+            self.user = self._owner.authenticator.without_credentials(name, self.is_local)
+        return self.user
 
-    async def _log_in(self, identify: Callable[[], User]) -> User:
+    @asynccontextmanager
+    async def _logging_in(self) -> AsyncIterator[None]:
+        """Log the cause of a failure, and hide it from the client."""
         try:
-            self.user = identify()
+            yield
         except UnauthenticatedError as error:
             self.refused(error.reason, error.message)
             await asyncio.sleep(FAILURE_SECONDS)
             problem = "the login was refused: check the credentials; the Store's log has the cause"
             raise UnauthenticatedError(problem, reason="LOGIN_FAILED") from None
-        return self.user
 
     def opened(self, virtual_host: str) -> None:
         """See `Client`."""
@@ -247,6 +265,8 @@ class Connection(asyncio.Protocol):
             raise UnavailableError(f"its password was removed from the user {self.user.name!r}", reason="USER_CHANGED")
         if self.user and self._device:
             self.user.check_device(self._device)
+            if self.user.login.fleet.entry(self._device) != self._device_entry:
+                raise UnavailableError(f"the device {self._device!r} was changed or removed", reason="USER_CHANGED")
         if self.virtual_host and self.virtual_host not in self._owner.authenticator.users.hosts:
             raise UnavailableError(f"the virtual host {self.virtual_host!r} was removed", reason="UNKNOWN_VIRTUAL_HOST")
         self._check_certificate()
@@ -254,6 +274,8 @@ class Connection(asyncio.Protocol):
     def _check_certificate(self) -> None:
         if self.tls and self._certificate:
             self.tls.checker.check(self._certificate)
+        elif self.tls and self.tls.requires_certificate:
+            raise UnavailableError("the listener requires a client certificate", reason="CERTIFICATE_UNTRUSTED")
 
 
 class Connections:

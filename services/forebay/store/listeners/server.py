@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from forebay.api.v1alpha1 import Store
+from forebay.api.v1alpha1 import Store, WsListener
+from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation, ServiceError, UnavailableError
 from forebay.runtime.grpc.server import GrpcSettings
@@ -24,6 +25,7 @@ from forebay.runtime.tasks import Supervisor
 from forebay.store.listeners.connections import HANDSHAKE_SECONDS, MANAGEMENT, Connection, Connections
 from forebay.store.listeners.relay import Relay, RelayedConnection, prepare
 from forebay.store.listeners.tls import ListenerTls
+from forebay.store.listeners.websocket import WebSocket
 
 if TYPE_CHECKING:
     from forebay.store.listeners.client import Client, ClientProtocol
@@ -49,6 +51,8 @@ class Listeners:
         self._relay = relay
         self._acceptors: dict[str, tuple[Address, Acceptor]] = {}
         self._tls: dict[str, ListenerTls] = {}
+        self._origins: dict[str, tuple[str, ...]] = {}
+        """The `allowedOrigins` of each WebSocket listener."""
         self._violations: list[FieldViolation] = []
         self._monitor: asyncio.Task[None] | None = None
         self._ended = False
@@ -61,6 +65,8 @@ class Listeners:
         wanted: dict[str, Address] = {}
         default = EVERYWHERE if document.from_kubernetes else "127.0.0.1"
         for name, listener in store.spec.listeners.user_listeners.items():
+            if isinstance(listener, WsListener):
+                self._origins[name] = listener.allowed_origins
             if not hasattr(listener, "tls") or (name == MANAGEMENT and listener.tls is None):
                 self._tls.pop(name, None)
             elif not self._load_tls(name, listener.tls, store.metadata.namespace, document):
@@ -76,7 +82,8 @@ class Listeners:
     def _load_tls(self, name: str, spec: Any, namespace: str, document: ConfigDocument) -> bool:
         """Return whether a listener has a certificate, which after an error is its previous one."""
         tls = self._tls.setdefault(name, ListenerTls(f"spec.listeners.{name}.tls"))
-        if name == "mqtts":
+        tls.requires_certificate = getattr(spec, "require_client_certificate", False)
+        if name in MQTT_LISTENERS:
             tls.fleets = frozenset(self._connections.authenticator.users.by_authority)
         try:
             if spec and spec.secret_ref:
@@ -197,8 +204,12 @@ class Listeners:
         if name not in self._acceptors:
             raise UnavailableError(f"spec.listeners.{name} is not open on the primary", reason="LISTENER_REMOVED")
         connection.deadline = time.monotonic() + HANDSHAKE_SECONDS
+        connection.is_local = connection.address.is_loopback
         connection.tls = self._tls.get(name)
-        connection.protocol = self.protocols[name](connection)
+        if name in self._origins:
+            connection.protocol = WebSocket(connection, self.protocols["mqtt"](connection), lambda: self._origins[name])
+        else:
+            connection.protocol = self.protocols[name](connection)
         await attach(connection, accepted, ssl=connection.tls.context if connection.tls else None)
 
 

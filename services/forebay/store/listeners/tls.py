@@ -10,11 +10,11 @@ from forebay.runtime.errors import CertificateError, FieldError
 from forebay.runtime.grpc.socket_context import certificate_chain
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory
 from forebay.runtime.security.peer_certificates import CertificateChecker, der_certificates
-from forebay.runtime.security.tls import listener_context
+from forebay.runtime.security.tls import listener_context, verify_clients
 
 
 class ListenerTls:
-    """Keeps the newest valid certificate. Clients need none of their own."""
+    """Keeps the newest valid certificate."""
 
     def __init__(self, path: str) -> None:
         """`path` is the listener's `tls` field."""
@@ -24,13 +24,16 @@ class ListenerTls:
         """The listener's own CAs for client certificates, in DER."""
         self.fleets: frozenset[bytes] = frozenset()
         """Further CAs, which apply from the next load."""
+        self.requires_certificate = False
+        """Whether every client needs a certificate, from the next load."""
         self._path = path
         self._directory: CertificateDirectory | None = None
 
     def use_secret(self, document: ConfigDocument, namespace: str, name: str) -> None:
         """Load a Secret. Raises `FieldError`."""
-        values = (document.referenced(namespace, name, key, self._path) for key in (CHAIN, KEY, AUTHORITIES))
-        self._load(*(value.reveal().encode() for value in values))
+        chain, key = (document.referenced(namespace, name, key, self._path).reveal() for key in (CHAIN, KEY))
+        stated = document.secrets[f"{namespace}/{name}"].get(AUTHORITIES)
+        self._load(chain.encode(), key.encode(), stated.reveal().strip().encode() if stated else b"")
         self._directory = None
 
     def use_files(self, directory: Path | None) -> None:
@@ -52,9 +55,11 @@ class ListenerTls:
 
     def _load(self, chain: bytes, key: bytes, authorities: bytes) -> None:
         try:
-            self.checker.trust(authorities)  # First, so that a CA is revoked even if the key is invalid.
-            self.authorities = der_certificates(authorities)
+            self.checker.trust(authorities or None)  # First, so that a CA is revoked even if the key is invalid.
+            self.authorities = der_certificates(authorities) if authorities else frozenset()
             self.context = listener_context(chain + b"\n" + key, authorities)
+            if self.fleets or self.requires_certificate:
+                verify_clients(self.context, required=self.requires_certificate)
             for authority in self.fleets:
                 self.context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # A fleet's CA need not be a root.
                 with suppress(ssl.SSLError):  # Only its own devices fail.
@@ -62,6 +67,10 @@ class ListenerTls:
         except (OSError, ValueError) as error:
             problem = f"expected PEM certificates in {CHAIN} and {AUTHORITIES}, and the unencrypted key in {KEY}"
             raise FieldError(self._path, problem) from error
+        if self.requires_certificate and not (authorities or self.fleets):
+            raise FieldError(
+                self._path, f"requireClientCertificate refuses all clients: add {AUTHORITIES} to the Secret"
+            )
 
 
 def trust_anchor(transport: asyncio.BaseTransport) -> bytes:

@@ -31,19 +31,19 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         host = ""
         name = connect.username
     user: Principal
-    if client.has_certificate and not connect.password:
+    ignored = settings.ignore_unknown_logins and not client.has_password(name)
+    if client.has_certificate and (ignored or not connect.password):
         user = await client.login("", None)
-    elif name or connect.password:
+    elif (name or connect.password) and not ignored:
         user = await client.login(name, connect.password or b"")
     elif settings.anonymous_user:
         user = await client.login_anonymously(settings.anonymous_user)
     else:
         problem = "the client has no credentials: log in as a StoreUser, or set spec.mqtt.anonymousUser"
         raise MqttError(Reason.NOT_AUTHORIZED, problem, "LOGIN_FAILED")
-    link.access = Session(broker, user)
-    return ClientKey(
-        host or user.default_host, user.name, user.device, connect.client_id or f"auto-{secrets.token_hex(9)}"
-    )
+    client_id = connect.client_id or f"auto-{secrets.token_hex(9)}"
+    link.access = Session(broker, user.for_client(client_id))
+    return ClientKey(host or user.default_host, user.name, user.device, client_id)
 
 
 def limit_expiry(settings: MqttSettings, seconds: int) -> int:

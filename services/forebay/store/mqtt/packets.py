@@ -15,6 +15,8 @@ DUP, QOS_BITS, RETAIN = 8, 6, 1
 
 VERSIONS = {3: "3.1", 4: "3.1.1", 5: "5"}
 """By protocol level."""
+BRIDGE = 0x80
+"""The bit with which Mosquitto marks the protocol level of a bridge."""
 MAX_PACKET_BYTES = 1 << 28
 MAX_CLIENT_ID_BYTES = 255
 FORWARDED = (P.PAYLOAD_FORMAT, P.CONTENT_TYPE, P.RESPONSE_TOPIC, P.CORRELATION_DATA, P.USER)
@@ -76,6 +78,7 @@ class Codec:
     max_packet_bytes: int = MAX_PACKET_BYTES
     """The client's limit."""
     wants_problems: bool = True
+    is_bridge: bool = False
 
     def _properties(self, reader: Reader, *allowed: P) -> Properties:
         return reader.properties(allowed) if self.version == 5 else {}
@@ -86,6 +89,9 @@ class Codec:
         name, level = reader.binary(), reader.integer(1)
         if name not in (b"MQTT", b"MQIsdp"):
             raise malformed(f"the protocol name is {name[:16]!r}: use MQTT")
+        self.is_bridge = level in (BRIDGE | 3, BRIDGE | 4)
+        if self.is_bridge:
+            level ^= BRIDGE
         if level not in VERSIONS or (name == b"MQIsdp") != (level == 3):
             raise MqttError(Reason.UNSUPPORTED_VERSION, f"the protocol level is {level}: use MQTT 3.1, 3.1.1 or 5")
         self.version, flags, keep_alive = level, reader.integer(1), reader.integer(2)

@@ -135,7 +135,7 @@ class MqttServer:
 
     def _check_will(self, message: pb.Message) -> None:
         sender = sender_of(message)
-        Session(self._broker, self._find_user(sender.user, sender.device)).check_publish(
+        Session(self._broker, self._find_user(sender.user, sender.device).for_client(sender.client_id)).check_publish(
             sender.exchange, message.address
         )
         if message.mqtt.retain and message.body:

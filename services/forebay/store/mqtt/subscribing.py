@@ -60,6 +60,8 @@ class Subscribing:
         is_new = name not in session.subscriptions
         if parsed.group:  # A message that one member leaves unacknowledged goes to another, which rules out QoS 2.
             options = options._replace(qos=min(options.qos, 1))
+        elif self._link.codec.is_bridge:
+            options = options._replace(no_local=True, retain_as_published=True)
         self._subscriptions.add(session, name, TopicSubscription(parsed, options, self._dispatcher.log.next))
         if parsed.group:
             try:
@@ -76,8 +78,13 @@ class Subscribing:
         access = self._link.access
         key = self._session.key
         access.check(Permission.READ, "exchange", key.exchange)
-        access.check_topic(Permission.READ, self._broker.exchanges.get(key.exchange), parsed.binding_key)
-        for permission in (Permission.CONFIGURE, Permission.READ) if parsed.group else ():
+        has_filters = access.principal.has_filters(key.exchange)
+        # A wide subscription is filtered by message. That of a group cannot be, because its members share one queue.
+        if parsed.group or not (has_filters or self._link.codec.is_bridge):
+            access.check_topic(Permission.READ, self._broker.exchanges.get(key.exchange), parsed.binding_key)
+        # A team must not take messages from the groups of other teams.
+        needs_queue = parsed.group and (access.principal.team or not has_filters)
+        for permission in (Permission.CONFIGURE, Permission.READ) if needs_queue else ():
             access.check(permission, "queue", queue_name(key.host, parsed))
 
     async def _consume(self, name: str, parsed: Filter) -> None:

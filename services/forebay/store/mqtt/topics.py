@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Generic, NamedTuple, TypeVar
 
+from forebay.store.access.filters import swap_separators as swap_separators
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import is_valid_text
 
@@ -11,13 +12,7 @@ T = TypeVar("T")
 MAX_BYTES, MAX_LEVELS = 255, 32
 """Limits of a topic or filter. The first is that of an AMQP routing key."""
 SHARE = "$share/"
-_SWAP = str.maketrans("/.", "./")
 _LIMITS = f"1 to {MAX_BYTES} bytes in at most {MAX_LEVELS} levels"
-
-
-def swap_separators(text: str) -> str:
-    """Convert a topic to its address, or an address to its topic."""
-    return text.translate(_SWAP)
 
 
 def _within_limits(text: str) -> bool:
@@ -27,6 +22,11 @@ def _within_limits(text: str) -> bool:
 def is_topic(text: str) -> bool:
     """Return whether a message can have this topic."""
     return "+" not in text and "#" not in text and _within_limits(text) and is_valid_text(text)
+
+
+def is_bridge_state(topic: str) -> bool:
+    """Return whether this is a topic on which a Mosquitto bridge reports its connection, unasked."""
+    return topic.startswith("$SYS/broker/connection/") and topic.endswith("/state")
 
 
 def check_topic(text: str) -> None:

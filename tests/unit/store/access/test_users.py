@@ -36,7 +36,7 @@ class Logins(Authenticator):
 
     def attempt(self, password, name="app", peer=REMOTE):
         try:
-            return self.by_password(name, password.encode(), peer).name
+            return self.by_password(name, password.encode(), peer, peer.is_loopback).name
         except UnauthenticatedError as error:
             return error.reason
 

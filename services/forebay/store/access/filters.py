@@ -1,0 +1,130 @@
+"""Permissions that are written as MQTT filters. No I/O."""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from sys import intern
+from typing import NamedTuple
+
+from forebay.api.v1alpha1.storeuser import MqttRule
+from forebay.store.access.principal import Permission
+
+Levels = Sequence[str]
+"""A topic or a filter, split at its slashes."""
+
+_PLACEHOLDER = re.compile(r"\{(username|clientId)\}")
+_SWAP = str.maketrans("/.", "./")
+
+
+def swap_separators(text: str) -> str:
+    """Convert a topic to its address, or an address to its topic."""
+    return text.translate(_SWAP)
+
+
+def is_plain_name(name: str) -> bool:
+    """Return whether a name can stand in a topic without reaching those of other names, or the Store's own."""
+    return bool(name) and not name.startswith("$") and set(name).isdisjoint("/+#*")
+
+
+def covers(wide: Levels, narrow: Levels) -> bool:
+    """Return whether a filter matches a topic, or every topic of another filter."""
+    if wide[0] in ("+", "#") and narrow[0].startswith("$"):
+        return False
+    for at, level in enumerate(wide):
+        if level == "#":
+            return True
+        if at == len(narrow) or (level != narrow[at] and (level != "+" or narrow[at] == "#")):
+            return False
+    return len(wide) == len(narrow)
+
+
+def intersection(first: Levels, second: Levels) -> Levels:
+    """Return the filter for the topics that two filters share, if wildcards match `$` too. It is empty for none."""
+    common: list[str] = []
+    for at in range(max(len(first), len(second))):
+        left = first[at] if at < len(first) else None
+        right = second[at] if at < len(second) else None
+        if "#" in (left, right):
+            return [*common, *(second if left == "#" else first)[at:]]
+        if left is None or right is None or (left != right and "+" not in (left, right)):
+            return ()
+        common.append(right if left == "+" else left)
+    return common
+
+
+def filter_of_binding(key: str) -> Levels:
+    """Return a filter that matches at least the topics of a binding key."""
+    levels = ["+" if each == "*" else each for each in swap_separators(key).split("/")]
+    return levels[: levels.index("#") + 1] if "#" in levels else levels
+
+
+class Rules(NamedTuple):
+    """The filters of one or more `MqttRule`s."""
+
+    publish: tuple[str, ...] = ()
+    subscribe: tuple[str, ...] = ()
+    deny: tuple[str, ...] = ()
+
+    def plus(self, rule: MqttRule) -> "Rules":
+        """Return these filters and those of another rule."""
+        return Rules(self.publish + rule.publish, self.subscribe + rule.subscribe, self.deny + rule.deny)
+
+
+class _Entry(NamedTuple):
+    levels: Levels
+    allows: bool
+
+
+class TopicFilters:
+    """The topics that one client may use in a virtual host."""
+
+    __slots__ = ("_read", "_write")
+
+    def __init__(self, ranks: Iterable[Rules], username: str, client_id: str) -> None:
+        """The first of `ranks` that has a matching filter decides. Within each, `deny` comes first."""
+        names = {"username": username, "clientId": client_id}
+        self._write: list[_Entry] = []
+        self._read: list[_Entry] = []
+        for rules in ranks:
+            denied = _entries(rules.deny, names, allows=False)
+            self._write += denied + _entries(rules.publish, names, allows=True)
+            self._read += denied + _entries(rules.subscribe, names, allows=True)
+
+    def allows(self, permission: Permission, address: str) -> bool:
+        """Return whether it may publish (write) or receive (read) a message."""
+        topic = swap_separators(address).split("/")
+        for levels, allows in self._write if permission is Permission.WRITE else self._read:
+            if covers(levels, topic) or (not allows and "#" in topic and intersection(levels, topic)):
+                return allows
+        return False
+
+    def allows_all(self, permission: Permission, wanted: Levels) -> bool:
+        """Like `allows`, for every topic of a filter. One filter of the rules must cover them all."""
+        for levels, allows in self._write if permission is Permission.WRITE else self._read:
+            if (covers if allows else intersection)(levels, wanted):
+                return allows
+        return False
+
+    def readable_parts(self, pattern: str) -> list[str]:
+        """See `Principal`."""
+        wanted = pattern.split("/")
+        parts = (intersection(levels, wanted) for levels, allows in self._read if allows)
+        found = dict.fromkeys("/".join(part) for part in parts if part and covers(wanted, part))
+        return [pattern] if pattern in found else list(found)
+
+
+def _entries(filters: Iterable[str], names: Mapping[str, str], *, allows: bool) -> list[_Entry]:
+    """Put names into filters. With a name that is not plain, a filter allows nothing, or denies for every name."""
+    entries = []
+    for text in filters:
+        levels = [_with_names(level, names) for level in text.split("/")]
+        if not allows or None not in levels:
+            entries.append(_Entry(tuple("+" if each is None else each for each in levels), allows))
+    return entries
+
+
+def _with_names(level: str, names: Mapping[str, str]) -> str | None:
+    if "{" not in level:
+        return intern(level)  # All devices share it.
+    if all(is_plain_name(names[each]) for each in _PLACEHOLDER.findall(level)):
+        return _PLACEHOLDER.sub(lambda match: names[match[1]], level)
+    return None

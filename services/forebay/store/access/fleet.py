@@ -1,0 +1,59 @@
+"""What a StoreUser says about single devices. A change of it concerns only those devices."""
+
+from dataclasses import dataclass, field
+
+from forebay.api.password_file import parse_password_file
+from forebay.api.v1alpha1 import StoreUser
+from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.errors import FieldError, FieldViolation
+from forebay.store.access.filters import Rules
+
+PASSWORDS = "spec.devices.passwordsFrom"
+
+
+@dataclass
+class Fleet:
+    """The devices of one user in one configuration."""
+
+    revoked: frozenset[str] = frozenset()
+    passwords: dict[str, str] = field(default_factory=dict, repr=False)
+    """The hash of each device."""
+    rules: dict[str, dict[str, Rules]] = field(default_factory=dict)
+    """The MQTT rules that list names, by name and virtual host."""
+    violation: FieldViolation | None = None
+    """The first error. It locks out only the devices that it concerns."""
+
+    @classmethod
+    def read(cls, user: StoreUser, document: ConfigDocument) -> "Fleet":
+        """Read the rules and password files of a user."""
+        fleet = cls()
+        for granted in user.spec.permissions:
+            for rule in granted.mqtt:
+                for name in rule.usernames or ():
+                    by_host = fleet.rules.setdefault(name, {})
+                    by_host[granted.virtual_host] = by_host.get(granted.virtual_host, Rules()).plus(rule)
+        if devices := user.spec.devices:
+            fleet.revoked = frozenset(devices.revoked)
+            for source in devices.passwords_from or ():
+                try:
+                    fleet._add_file(document, user.metadata.namespace, source.secret_ref.name, source.secret_ref.key)
+                except FieldError as error:
+                    fleet.violation = fleet.violation or error.violation
+        return fleet
+
+    def _add_file(self, document: ConfigDocument, namespace: str, secret: str, key: str) -> None:
+        file = parse_password_file(document.referenced(namespace, secret, key, PASSWORDS).reveal())
+        self.passwords |= file.hashes
+        if file.problems:
+            number, problem = file.problems[0]
+            raise FieldError(PASSWORDS, f"line {number} of {key} in Secret {secret} is ignored: {problem}")
+
+    def entry(self, device: str) -> object:
+        """Return a value that changes whenever a device has to log in again."""
+        return self.passwords.get(device), self.rules.get(device)
+
+    def give_up(self, device: str, owner: str) -> None:
+        """Remove a device whose login belongs to another user."""
+        del self.passwords[device]
+        problem = f"the device {device!r} is ignored, because the user {owner!r} has that login: remove one of them"
+        self.violation = self.violation or FieldViolation(PASSWORDS, problem)
