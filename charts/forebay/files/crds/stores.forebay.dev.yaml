@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:303e5e5302f9398b5edf4b8be5542cf86d950d9de258ad50abaadd1719328830
+    forebay.dev/checksum: sha256:bffe70c4eb5d0f3059f734be3b6463072d68aa8bfc231878c1ec464afe728095
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1738,13 +1738,14 @@ spec:
                     maximum: 100000
                     default: 10000
                   maxSessionMessages:
-                    description: Unsent messages per session. Beyond it, the oldest are dropped.
+                    description: Unsent messages per session or shared subscription. Beyond it, the oldest are dropped.
                     type: integer
                     minimum: 1
                     maximum: 10000000
                     default: 100000
                   maxSessionBytes:
-                    description: Size of the unsent messages of a session. Beyond it, the oldest are dropped.
+                    description: Size of the unsent messages of a session or shared subscription. Beyond it, the oldest are
+                      dropped.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1757,8 +1758,8 @@ spec:
                       message: expected 1KiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 128MiB
                   maxBacklogBytes:
-                    description: Size of the messages that all sessions wait for, counting each once. Beyond it, the longest
-                      backlogs are cut.
+                    description: Size of the messages that all sessions wait for, counting each once. Beyond it, their publishers
+                      wait.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1795,6 +1796,15 @@ spec:
                         + '0s').getMilliseconds()) <= 3600000
                       message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1m30s
+                  dropRefusedMessages:
+                    description: Acknowledge, drop and count a message that can never be accepted, such as one to a forbidden
+                      topic. Otherwise an MQTT 3 client is disconnected, and may send the same message again forever.
+                    type: boolean
+                    default: false
+                  publishPresence:
+                    description: Publish a message below the topic `$presence` whenever a client connects or disconnects.
+                    type: boolean
+                    default: false
                 default:
                   ignoreUnknownLogins: false
                   maxSessionExpiry: 7d
@@ -1804,6 +1814,8 @@ spec:
                   maxBacklogBytes: 1GiB
                   maxRetainedBytes: 256MiB
                   reconnectGracePeriod: 1m30s
+                  dropRefusedMessages: false
+                  publishPresence: false
               tls:
                 description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
                   the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.

@@ -251,15 +251,20 @@ class MqttSettings(Model):
     max_subscriptions: Annotated[int, Integer(1, 100_000, "subscriptions")] = 10_000
     """Subscriptions per session."""
     max_session_messages: Annotated[int, Integer(1, 10_000_000, "messages")] = 100_000
-    """Unsent messages per session. Beyond it, the oldest are dropped."""
+    """Unsent messages per session or shared subscription. Beyond it, the oldest are dropped."""
     max_session_bytes: Annotated[int, Size("1KiB", "1TiB")] = 128 * MEBIBYTE
-    """Size of the unsent messages of a session. Beyond it, the oldest are dropped."""
+    """Size of the unsent messages of a session or shared subscription. Beyond it, the oldest are dropped."""
     max_backlog_bytes: Annotated[int, Size("1MiB", "1TiB")] = GIBIBYTE
-    """Size of the messages that all sessions wait for, counting each once. Beyond it, the longest backlogs are cut."""
+    """Size of the messages that all sessions wait for, counting each once. Beyond it, their publishers wait."""
     max_retained_bytes: Annotated[int, Size("1KiB", "1TiB")] = 256 * MEBIBYTE
     """Size of all retained messages. A message that would exceed it is refused."""
     reconnect_grace_period: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=90)
     """Time that clients have to return after a restart or failover, before their wills are published."""
+    drop_refused_messages: bool = False
+    """Acknowledge, drop and count a message that can never be accepted, such as one to a forbidden topic. Otherwise
+    an MQTT 3 client is disconnected, and may send the same message again forever."""
+    publish_presence: bool = False
+    """Publish a message below the topic `$presence` whenever a client connects or disconnects."""
 
 
 class StoreStorage(VolumeOptions):
