@@ -4,7 +4,7 @@ description: The operator and CRDs of Forebay, a message distribution system for
 type: application
 version: 0.4.0
 appVersion: "0.4.0"
-kubeVersion: ">=1.34.0-0"
+kubeVersion: ">=1.30.0-0"
 home: https://forebay.dev
 sources:
   - https://forebay.dev

@@ -3,8 +3,13 @@
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"
-packages=(kubernetes-{server,node,client}"=1.34.3" "kubernetes-helm=${HELM_VERSION:-3.19}" coredns=1.8.4 etcd=3.4.16)
-stamp=$CACHE/conda/.installed
-[ "$(cat "$stamp" 2>/dev/null)" != "${packages[*]}" ] || exit 0
-conda_create "$CACHE/conda" "${packages[@]}"
-echo "${packages[*]}" > "$stamp"
+
+install() { # directory argument...
+  local prefix=$CACHE/$1; shift
+  [ "$(cat "$prefix/.installed" 2>/dev/null)" != "$*" ] || return 0
+  conda_create "$prefix" "$@"
+  echo "$*" > "$prefix/.installed"
+}
+
+install conda kubernetes-{server,node,client}"=1.34.3" "kubernetes-helm=${HELM_VERSION:-3.19}" coredns=1.8.4 etcd=3.4.16
+install oldest-kubernetes --no-deps kubernetes-server=1.30.3

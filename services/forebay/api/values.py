@@ -17,6 +17,7 @@ from pydantic import GetCoreSchemaHandler, Strict
 from pydantic_core import CoreSchema, PydanticCustomError, core_schema
 
 from forebay.api.quantities import (
+    SIZE_PATTERN,
     format_duration,
     format_size,
     parse_duration,
@@ -195,8 +196,8 @@ class Size(ValueType):
         return format_size(value)
 
     def schema(self) -> dict[str, Any]:
-        """Return an integer-or-string schema. A CEL rule checks the format and bounds."""
-        return _quantity_schema()
+        """Return an integer-or-string schema. A CEL rule checks the bounds."""
+        return _quantity_schema() | {"pattern": SIZE_PATTERN}
 
 
 @dataclass(frozen=True)
@@ -225,8 +226,8 @@ class Cpu(ValueType):
         return f"{value}m" if value % 1000 else str(value // 1000)
 
     def schema(self) -> dict[str, Any]:
-        """Return an integer-or-string schema. A CEL rule checks the format and bounds."""
-        return _quantity_schema()
+        """Return an integer-or-string schema. A CEL rule checks the bounds."""
+        return _quantity_schema() | {"pattern": self.pattern}
 
 
 @dataclass(frozen=True)

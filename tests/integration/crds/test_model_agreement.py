@@ -477,7 +477,7 @@ BAD = [
     ("ConduitNode", "listeners.multicast", [{"group": "223.0.0.1"}, {"group": "240.0.0.1"}, {"interface": "eth0"}]),
     ("ConduitNode", "peers", [["a:1"], ["udp/a"], ["udp/a:0"], ["sctp/a:1"], ["udp/a:1"] * 2]),
     ("ConduitNode", "lease", ["25h", 5]),
-    ("ConduitNode", "conduits", [[], [{}] * 33, [{"packetSize": 127}], [{"window": {"size": "255B"}}]]),
+    ("ConduitNode", "conduits", [[], [{}] * 33, [{"packetSize": 127}], [{"window": {"size": "255 bytes"}}]]),
     ("ConduitNode", "unicast", [{"synch": {"interval": "2s"}}, {"window": {"drainTo": 1.1}}]),
     ("ConduitNode", "unicastByPeer", [[{}], [{"peerId": "00"}] * 2, [{"peerId": "ff" * 17}]]),
     ("ConduitNode", "extras.fragments", [{"maxSample": "9MiB"}, {"timeout": "0s"}]),

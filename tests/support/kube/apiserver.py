@@ -61,8 +61,9 @@ def missing_prerequisites() -> str:
 class ApiServer:
     """etcd, kube-apiserver and kube-controller-manager on free loopback ports, with RBAC and Pod Security admission."""
 
-    def __init__(self, directory: Path) -> None:
-        """Prepare all files in `directory` without starting any process."""
+    def __init__(self, directory: Path, programs: Path | None = None) -> None:
+        """Prepare all files in `directory` without starting any process. `programs` has another Kubernetes version."""
+        self._programs = programs or binaries()
         self.directory = directory
         self.port = free_port()
         self.etcd_urls = [f"http://127.0.0.1:{free_port()}" for _ in range(2)]
@@ -105,7 +106,7 @@ class ApiServer:
         self._run(
             "server",
             [
-                binaries() / "kube-apiserver",
+                self._programs / "kube-apiserver",
                 f"--etcd-servers={self.etcd_urls[0]}",
                 "--bind-address=127.0.0.1",
                 "--advertise-address=127.0.0.1",
@@ -141,7 +142,7 @@ class ApiServer:
         self._run(
             "controllers",
             [
-                binaries() / "kube-controller-manager",
+                self._programs / "kube-controller-manager",
                 f"--kubeconfig={self.kubeconfig}",
                 f"--controllers={','.join(CONTROLLERS)}",
                 f"--root-ca-file={self.directory / 'ca.crt'}",

@@ -11,7 +11,7 @@ from support.common.yaml_text import load_yaml_documents
 from support.kube.access import program
 
 CHART = CHECKOUT / "charts" / "forebay"
-KUBERNETES = "1.34.0"
+KUBERNETES = "1.30.0"
 """The oldest version that the chart supports."""
 MONITORING = "monitoring.coreos.com/v1/ServiceMonitor"
 """The API version passed to Helm to simulate a cluster with the Prometheus CRDs."""

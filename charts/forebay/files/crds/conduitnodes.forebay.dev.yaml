@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a5b0f629a922239b2397f57dd7deb116d1853d15fa796858c67bcac63d3d8618
+    forebay.dev/checksum: sha256:761e4042b0cd0c4d4a4d77348c640f4ccbb2863780d3e544a8848d6c3bffe1bd
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1073,9 +1073,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1084,10 +1085,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                       limits:
                         description: Amounts that the container cannot exceed.
@@ -1100,9 +1101,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1111,28 +1113,25 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     x-kubernetes-validations:
                     - rule: '!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu) &&
-                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.cpu) == int || isQuantity(self.limits.cpu.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
-                        : quantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.cpu)
-                        == int ? quantity(''0'').add(self.limits.cpu) : quantity(self.limits.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu)) && (type(self.limits.cpu) == int
+                        || isQuantity(self.limits.cpu))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
+                        : quantity(self.requests.cpu)).compareTo((type(self.limits.cpu) == int ? quantity(''0'').add(self.limits.cpu)
+                        : quantity(self.limits.cpu))) <= 0'
                       message: must not exceed limits.cpu; lower it or raise limits.cpu
                       fieldPath: .requests.cpu
                     - rule: '!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory)
-                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory)
-                        : quantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory)
-                        == int ? quantity(''0'').add(self.limits.memory) : quantity(self.limits.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''KB'', ''k'').replace(''B'',
+                        ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'',
+                        '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory) : quantity(self.requests.memory.replace(''KB'',
+                        ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory) == int ? quantity(''0'').add(self.limits.memory)
+                        : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                       message: must not exceed limits.memory; lower it or raise limits.memory
                       fieldPath: .requests.memory
                 x-kubernetes-validations:
@@ -1490,11 +1489,7 @@ spec:
                           - type: string
                           x-kubernetes-int-or-string: true
                           maxLength: 40
-                          x-kubernetes-validations:
-                          - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                            message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
+                          pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                           default: 16KiB
                         maxSize:
                           description: Size up to which the window grows to fill the link to another Forebay node. If omitted,
@@ -1504,11 +1499,7 @@ spec:
                           - type: string
                           x-kubernetes-int-or-string: true
                           maxLength: 40
-                          x-kubernetes-validations:
-                          - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                            message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
+                          pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         samples:
                           description: 'Maximum number of unacknowledged samples. Must be below 8,192 with `numbers: standard`,
                             and in a unicast conduit without `extras.longNumbers`.'
@@ -1647,10 +1638,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
+                        - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                            ''''))].all(size, !size.isLessThan(quantity(''256'')) && !size.isGreaterThan(quantity(''268435456'')))'
                           message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                         default: 64KiB
                       maxSize:
@@ -1661,10 +1652,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
+                        - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                            ''''))].all(size, !size.isLessThan(quantity(''256'')) && !size.isGreaterThan(quantity(''268435456'')))'
                           message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                       samples:
                         description: 'Maximum number of unacknowledged samples. Must be below 8,192 with `numbers: standard`,
@@ -1792,11 +1783,7 @@ spec:
                           - type: string
                           x-kubernetes-int-or-string: true
                           maxLength: 40
-                          x-kubernetes-validations:
-                          - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                            message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
+                          pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                           default: 64KiB
                         maxSize:
                           description: Size up to which the window grows to fill the link to another Forebay node. If omitted,
@@ -1806,11 +1793,7 @@ spec:
                           - type: string
                           x-kubernetes-int-or-string: true
                           maxLength: 40
-                          x-kubernetes-validations:
-                          - rule: 'type(self) == int ? self >= 256 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''256''))
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
-                            message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
+                          pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         samples:
                           description: 'Maximum number of unacknowledged samples. Must be below 8,192 with `numbers: standard`,
                             and in a unicast conduit without `extras.longNumbers`.'
@@ -1957,10 +1940,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 1000 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
+                        - rule: 'type(self) == int ? self >= 1000 && self <= 268435456 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                            ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''268435456'')))'
                           message: expected 1KB to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                         default: 4MiB
                       buffer:
@@ -1970,10 +1953,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
+                        - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                            ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1073741824'')))'
                           message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                         default: 8MiB
                       timeout:
@@ -1990,12 +1973,12 @@ spec:
                           message: expected 100ms to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                         default: 10s
                     x-kubernetes-validations:
-                    - rule: '!(has(self.maxSample) && has(self.buffer) && (type(self.maxSample) == int || isQuantity(self.maxSample.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.buffer) == int || isQuantity(self.buffer.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.maxSample) == int ? quantity(''0'').add(self.maxSample)
-                        : quantity(self.maxSample.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.buffer)
-                        == int ? quantity(''0'').add(self.buffer) : quantity(self.buffer.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                    - rule: '!(has(self.maxSample) && has(self.buffer) && (type(self.maxSample) == int || isQuantity(self.maxSample.replace(''KB'',
+                        ''k'').replace(''B'', ''''))) && (type(self.buffer) == int || isQuantity(self.buffer.replace(''KB'',
+                        ''k'').replace(''B'', '''')))) || (type(self.maxSample) == int ? quantity(''0'').add(self.maxSample)
+                        : quantity(self.maxSample.replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.buffer)
+                        == int ? quantity(''0'').add(self.buffer) : quantity(self.buffer.replace(''KB'', ''k'').replace(''B'',
+                        '''')))) <= 0'
                       message: must not exceed buffer; lower it or raise buffer
                       fieldPath: .maxSample
                     default:
@@ -2240,10 +2223,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 17179869184 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''17179869184''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 17179869184 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''17179869184'')))'
                       message: expected 1KB to 16GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 64MiB
                   pulledSamples:
@@ -2261,10 +2244,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1073741824'')))'
                       message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1MiB
                   retainedSamples:
@@ -2281,10 +2264,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1048576 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1048576''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
+                    - rule: 'type(self) == int ? self >= 1048576 && self <= 268435456 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1048576'')) && !size.isGreaterThan(quantity(''268435456'')))'
                       message: expected 1MiB to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 64MiB
                   durableSubscriptions:
@@ -2300,10 +2283,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 65536 && self <= 4294967296 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''65536''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''4294967296''))'
+                    - rule: 'type(self) == int ? self >= 65536 && self <= 4294967296 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''65536'')) && !size.isGreaterThan(quantity(''4294967296'')))'
                       message: expected 64KiB to 4GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 16MiB
                   socketBuffer:
@@ -2313,10 +2296,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 65536 && self <= 268435456 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''65536''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''268435456''))'
+                    - rule: 'type(self) == int ? self >= 65536 && self <= 268435456 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''65536'')) && !size.isGreaterThan(quantity(''268435456'')))'
                       message: expected 64KiB to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 4MiB
                 x-kubernetes-validations:
@@ -2354,10 +2337,10 @@ spec:
                 - type: string
                 x-kubernetes-int-or-string: true
                 maxLength: 40
+                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                 x-kubernetes-validations:
-                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                    ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                   message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                 default: 1GiB
               tls:

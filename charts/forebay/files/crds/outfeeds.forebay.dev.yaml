@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:fe2986d54047cf48d6ee9a10f31f89777ffabc2c699268bc65240601cc8f531a
+    forebay.dev/checksum: sha256:53b2b5e3928a29013dca3e531cf3d80d55de3a2f623f841843d1779f15f7a424
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1068,9 +1068,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1079,10 +1080,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                       limits:
                         description: Amounts that the container cannot exceed.
@@ -1095,9 +1096,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1106,28 +1108,25 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     x-kubernetes-validations:
                     - rule: '!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu) &&
-                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.cpu) == int || isQuantity(self.limits.cpu.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
-                        : quantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.cpu)
-                        == int ? quantity(''0'').add(self.limits.cpu) : quantity(self.limits.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu)) && (type(self.limits.cpu) == int
+                        || isQuantity(self.limits.cpu))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
+                        : quantity(self.requests.cpu)).compareTo((type(self.limits.cpu) == int ? quantity(''0'').add(self.limits.cpu)
+                        : quantity(self.limits.cpu))) <= 0'
                       message: must not exceed limits.cpu; lower it or raise limits.cpu
                       fieldPath: .requests.cpu
                     - rule: '!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory)
-                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory)
-                        : quantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory)
-                        == int ? quantity(''0'').add(self.limits.memory) : quantity(self.limits.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''KB'', ''k'').replace(''B'',
+                        ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'',
+                        '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory) : quantity(self.requests.memory.replace(''KB'',
+                        ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory) == int ? quantity(''0'').add(self.limits.memory)
+                        : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                       message: must not exceed limits.memory; lower it or raise limits.memory
                       fieldPath: .requests.memory
                 x-kubernetes-validations:
@@ -1448,10 +1447,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1073741824''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                    - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1073741824'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                       message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 20GiB
                   logLimit:
@@ -1462,10 +1461,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 16777216 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''16777216''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                    - rule: 'type(self) == int ? self >= 16777216 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''16777216'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 16MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   whenFull:
@@ -1580,10 +1579,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 15728640 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''15728640''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 15728640 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''15728640'')))'
                       message: expected 1KB to 15MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1MB
                   maxHeaderSize:
@@ -1593,19 +1592,19 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 1048576 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1048576''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 1048576 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1048576'')))'
                       message: expected 1KB to 1MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 64KiB
                 x-kubernetes-validations:
-                - rule: '!(has(self.maxHeaderSize) && has(self.maxSize) && (type(self.maxHeaderSize) == int || isQuantity(self.maxHeaderSize.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.maxSize) == int || isQuantity(self.maxSize.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.maxHeaderSize) == int ? quantity(''0'').add(self.maxHeaderSize)
-                    : quantity(self.maxHeaderSize.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize)
-                    == int ? quantity(''0'').add(self.maxSize) : quantity(self.maxSize.replace(''iB'', ''i'').replace(''KB'',
-                    ''k'').replace(''B'', '''')))) <= 0'
+                - rule: '!(has(self.maxHeaderSize) && has(self.maxSize) && (type(self.maxHeaderSize) == int || isQuantity(self.maxHeaderSize.replace(''KB'',
+                    ''k'').replace(''B'', ''''))) && (type(self.maxSize) == int || isQuantity(self.maxSize.replace(''KB'',
+                    ''k'').replace(''B'', '''')))) || (type(self.maxHeaderSize) == int ? quantity(''0'').add(self.maxHeaderSize)
+                    : quantity(self.maxHeaderSize.replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize)
+                    == int ? quantity(''0'').add(self.maxSize) : quantity(self.maxSize.replace(''KB'', ''k'').replace(''B'',
+                    '''')))) <= 0'
                   message: must not exceed maxSize; lower it or raise maxSize
                   fieldPath: .maxHeaderSize
                 default:
@@ -1896,10 +1895,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
+                    - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1'')) && !size.isGreaterThan(quantity(''67108864'')))'
                       message: expected 1B to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxSize:
                     description: Maximum size of an article to send. No limit if omitted.
@@ -1908,10 +1907,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
+                    - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1'')) && !size.isGreaterThan(quantity(''67108864'')))'
                       message: expected 1B to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                   minCrossposts:
                     description: Minimum number of newsgroups that an article must be posted to. No limit if omitted.
@@ -2036,10 +2035,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 1000 && self <= 1000000000 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000''))'
+                        - rule: 'type(self) == int ? self >= 1000 && self <= 1000000000 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                            ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1000000000'')))'
                           message: expected 1KB to 1GB, as a number with a unit, e.g. 10MB or 16MiB
                       rotateAge:
                         description: Minimum time for which a backlog stream stays open.
@@ -2060,10 +2059,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 4000 && self <= 1000000000000 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
+                        - rule: 'type(self) == int ? self >= 4000 && self <= 1000000000000 : [quantity(self.replace(''KB'',
+                            ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''4000'')) && !size.isGreaterThan(quantity(''1000000000000'')))'
                           message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                       maxArticleBytes:
                         description: Maximum total size of the articles that are kept on disk for the peer, including dead
@@ -2074,10 +2073,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 1000000 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000000''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                        - rule: 'type(self) == int ? self >= 1000000 && self <= 70368744177664 : [quantity(self.replace(''KB'',
+                            ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                           message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                       maxAge:
                         description: Maximum time since an article's arrival, not counting `delay`. Older ones are not sent.
@@ -2269,10 +2268,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 1000 && self <= 4000000000 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''4000000000''))'
+                        - rule: 'type(self) == int ? self >= 1000 && self <= 4000000000 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                            ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''4000000000'')))'
                           message: expected 1KB to 4GB, as a number with a unit, e.g. 10MB or 16MiB
                       congestionControl:
                         description: TCP congestion control algorithm, which the kernel must provide. Defaults to the kernel's
@@ -2295,10 +2294,10 @@ spec:
                         - type: string
                         x-kubernetes-int-or-string: true
                         maxLength: 40
+                        pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         x-kubernetes-validations:
-                        - rule: 'type(self) == int ? self >= 4096 && self <= 67108864 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4096''))
-                            && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
+                        - rule: 'type(self) == int ? self >= 4096 && self <= 67108864 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                            ''''))].all(size, !size.isLessThan(quantity(''4096'')) && !size.isGreaterThan(quantity(''67108864'')))'
                           message: expected 4KiB to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxRate:
                     description: Maximum rate at which articles are sent, across all connections. No limit if omitted.
@@ -2364,12 +2363,11 @@ spec:
                     required:
                     - windows
                 x-kubernetes-validations:
-                - rule: '!(has(self.minSize) && has(self.maxSize) && (type(self.minSize) == int || isQuantity(self.minSize.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.maxSize) == int || isQuantity(self.maxSize.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.minSize) == int ? quantity(''0'').add(self.minSize)
-                    : quantity(self.minSize.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize)
-                    == int ? quantity(''0'').add(self.maxSize) : quantity(self.maxSize.replace(''iB'', ''i'').replace(''KB'',
-                    ''k'').replace(''B'', '''')))) <= 0'
+                - rule: '!(has(self.minSize) && has(self.maxSize) && (type(self.minSize) == int || isQuantity(self.minSize.replace(''KB'',
+                    ''k'').replace(''B'', ''''))) && (type(self.maxSize) == int || isQuantity(self.maxSize.replace(''KB'',
+                    ''k'').replace(''B'', '''')))) || (type(self.minSize) == int ? quantity(''0'').add(self.minSize) : quantity(self.minSize.replace(''KB'',
+                    ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize) == int ? quantity(''0'').add(self.maxSize)
+                    : quantity(self.maxSize.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                   message: must not exceed maxSize; lower it or raise maxSize
                   fieldPath: .minSize
                 - rule: '!(has(self.minCrossposts) && has(self.maxCrossposts)) || self.minCrossposts <= self.maxCrossposts'

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:221ea49fca488f835d3d8d0d2933ca37f702a2ff585cc6a3b1e02b5ee025cdae
+    forebay.dev/checksum: sha256:3bdd8488cbaaca0707616df3f1811192f734713abacdb63e46aec5b1eed8c198
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -478,10 +478,10 @@ spec:
                 - type: string
                 x-kubernetes-int-or-string: true
                 maxLength: 40
+                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                 x-kubernetes-validations:
-                - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1''))
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
+                - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                    ''''))].all(size, !size.isLessThan(quantity(''1'')) && !size.isGreaterThan(quantity(''67108864'')))'
                   message: expected 1B to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
               maxSize:
                 description: Maximum size of an article to send. No limit if omitted.
@@ -490,10 +490,10 @@ spec:
                 - type: string
                 x-kubernetes-int-or-string: true
                 maxLength: 40
+                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                 x-kubernetes-validations:
-                - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1''))
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
+                - rule: 'type(self) == int ? self >= 1 && self <= 67108864 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                    ''''))].all(size, !size.isLessThan(quantity(''1'')) && !size.isGreaterThan(quantity(''67108864'')))'
                   message: expected 1B to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
               minCrossposts:
                 description: Minimum number of newsgroups that an article must be posted to. No limit if omitted.
@@ -618,10 +618,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 1000000000 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 1000000000 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1000000000'')))'
                       message: expected 1KB to 1GB, as a number with a unit, e.g. 10MB or 16MiB
                   rotateAge:
                     description: Minimum time for which a backlog stream stays open.
@@ -642,10 +642,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 4000 && self <= 1000000000000 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1000000000000''))'
+                    - rule: 'type(self) == int ? self >= 4000 && self <= 1000000000000 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''4000'')) && !size.isGreaterThan(quantity(''1000000000000'')))'
                       message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                   maxArticleBytes:
                     description: Maximum total size of the articles that are kept on disk for the peer, including dead letters.
@@ -656,10 +656,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000000 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                    - rule: 'type(self) == int ? self >= 1000000 && self <= 70368744177664 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                       message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxAge:
                     description: Maximum time since an article's arrival, not counting `delay`. Older ones are not sent. No
@@ -851,10 +851,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 4000000000 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''4000000000''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 4000000000 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''4000000000'')))'
                       message: expected 1KB to 4GB, as a number with a unit, e.g. 10MB or 16MiB
                   congestionControl:
                     description: TCP congestion control algorithm, which the kernel must provide. Defaults to the kernel's
@@ -877,10 +877,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 4096 && self <= 67108864 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4096''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
+                    - rule: 'type(self) == int ? self >= 4096 && self <= 67108864 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''4096'')) && !size.isGreaterThan(quantity(''67108864'')))'
                       message: expected 4KiB to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
               maxRate:
                 description: Maximum rate at which articles are sent, across all connections. No limit if omitted.
@@ -960,11 +960,10 @@ spec:
                 self.target.name != self.outfeedRef.name'
               message: must differ from outfeedRef.name; change one of them
               fieldPath: .target.name
-            - rule: '!(has(self.minSize) && has(self.maxSize) && (type(self.minSize) == int || isQuantity(self.minSize.replace(''iB'',
-                ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.maxSize) == int || isQuantity(self.maxSize.replace(''iB'',
-                ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.minSize) == int ? quantity(''0'').add(self.minSize)
-                : quantity(self.minSize.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize)
-                == int ? quantity(''0'').add(self.maxSize) : quantity(self.maxSize.replace(''iB'', ''i'').replace(''KB'',
+            - rule: '!(has(self.minSize) && has(self.maxSize) && (type(self.minSize) == int || isQuantity(self.minSize.replace(''KB'',
+                ''k'').replace(''B'', ''''))) && (type(self.maxSize) == int || isQuantity(self.maxSize.replace(''KB'', ''k'').replace(''B'',
+                '''')))) || (type(self.minSize) == int ? quantity(''0'').add(self.minSize) : quantity(self.minSize.replace(''KB'',
+                ''k'').replace(''B'', ''''))).compareTo((type(self.maxSize) == int ? quantity(''0'').add(self.maxSize) : quantity(self.maxSize.replace(''KB'',
                 ''k'').replace(''B'', '''')))) <= 0'
               message: must not exceed maxSize; lower it or raise maxSize
               fieldPath: .minSize

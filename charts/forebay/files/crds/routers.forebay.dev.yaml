@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:cdda051c859ace8bd40dfdd1b56bfa399d97b4d101fe5d5ff54fa019b5af7c3d
+    forebay.dev/checksum: sha256:810215f0543bed29d2966ebdfda45b3e879546046032576a228c9d2f870eb85c
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1078,9 +1078,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1089,10 +1090,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                       limits:
                         description: Amounts that the container cannot exceed.
@@ -1105,9 +1106,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1116,28 +1118,25 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     x-kubernetes-validations:
                     - rule: '!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu) &&
-                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.cpu) == int || isQuantity(self.limits.cpu.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
-                        : quantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.cpu)
-                        == int ? quantity(''0'').add(self.limits.cpu) : quantity(self.limits.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu)) && (type(self.limits.cpu) == int
+                        || isQuantity(self.limits.cpu))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
+                        : quantity(self.requests.cpu)).compareTo((type(self.limits.cpu) == int ? quantity(''0'').add(self.limits.cpu)
+                        : quantity(self.limits.cpu))) <= 0'
                       message: must not exceed limits.cpu; lower it or raise limits.cpu
                       fieldPath: .requests.cpu
                     - rule: '!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory)
-                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory)
-                        : quantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory)
-                        == int ? quantity(''0'').add(self.limits.memory) : quantity(self.limits.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''KB'', ''k'').replace(''B'',
+                        ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'',
+                        '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory) : quantity(self.requests.memory.replace(''KB'',
+                        ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory) == int ? quantity(''0'').add(self.limits.memory)
+                        : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                       message: must not exceed limits.memory; lower it or raise limits.memory
                       fieldPath: .requests.memory
                 x-kubernetes-validations:
@@ -1410,10 +1409,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 4000 && self <= 1073741824 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
+                    - rule: 'type(self) == int ? self >= 4000 && self <= 1073741824 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''4000'')) && !size.isGreaterThan(quantity(''1073741824'')))'
                       message: expected 4KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 8MiB
                   low:
@@ -1423,10 +1422,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1073741824''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 1073741824 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1073741824'')))'
                       message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 4MiB
                   limit:
@@ -1437,26 +1436,24 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 4000 && self <= 4294967296 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''4000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''4294967296''))'
+                    - rule: 'type(self) == int ? self >= 4000 && self <= 4294967296 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''4000'')) && !size.isGreaterThan(quantity(''4294967296'')))'
                       message: expected 4KB to 4GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 64MiB
                 x-kubernetes-validations:
-                - rule: '!(has(self.low) && has(self.high) && (type(self.low) == int || isQuantity(self.low.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.high) == int || isQuantity(self.high.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.low) == int ? quantity(''0'').add(self.low)
-                    : quantity(self.low.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.high)
-                    == int ? quantity(''0'').add(self.high) : quantity(self.high.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'',
-                    '''')))) <= 0'
+                - rule: '!(has(self.low) && has(self.high) && (type(self.low) == int || isQuantity(self.low.replace(''KB'',
+                    ''k'').replace(''B'', ''''))) && (type(self.high) == int || isQuantity(self.high.replace(''KB'', ''k'').replace(''B'',
+                    '''')))) || (type(self.low) == int ? quantity(''0'').add(self.low) : quantity(self.low.replace(''KB'',
+                    ''k'').replace(''B'', ''''))).compareTo((type(self.high) == int ? quantity(''0'').add(self.high) : quantity(self.high.replace(''KB'',
+                    ''k'').replace(''B'', '''')))) <= 0'
                   message: must not exceed high; lower it or raise high
                   fieldPath: .low
-                - rule: '!(has(self.high) && has(self.limit) && (type(self.high) == int || isQuantity(self.high.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.limit) == int || isQuantity(self.limit.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.high) == int ? quantity(''0'').add(self.high)
-                    : quantity(self.high.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limit)
-                    == int ? quantity(''0'').add(self.limit) : quantity(self.limit.replace(''iB'', ''i'').replace(''KB'',
+                - rule: '!(has(self.high) && has(self.limit) && (type(self.high) == int || isQuantity(self.high.replace(''KB'',
+                    ''k'').replace(''B'', ''''))) && (type(self.limit) == int || isQuantity(self.limit.replace(''KB'', ''k'').replace(''B'',
+                    '''')))) || (type(self.high) == int ? quantity(''0'').add(self.high) : quantity(self.high.replace(''KB'',
+                    ''k'').replace(''B'', ''''))).compareTo((type(self.limit) == int ? quantity(''0'').add(self.limit) : quantity(self.limit.replace(''KB'',
                     ''k'').replace(''B'', '''')))) <= 0'
                   message: must not exceed limit; lower it or raise limit
                   fieldPath: .high
@@ -1485,10 +1482,10 @@ spec:
                 - type: string
                 x-kubernetes-int-or-string: true
                 maxLength: 40
+                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                 x-kubernetes-validations:
-                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                    ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                   message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                 default: 1GiB
               maxProcesses:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bd4dfd7a44a77c559b69a9f0270fcf347e0a4a9763f2f292588c5ff589f24d63
+    forebay.dev/checksum: sha256:cf6ca3e7318132f4c7b19690c2fd5e6e8be0535831bdbc73def37050e09bb50b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -116,10 +116,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1073741824''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                    - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1073741824'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                       message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 8GiB
                   memory:
@@ -130,10 +130,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 67108864 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''67108864''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                    - rule: 'type(self) == int ? self >= 67108864 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''67108864'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 64MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 512MiB
                   image:
@@ -1147,9 +1147,10 @@ spec:
                                 - type: string
                                 x-kubernetes-int-or-string: true
                                 maxLength: 40
+                                pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                                 x-kubernetes-validations:
-                                - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                    && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                                - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                    && !quantity(self).isGreaterThan(quantity(''1024''))'
                                   message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                               memory:
                                 description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1158,10 +1159,10 @@ spec:
                                 - type: string
                                 x-kubernetes-int-or-string: true
                                 maxLength: 40
+                                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                                 x-kubernetes-validations:
-                                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                    ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                                   message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                           limits:
                             description: Amounts that the container cannot exceed.
@@ -1174,9 +1175,10 @@ spec:
                                 - type: string
                                 x-kubernetes-int-or-string: true
                                 maxLength: 40
+                                pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                                 x-kubernetes-validations:
-                                - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                    && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                                - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                    && !quantity(self).isGreaterThan(quantity(''1024''))'
                                   message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                               memory:
                                 description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1185,29 +1187,25 @@ spec:
                                 - type: string
                                 x-kubernetes-int-or-string: true
                                 maxLength: 40
+                                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                                 x-kubernetes-validations:
-                                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                                - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                    ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                                   message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                         x-kubernetes-validations:
                         - rule: '!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu)
-                            && (type(self.requests.cpu) == int || isQuantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'',
-                            ''k'').replace(''B'', ''''))) && (type(self.limits.cpu) == int || isQuantity(self.limits.cpu.replace(''iB'',
-                            ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
-                            : quantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.cpu)
-                            == int ? quantity(''0'').add(self.limits.cpu) : quantity(self.limits.cpu.replace(''iB'', ''i'').replace(''KB'',
-                            ''k'').replace(''B'', '''')))) <= 0'
+                            && (type(self.requests.cpu) == int || isQuantity(self.requests.cpu)) && (type(self.limits.cpu)
+                            == int || isQuantity(self.limits.cpu))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
+                            : quantity(self.requests.cpu)).compareTo((type(self.limits.cpu) == int ? quantity(''0'').add(self.limits.cpu)
+                            : quantity(self.limits.cpu))) <= 0'
                           message: must not exceed limits.cpu; lower it or raise limits.cpu
                           fieldPath: .requests.cpu
                         - rule: '!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory)
-                            && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'',
-                            ''k'').replace(''B'', ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''iB'',
-                            ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.memory) == int ?
-                            quantity(''0'').add(self.requests.memory) : quantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'',
+                            && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''KB'', ''k'').replace(''B'',
+                            ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'',
+                            '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory) : quantity(self.requests.memory.replace(''KB'',
                             ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory) == int ? quantity(''0'').add(self.limits.memory)
-                            : quantity(self.limits.memory.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))))
-                            <= 0'
+                            : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                           message: must not exceed limits.memory; lower it or raise limits.memory
                           fieldPath: .requests.memory
                     x-kubernetes-validations:

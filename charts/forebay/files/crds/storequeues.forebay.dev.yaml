@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:6083878e44e006726e5289ca4a4bab864b75070591c07d897e7d38ac84f57e25
+    forebay.dev/checksum: sha256:0d27ba7d405ed337e29679ed69e031dc8f9fde23ef9eff0553da8e1ae8c8ba37
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -199,10 +199,10 @@ spec:
                 - type: string
                 x-kubernetes-int-or-string: true
                 maxLength: 40
+                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                 x-kubernetes-validations:
-                - rule: 'type(self) == int ? self >= 0 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''0''))
-                    && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                - rule: 'type(self) == int ? self >= 0 && self <= 70368744177664 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                    ''''))].all(size, !size.isLessThan(quantity(''0'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                   message: expected 0B to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
               overflow:
                 description: Action when the queue is full. `DropHead` drops the oldest message of the lowest priority, and

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bffe70c4eb5d0f3059f734be3b6463072d68aa8bfc231878c1ec464afe728095
+    forebay.dev/checksum: sha256:502934fd7d4ec7408a80585a0b40435806d52192d04105f2dbbb57d539a92b48
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1078,9 +1078,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1089,10 +1090,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                       limits:
                         description: Amounts that the container cannot exceed.
@@ -1105,9 +1106,10 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : self.matches("^([0-9]{1,7}m|[0-9]{1,4}(\\.[0-9]{1,3})?)$")
-                                && quantity(self).isGreaterThan(quantity(''0'')) && !quantity(self).isGreaterThan(quantity(''1024''))'
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
                             description: Memory. Not for the kinds that have a memory setting of their own.
@@ -1116,28 +1118,25 @@ spec:
                             - type: string
                             x-kubernetes-int-or-string: true
                             maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                                && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     x-kubernetes-validations:
                     - rule: '!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu) &&
-                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.cpu) == int || isQuantity(self.limits.cpu.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
-                        : quantity(self.requests.cpu.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.cpu)
-                        == int ? quantity(''0'').add(self.limits.cpu) : quantity(self.limits.cpu.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu)) && (type(self.limits.cpu) == int
+                        || isQuantity(self.limits.cpu))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
+                        : quantity(self.requests.cpu)).compareTo((type(self.limits.cpu) == int ? quantity(''0'').add(self.limits.cpu)
+                        : quantity(self.limits.cpu))) <= 0'
                       message: must not exceed limits.cpu; lower it or raise limits.cpu
                       fieldPath: .requests.cpu
                     - rule: '!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory)
-                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''iB'',
-                        ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory)
-                        : quantity(self.requests.memory.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory)
-                        == int ? quantity(''0'').add(self.limits.memory) : quantity(self.limits.memory.replace(''iB'', ''i'').replace(''KB'',
-                        ''k'').replace(''B'', '''')))) <= 0'
+                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''KB'', ''k'').replace(''B'',
+                        ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'',
+                        '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory) : quantity(self.requests.memory.replace(''KB'',
+                        ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory) == int ? quantity(''0'').add(self.limits.memory)
+                        : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                       message: must not exceed limits.memory; lower it or raise limits.memory
                       fieldPath: .requests.memory
                 x-kubernetes-validations:
@@ -1680,11 +1679,7 @@ spec:
                           - type: string
                           x-kubernetes-int-or-string: true
                           maxLength: 40
-                          x-kubernetes-validations:
-                          - rule: 'type(self) == int ? self >= 1048576 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1048576''))
-                              && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
-                            message: expected 1MiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
+                          pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         maxSessions:
                           description: MQTT sessions, connected or not.
                           type: integer
@@ -1751,10 +1746,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1024 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1024''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                    - rule: 'type(self) == int ? self >= 1024 && self <= 1099511627776 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1024'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 1KiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 128MiB
                   maxBacklogBytes:
@@ -1765,10 +1760,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1048576 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1048576''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                    - rule: 'type(self) == int ? self >= 1048576 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1048576'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 1MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   maxRetainedBytes:
@@ -1778,10 +1773,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1024 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1024''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                    - rule: 'type(self) == int ? self >= 1024 && self <= 1099511627776 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1024'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 1KiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 256MiB
                   reconnectGracePeriod:
@@ -1857,10 +1852,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1073741824''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''70368744177664''))'
+                    - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1073741824'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                       message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 20GiB
                   freeLimit:
@@ -1871,10 +1866,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 67108864 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''67108864''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                    - rule: 'type(self) == int ? self >= 67108864 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''67108864'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 64MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 512MiB
                   detachedRetention:
@@ -1891,12 +1886,11 @@ spec:
                       message: expected 1s to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 7d
                 x-kubernetes-validations:
-                - rule: '!(has(self.freeLimit) && has(self.size) && (type(self.freeLimit) == int || isQuantity(self.freeLimit.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', ''''))) && (type(self.size) == int || isQuantity(self.size.replace(''iB'',
-                    ''i'').replace(''KB'', ''k'').replace(''B'', '''')))) || (type(self.freeLimit) == int ? quantity(''0'').add(self.freeLimit)
-                    : quantity(self.freeLimit.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', ''''))).compareTo((type(self.size)
-                    == int ? quantity(''0'').add(self.size) : quantity(self.size.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'',
-                    '''')))) <= 0'
+                - rule: '!(has(self.freeLimit) && has(self.size) && (type(self.freeLimit) == int || isQuantity(self.freeLimit.replace(''KB'',
+                    ''k'').replace(''B'', ''''))) && (type(self.size) == int || isQuantity(self.size.replace(''KB'', ''k'').replace(''B'',
+                    '''')))) || (type(self.freeLimit) == int ? quantity(''0'').add(self.freeLimit) : quantity(self.freeLimit.replace(''KB'',
+                    ''k'').replace(''B'', ''''))).compareTo((type(self.size) == int ? quantity(''0'').add(self.size) : quantity(self.size.replace(''KB'',
+                    ''k'').replace(''B'', '''')))) <= 0'
                   message: must not exceed size; lower it or raise size
                   fieldPath: .freeLimit
                 default:
@@ -1994,10 +1988,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''134217728''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''1099511627776''))'
+                    - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                        ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   highWatermark:
@@ -2023,10 +2017,10 @@ spec:
                     - type: string
                     x-kubernetes-int-or-string: true
                     maxLength: 40
+                    pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                     x-kubernetes-validations:
-                    - rule: 'type(self) == int ? self >= 1000 && self <= 67108864 : self.matches("^([0-9]{1,15}(?:\\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$")
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isLessThan(quantity(''1000''))
-                        && !quantity(self.replace(''iB'', ''i'').replace(''KB'', ''k'').replace(''B'', '''')).isGreaterThan(quantity(''67108864''))'
+                    - rule: 'type(self) == int ? self >= 1000 && self <= 67108864 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                        ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''67108864'')))'
                       message: expected 1KB to 64MiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 16MiB
                 default:

@@ -1,14 +1,15 @@
 """Builds CEL expressions that check and compare field values, for Kubernetes validation rules.
 
 Kubernetes rejects a rule whose cost it cannot bound. The results of `string()` and the items of constructed lists have
-no bound, so these expressions avoid them and repeat subexpressions instead.
+no bound, so these expressions avoid them and repeat subexpressions instead. Before 1.34, it also assumes 3 MB for
+every integer-or-string field, so sizes are converted only once, and their format is left to the schema's `pattern`.
 """
 
 import json
 from collections.abc import Iterable
 from datetime import timedelta
 
-from forebay.api.quantities import DURATION_PATTERN, SIZE_PATTERN, parse_duration, parse_size
+from forebay.api.quantities import DURATION_PATTERN, parse_duration, parse_size
 from forebay.api.v1alpha1.metadata import IPV4
 from forebay.api.values import LABEL_KEY, Cpu, Duration, Number, PrefixedStringMap, Size, StringMap, ValueType
 
@@ -40,13 +41,13 @@ def has_field(path: str) -> str:
 def comparable(operand: str, value: ValueType) -> str:
     """Return an expression that can be ordered: a size as a quantity, a duration in milliseconds."""
     if isinstance(value, Size | Cpu):
-        return f"(type({operand}) == int ? quantity('0').add({operand}) : quantity({quantity_text(operand)}))"
+        return f"(type({operand}) == int ? quantity('0').add({operand}) : quantity({quantity_text(operand, value)}))"
     return milliseconds(operand) if isinstance(value, Duration) else operand
 
 
-def quantity_text(operand: str) -> str:
+def quantity_text(operand: str, value: Size | Cpu) -> str:
     """Return an expression that converts a size to quantity syntax: 10MB to 10M, 16MiB to 16Mi, 4KB to 4k."""
-    return f"{operand}.replace('iB', 'i').replace('KB', 'k').replace('B', '')"
+    return operand if isinstance(value, Cpu) else f"{operand}.replace('KB', 'k').replace('B', '')"
 
 
 def milliseconds(operand: str) -> str:
@@ -59,7 +60,7 @@ def milliseconds(operand: str) -> str:
 def is_parsable(operand: str, value: ValueType) -> str:
     """Return an expression that tests whether `comparable` can parse the operand, or "" if it always can."""
     if isinstance(value, Size | Cpu):
-        return f"(type({operand}) == int || isQuantity({quantity_text(operand)}))"
+        return f"(type({operand}) == int || isQuantity({quantity_text(operand, value)}))"
     return matches(operand, DURATION_PATTERN) if isinstance(value, Duration) else ""
 
 
@@ -75,20 +76,19 @@ def number_within(value: Number) -> str:
 
 
 def size_within(value: Size) -> str:
-    """Return an expression that checks the format and bounds of a size."""
+    """Return an expression that checks the bounds of a size."""
     low, high = (parse_size(bound) for bound in (value.minimum, value.maximum))
     number = f"self >= {low} && self <= {high}"
-    size = f"quantity({quantity_text('self')})"
-    text = f"!{size}.isLessThan(quantity('{low}')) && !{size}.isGreaterThan(quantity('{high}'))"
-    return f"type(self) == int ? {number} : {matches('self', SIZE_PATTERN)} && {text}"
+    within = f"!size.isLessThan(quantity('{low}')) && !size.isGreaterThan(quantity('{high}'))"
+    return f"type(self) == int ? {number} : [quantity({quantity_text('self', value)})].all(size, {within})"
 
 
 def cpu_within(value: Cpu) -> str:
-    """Return an expression that checks the format and bounds of an amount of CPU."""
+    """Return an expression that checks the bounds of an amount of CPU."""
     text = (
         f"quantity(self).isGreaterThan(quantity('0')) && !quantity(self).isGreaterThan(quantity('{value.max_cores}'))"
     )
-    return f"type(self) == int ? self > 0 && self <= {value.max_cores} : {matches('self', value.pattern)} && {text}"
+    return f"type(self) == int ? self > 0 && self <= {value.max_cores} : isQuantity(self) && {text}"
 
 
 def duration_within(value: Duration) -> str:

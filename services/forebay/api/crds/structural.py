@@ -17,6 +17,7 @@ from forebay.api.model import Model
 from forebay.api.rules import Distinct
 
 Schema = dict[str, Any]
+VALIDATIONS = "x-kubernetes-validations"
 
 
 def object_schema(model: type[Model], *, with_defaults: bool = True) -> Schema:
@@ -66,7 +67,7 @@ def distinct(rule: Distinct) -> Schema:
 def validations_schema(validations: Iterable[Validation]) -> Schema:
     """Return the `x-kubernetes-validations` entry of a schema, or an empty dict if there are no rules."""
     bodies = [validation.body() for validation in validations]
-    return {"x-kubernetes-validations": bodies} if bodies else {}
+    return {VALIDATIONS: bodies} if bodies else {}
 
 
 def _type_schema(type_: FieldType, with_defaults: bool) -> Schema:
@@ -83,7 +84,17 @@ def _list_schema(type_: FieldType, item: FieldType, with_defaults: bool) -> Sche
     max_items = min(entry.max_length for entry in type_.metadata if isinstance(entry, MaxLen))
     min_items = max((entry.min_length for entry in type_.metadata if isinstance(entry, MinLen)), default=0)
     schema: Schema = {"type": "array", "items": _type_schema(item, with_defaults), "maxItems": max_items}
+    _drop_size_rules(schema["items"])
     return schema | ({"minItems": min_items} if min_items else {}) | {"x-kubernetes-list-type": "atomic"}
+
+
+def _drop_size_rules(schema: Schema) -> None:
+    """Leave the sizes in a list's items to the operator. Before Kubernetes 1.34, their rules cost too much."""
+    schema[VALIDATIONS] = [each for each in schema.get(VALIDATIONS, ()) if "quantity(" not in each["rule"]]
+    if not schema[VALIDATIONS]:
+        del schema[VALIDATIONS]
+    for nested in schema.get("properties", {}).values():
+        _drop_size_rules(nested)
 
 
 def _choices(kind: Any) -> list[str]:
