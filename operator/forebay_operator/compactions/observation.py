@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import Any
 
 from forebay_operator.body import Body
-from forebay_operator.compactions.report import MAX_CAUSE_LENGTH, Report, read_report
+from forebay_operator.compactions.report import MAX_CAUSE_LENGTH, Report, application_cause, read_report
 from forebay_operator.compactions.run import (
     DUE,
     GENERATION,
@@ -108,7 +108,8 @@ def _from_application(body: Body) -> Run:
     status = body.get("status") or {}
     application = status.get("applicationState") or {}
     state = _STATES.get(application.get("state", ""), State.UNKNOWN)
-    run = _base(body, state, str(application.get("errorMessage") or ""), int(status.get("executionAttempts") or 0))
+    cause = application_cause(str(application.get("errorMessage") or ""))
+    run = _base(body, state, cause, int(status.get("executionAttempts") or 0))
     return replace(
         run,
         started=parse_optional_time(status.get("lastSubmissionAttemptTime")),

@@ -15,6 +15,7 @@ EXECUTORS_FAILED = 11
 """Spark's exit code after too many executor failures. The end of the log does not have their cause."""
 _LOG_NOISE = re.compile(r"^\d\d/\d\d/\d\d \d\d:\d\d:\d\d (INFO|WARN) |^WARNING: ")
 """Matches Spark log lines that never explain a failure."""
+_EXCEPTION = re.compile(r'(?:Exception in thread "[^"]{0,100}"|Caused by:) (.+)')
 
 
 @dataclass(frozen=True)
@@ -41,6 +42,14 @@ def read_report(pod: Mapping[str, Any]) -> Report | None:
         if terminated := container.get("state", {}).get("terminated"):
             return _read(terminated)
     return None
+
+
+def application_cause(message: str) -> str:
+    """Return the cause in a SparkApplication's `errorMessage`, which can hold all that spark-submit has logged."""
+    exceptions = [each.strip() for each in _EXCEPTION.findall(message)]
+    # A client's outer exception often says only that a request has failed.
+    cause = exceptions[-1] if exceptions else "; ".join(_last_lines(message))
+    return cause[:MAX_CAUSE_LENGTH]
 
 
 def _read(terminated: Mapping[str, Any]) -> Report:

@@ -61,6 +61,7 @@ def compaction_status(
         states |= _running_archive(progress.report, now)
     if runs and progress.no_executors_since and now >= progress.no_executors_since + EXECUTOR_TIMEOUT:
         states["Degraded"] = _executors_missing(runs[0], compaction["metadata"]["namespace"])
+    states["Ready"] = _ready_if_archiving(states["Ready"], states["Progressing"], states["Degraded"])
     status = build_status(compaction, states, now)
     if restart:
         status["nextRun"] = format_time(restart)
@@ -151,6 +152,17 @@ def _running_archive(report: DriverReport, now: datetime) -> dict[str, Condition
         more = f"; and {len(errors) - 1} more in status.archive" if errors[1:] else ""
         degraded = ConditionState(TRUE, "ArchiveFailing", f"{errors[0]}{more}")
     return {"Progressing": ConditionState(TRUE, "Archiving", f"{report.run} is archiving"), "Degraded": degraded}
+
+
+def _ready_if_archiving(ready: ConditionState, progressing: ConditionState, degraded: ConditionState) -> ConditionState:
+    """Return Ready, which for a continuous archive also requires that all of its queues are being archived."""
+    if ready.reason != "Continuous":
+        return ready
+    if degraded.status == TRUE and degraded.reason not in ("SchemaMismatch", "RowsRejected"):
+        return ConditionState(FALSE, "NotArchiving", degraded.message)
+    if progressing.reason != "Archiving":
+        return ConditionState(FALSE, "NotArchiving", f"no round has finished yet: {progressing.message}")
+    return ready
 
 
 def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> ConditionState | None:

@@ -3,6 +3,7 @@ from datetime import timedelta
 import pytest
 
 from forebay_operator.compactions import State, Trigger, finalize_deleted, must_be_deleted, observe_run
+from forebay_operator.compactions.report import application_cause
 from forebay_operator.resources import spark_application, spark_job
 from support.kube.compaction_objects import NOW, pod, run, spark_run, spark_settings, terminated_status
 
@@ -167,3 +168,16 @@ def test_long_spark_operator_error_message_is_truncated():
     body = application("SUBMISSION_FAILED")
     body["status"]["applicationState"]["errorMessage"] = "x" * 100_000
     assert len(observe(body).message) < 1000
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [
+        'Exception in thread "main" Refused: exceeded quota\n\tat a.B.c(B.java:1)',
+        'Exception in thread "main" Failed: see below\nCaused by: Refused: exceeded quota\n\t... 9 more',
+        "Refused: exceeded quota",
+    ],
+)
+def test_cause_of_a_failed_submission_is_found_behind_its_logging(failure):
+    logging = "26/01/01 00:00:00 INFO Client: configuring the client from the current context\n" * 20
+    assert application_cause(logging + failure) == "Refused: exceeded quota"

@@ -110,6 +110,17 @@ async def test_continuous_run_stays_active_past_the_deadline_and_an_operator_res
     CompactionStatus.model_validate(env.status)
 
 
+async def test_continuous_archive_is_ready_only_while_it_archives(env):
+    await env.archive()
+    assert env.conditions()["Ready"] == ("False", "NotArchiving")
+    await env.start_driver()
+    await env.report()
+    assert env.conditions()["Ready"] == ("True", "Continuous")
+    await env.crash()
+    assert env.conditions()["Ready"] == ("False", "NotArchiving")
+    assert "the disk is full" in env.message("Ready")
+
+
 async def test_continuous_archive_job_has_no_deadline_and_no_retries(env):
     await env.archive(engine="Job")
     job = env.kube.get(JOB, env.run)["spec"]
