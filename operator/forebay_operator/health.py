@@ -7,6 +7,7 @@ from prometheus_client import CollectorRegistry
 
 from forebay.runtime import Address, AddressError, Clock
 from forebay.runtime.monitoring.metrics import rendered
+from forebay.runtime.network.dual_stack import dualstack_socket
 
 MAX_SILENCE_SECONDS = 180.0
 """Time without a heartbeat after which /healthz fails, so that the operator is restarted."""
@@ -44,7 +45,10 @@ class HealthServer:
         """Start listening. Raises `AddressError` if the address cannot be bound."""
         await self._runner.setup()
         try:
-            await web.TCPSite(self._runner, address.host, address.port).start()
+            if both := dualstack_socket(address.host, address.port):
+                await web.SockSite(self._runner, both).start()
+            else:
+                await web.TCPSite(self._runner, address.host, address.port).start()
         except OSError as error:
             raise AddressError(
                 f"cannot listen on {address}: {error.strerror}; choose another address with --http"

@@ -13,7 +13,8 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import typer
 import uvloop
 
-from forebay.runtime import ForebayError, parse_address
+from forebay.runtime import Address, ForebayError, parse_address
+from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.python_gc import tune_garbage_collector
 from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, import_structlog_without_rich
 from forebay.util.extras import install_hint
@@ -25,6 +26,7 @@ The chart runs this in a pod, with the RBAC permissions that it needs. To test a
 chart's Deployment to 0 and run the operator locally with KUBECONFIG and POD_NAMESPACE set.
 """
 EPILOG = "Example: `POD_NAMESPACE=forebay forebay-operator --settings settings.yaml --http 127.0.0.1:8080`"
+DEFAULT_HTTP = str(Address(EVERYWHERE, 8080))
 
 app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_markup_mode="markdown")
 
@@ -39,7 +41,7 @@ def run(
     ],
     http: Annotated[
         str, typer.Option("--http", metavar="HOST:PORT", help="Listen address for /healthz and /metrics.")
-    ] = "0.0.0.0:8080",
+    ] = DEFAULT_HTTP,
     version: VersionOption = False,
 ) -> None:
     """Run the operator until SIGTERM or Ctrl-C."""

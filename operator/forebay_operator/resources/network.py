@@ -11,6 +11,8 @@ from forebay_operator.resources.labels import MANAGED_LABELS, labels, selector
 from forebay_operator.resources.ownership import owned
 
 TCP, UDP = "TCP", "UDP"
+PASS_THROUGH = "tls"  # noqa: S105 not a password
+"""The `appProtocol` of a port with TLS. A service mesh would parse `grpc` as HTTP/2 without TLS."""
 MANAGED_PODS = {"podSelector": {"matchLabels": MANAGED_LABELS}}
 """The operator-managed pods of the same namespace."""
 ANY_POD: Body = {"namespaceSelector": {}}

@@ -13,6 +13,7 @@ from forebay_operator.resources.lease import lease_rbac
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.network import (
     ANY_POD,
+    PASS_THROUGH,
     TCP,
     configured_service,
     headless_service,
@@ -71,7 +72,7 @@ def is_exposed(resource: Service) -> bool:
 
 def grpc_listener(resource: Service) -> Listener:
     """Return the gRPC listener. It is open to all pods, and to any address if its Service is exposed."""
-    return Listener("grpc", resource.spec.listeners.grpc.port, "grpc", () if is_exposed(resource) else (ANY_POD,))
+    return Listener("grpc", resource.spec.listeners.grpc.port, PASS_THROUGH, () if is_exposed(resource) else (ANY_POD,))
 
 
 def health_listener(resource: Service) -> Listener:

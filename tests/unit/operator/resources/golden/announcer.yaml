@@ -45,7 +45,7 @@ spec:
     port: 7969
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   - name: health
     port: 9969
     protocol: TCP
@@ -80,7 +80,7 @@ spec:
     port: 7969
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   clusterIP: None
   publishNotReadyAddresses: true
 ---

@@ -46,7 +46,7 @@ spec:
     port: 7449
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   - name: health
     port: 9449
     protocol: TCP
@@ -81,7 +81,7 @@ spec:
     port: 7449
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   clusterIP: None
   publishNotReadyAddresses: true
 ---

@@ -45,7 +45,7 @@ spec:
     port: 7119
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   - name: nntp
     port: 1119
     protocol: TCP
@@ -84,7 +84,7 @@ spec:
     port: 7119
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   clusterIP: None
   publishNotReadyAddresses: true
 ---

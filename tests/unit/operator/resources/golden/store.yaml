@@ -45,7 +45,7 @@ spec:
     port: 7672
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   - name: health
     port: 9672
     protocol: TCP
@@ -80,7 +80,7 @@ spec:
     port: 7672
     protocol: TCP
     targetPort: grpc
-    appProtocol: grpc
+    appProtocol: tls
   clusterIP: None
   publishNotReadyAddresses: true
 ---
