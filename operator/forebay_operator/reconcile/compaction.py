@@ -176,7 +176,9 @@ class CompactionReconciler:
         try:
             check_engine(compaction, self._context.settings, has_spark_operator=objects.has_spark_operator)
             target = await find_target(self._context.kube, compaction)
-            await check_queues(self._context, compaction, self._queues)
+            if isinstance(target.resource, Store):
+                stores = [target.resource, *target.additional_stores]
+                await check_queues(self._context, compaction, stores, self._queues)
             await check_storage(self._context, compaction)
             if not isinstance(target.resource, Spill):
                 await ensure_access(self._context, compaction, [target.resource, *target.additional_stores])

@@ -1,13 +1,14 @@
 """Checks that a Compaction's job can use its storage and call its target, and issues its client certificate."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 
 from forebay.api.v1alpha1 import Compaction, Outfeed, Store
 from forebay.runtime.s3.access import unset_keys
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 from forebay_operator.body import Body, name_of, referenced_name
 from forebay_operator.compactions.needs import called_methods, location_problem, uses_s3
-from forebay_operator.errors import MissingError, ReconcileError
+from forebay_operator.errors import ForbiddenError, MissingError, ReconcileError
 from forebay_operator.kube.kinds import STORE_QUEUE
 from forebay_operator.principals import compaction_names
 from forebay_operator.reconcile.archive_monitor import StoreQueues
@@ -36,12 +37,16 @@ async def check_storage(context: ReconcileContext, compaction: Compaction) -> No
         raise MissingError("SecretMissing", f"{where} has no value for {' and '.join(absent)}; add it")
 
 
-async def check_queues(context: ReconcileContext, compaction: Compaction, served: StoreQueues) -> None:
+async def check_queues(
+    context: ReconcileContext, compaction: Compaction, stores: Sequence[Store], served: StoreQueues
+) -> None:
     """Raise `MissingError` if a queue to archive does not exist, which a threshold would never reveal."""
     if compaction.spec.archive is None:
         return
     queues = await context.kube.list_all(STORE_QUEUE, compaction.metadata.namespace)
     existing = {(referenced_name(queue, "storeRef"), _queue_name(queue)) for queue in queues}
+    for each in stores:
+        existing |= {(each.metadata.name, name) for name in await _team_queues(context, each)}
     for store, names in compaction.spec.archived_queues.items():
         reported = served(compaction.metadata.namespace, store)
         existing |= {(store, queue.name) for queue in reported if queue.HasField("declaration")}
@@ -49,6 +54,16 @@ async def check_queues(context: ReconcileContext, compaction: Compaction, served
         if absent := [name for name in names if (store, name) not in existing]:
             remedy = f"create it, or correct spec.archive.{field}"
             raise MissingError("TargetMissing", f"Store {store} has no StoreQueue {absent[0]}; {remedy}")
+
+
+async def _team_queues(context: ReconcileContext, store: Store) -> list[str]:
+    """Return the names of the queues that the namespaces with a grant have in a Store."""
+    reference = f"{store.metadata.namespace}/{store.metadata.name}"
+    queues: list[Body] = []
+    for namespace in filter(context.watches, {grant.namespace for grant in store.spec.grants}):
+        with suppress(ForbiddenError):
+            queues += await context.kube.list_all(STORE_QUEUE, namespace)
+    return [_queue_name(queue) for queue in queues if referenced_name(queue, "storeRef") == reference]
 
 
 def _queue_name(queue: Body) -> str:

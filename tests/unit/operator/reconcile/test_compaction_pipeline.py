@@ -10,7 +10,7 @@ from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.kube.kinds import NETWORK_POLICY, POD, SECRET, SPARK_APPLICATION
 from forebay_operator.queue import Depth, Key
 from forebay_spark.__main__ import build_parser
-from support.kube.operator_harness import NAMESPACE, store, storequeue
+from support.kube.operator_harness import NAMESPACE, resource, store, storequeue
 from unit.operator.reconcile.test_compaction import CompactionHarness
 
 PRINCIPAL = f"nightly.compaction.{NAMESPACE}.client.forebay"
@@ -204,3 +204,16 @@ async def test_archive_finds_renamed_and_declared_queues_by_their_name_in_the_st
     env.compact(**{**ARCHIVE, "archive": {"queues": [name]}})
     await env.settle()
     assert bool(env.runs()) == found
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("granted", [True, False])
+async def test_owner_of_a_store_archives_the_queue_of_a_team(granted):
+    env = CompactionHarness(namespaces=["news", "red"])
+    await env.begin()
+    env.apply(store(grants=[{"namespace": "red", "names": ["jobs"]}] if granted else []))
+    env.apply(resource("StoreQueue", "jobs", "red", storeRef={"name": "shop", "namespace": "news"}))
+    on_volume = {"objectStorage": None, "output": "/lake", "volumes": [{"claim": "lake", "path": "/lake"}]}
+    env.compact(**{**ARCHIVE, **on_volume, "archive": {"queues": ["jobs"]}})
+    await env.settle()
+    assert bool(env.runs()) == granted
