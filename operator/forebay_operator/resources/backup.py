@@ -16,7 +16,14 @@ from forebay_operator.principals import server_name
 from forebay_operator.resources.body import quantity
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.ownership import owned
-from forebay_operator.resources.pod_spec import ContainerSpec, mount, pod_template, secret_volume, volume_source
+from forebay_operator.resources.pod_spec import (
+    ContainerSpec,
+    add_variables,
+    mount,
+    pod_template,
+    secret_volume,
+    volume_source,
+)
 from forebay_operator.resources.purge import ignore_disruptions
 from forebay_operator.resources.spark_pods import COMPONENT, DRIVER
 from forebay_operator.resources.spark_run import RUN
@@ -91,7 +98,7 @@ def _add_restore_container(pod: Body, names: ServiceNames, source: RestoreSource
     """Add the init container that fills an empty volume. The service's own container gets no S3 credentials."""
     service = pod["containers"][0]
     paths = {each["name"]: each["mountPath"] for each in service["volumeMounts"]}
-    shared = ("image", "imagePullPolicy", "resources", "securityContext", "volumeMounts")
+    shared = ("env", "image", "imagePullPolicy", "resources", "securityContext", "volumeMounts")
     command = [
         *("forebay", "backup", "bootstrap", names.kind, f"{names.namespace}/{names.name}", source.location),
         *(f"--{volume}={paths[volume]}" for volume in ("config", "data", "tls")),
@@ -112,8 +119,9 @@ def _use_storage(pod: Body, container: Body, storage: BackupStorage) -> None:
     pod["volumes"].append(volume_source(volume, PodSecurityContext()))  # a CA certificate is public
     container["volumeMounts"] = [*container["volumeMounts"], mount(volume)]
     container["command"].append(f"--optional-ca={STORAGE_CA}/{AUTHORITIES}")
-    container["env"] = [
+    variables = [
         {"name": key, "valueFrom": {"secretKeyRef": {"name": secret, "key": key, "optional": True}}}
         for key in VARIABLES
     ]
+    add_variables(container, variables)
     container["terminationMessagePolicy"] = "FallbackToLogsOnError"

@@ -7,7 +7,7 @@ from forebay_operator.resources.ownership import owned
 GROUP = "rbac.authorization.k8s.io"
 
 
-def lease_rbac(owner: Resource, role: str, name: str) -> list[Body]:
+def lease_rbac(owner: Resource, role: str, name: str, other_account: str | None = None) -> list[Body]:
     """Build a Role and RoleBinding. The service account and the Lease are both called `name`."""
     leases = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
     rules = [
@@ -16,8 +16,10 @@ def lease_rbac(owner: Resource, role: str, name: str) -> list[Body]:
         {**leases, "resourceNames": [name], "verbs": ["get", "update"]},
     ]
     reference = {"apiGroup": GROUP, "kind": "Role", "name": name}
-    subject = {"kind": "ServiceAccount", "name": name, "namespace": owner.metadata.namespace}
+    # The default account stays bound, for the pods that a rollout has not replaced yet.
+    accounts = dict.fromkeys([name, other_account or name])
+    subjects = [{"kind": "ServiceAccount", "name": each, "namespace": owner.metadata.namespace} for each in accounts]
     return [
         owned(owner, role, f"{GROUP}/v1", "Role", name, rules=rules),
-        owned(owner, role, f"{GROUP}/v1", "RoleBinding", name, roleRef=reference, subjects=[subject]),
+        owned(owner, role, f"{GROUP}/v1", "RoleBinding", name, roleRef=reference, subjects=subjects),
     ]

@@ -94,16 +94,28 @@ def pod_template(
     return {
         "metadata": pod_metadata(options, labels(owner, role), annotations),
         "spec": {
-            "containers": [container(process, settings)],
+            "containers": [container(process, settings) | environment(options)],
             "volumes": volumes(process, identity),
             "securityContext": pod_security(identity, (port.number for port in process.ports.values())),
             # By default, services need neither an API token nor environment variables for every Service.
             "automountServiceAccountToken": False,
             "enableServiceLinks": False,
             **non_empty(imagePullSecrets=[{"name": name} for name in settings.image.pull_secrets]),
+            **non_empty(serviceAccountName=options.service_account_name),
             **placement(owner, role, pods, options),
         },
     }
+
+
+def environment(options: PodOptions) -> Body:
+    """Return the `env` field of a container with the user's variables."""
+    return non_empty(env=[{"name": each.name, **non_empty(value=each.value)} for each in options.env])
+
+
+def add_variables(container: Body, variables: Iterable[Body]) -> None:
+    """Add the operator's variables to a container. They replace the user's of the same name."""
+    by_name = {each["name"]: each for each in (*container.get("env", ()), *variables)}
+    container["env"] = list(by_name.values())
 
 
 def pod_metadata(options: PodOptions, own_labels: Mapping[str, str], own_annotations: Mapping[str, str]) -> Body:

@@ -28,6 +28,7 @@ from forebay_operator.resources.pod_spec import (
     ContainerSpec,
     Port,
     Volume,
+    add_variables,
     pod_template,
     prefer_separate_nodes,
     secret_volume,
@@ -107,9 +108,10 @@ def service_objects(
     names = ServiceNames.of(resource)
     container = process(names, listeners, resources, settings, volatile=not storage)
     container = replace(container, image=resource.spec.image or container.image, volumes=(*container.volumes, *volumes))
+    own_account = resource.spec.pod.service_account_name if resource.spec.pod else None
     objects = [
         account(resource, names),
-        *(lease_rbac(resource, names.role, names.main) if uses_lease else ()),
+        *(lease_rbac(resource, names.role, names.main, own_account) if uses_lease else ()),
         client_service(resource, names, listeners),
         headless_service(resource, names.role, names.pods, [listener_port(grpc_listener(resource))]),
         service_policy(resource, names, listeners),
@@ -177,7 +179,7 @@ def service_set(
     options = resource.spec.pod or PodOptions()
     template = pod_template(resource, names.role, container, settings, settings.service, options, **digests)
     template["spec"] |= {
-        "serviceAccountName": names.main,
+        "serviceAccountName": options.service_account_name or names.main,
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "automountServiceAccountToken": uses_lease,
     }
@@ -206,7 +208,7 @@ def use_host_network(pod: Body) -> None:
     The host name is then the node's, so the pod's name is passed in an environment variable.
     """
     name = {"name": POD_VARIABLE, "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
-    pod["containers"][0]["env"] = [name]
+    add_variables(pod["containers"][0], [name])
     pod |= {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"}
     # Network sysctls are not allowed on the host network.
     pod["securityContext"].pop("sysctls", None)

@@ -52,4 +52,5 @@ def command(run: SparkRun) -> list[str]:
 def resources(driver: SparkDriver, overhead: int) -> Body:
     """Return requests and limits: the heap plus the overhead that Spark would request for Python."""
     memory = quantity(driver.memory + max(overhead, driver.memory * 2 // 5 // MEBIBYTE * MEBIBYTE))
-    return {"requests": {"cpu": driver.core_request, "memory": memory}, "limits": {"memory": memory}}
+    limits = {"memory": memory, **non_empty(cpu=driver.core_limit)}
+    return {"requests": {"cpu": driver.core_request, "memory": memory}, "limits": limits}

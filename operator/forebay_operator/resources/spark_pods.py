@@ -17,6 +17,7 @@ from forebay_operator.resources.pod_spec import (
     CONTAINER_SECURITY,
     USER,
     Volume,
+    environment,
     mount,
     placement,
     pod_identity,
@@ -54,6 +55,7 @@ def pod_template(run: SparkRun, component: str, settings: Settings, container: B
             "containers": [
                 {
                     **container,
+                    **environment(options),
                     **non_empty(envFrom=[{"secretRef": {"name": s3.secret_ref.name}}] if s3 else []),
                     "volumeMounts": [*(mount(volume) for volume in secrets), *(own[1] for own in claims), *scratch],
                     "securityContext": CONTAINER_SECURITY,
@@ -68,6 +70,7 @@ def pod_template(run: SparkRun, component: str, settings: Settings, container: B
             ],
             "securityContext": pod_security(identity),
             "enableServiceLinks": False,
+            **non_empty(serviceAccountName=options.service_account_name),
             **run_placement(run, settings, options),
             **more,
         },

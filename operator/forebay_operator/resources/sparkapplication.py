@@ -50,7 +50,7 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "timeToLiveSeconds": int(spec.history.keep.total_seconds()),
         "driver": {
             **_size(spec.driver),
-            "serviceAccount": driver_account(run.compaction, settings),
+            "serviceAccount": (spec.pod and spec.pod.service_account_name) or driver_account(run.compaction, settings),
             # The driver needs a token to create executors.
             "template": _template(run, DRIVER, settings, has_token=True),
         },
@@ -77,7 +77,8 @@ def _restart_policy(spec: CompactionSpec) -> Body:
 
 
 def _size(part: SparkDriver | SparkExecutor) -> Body:
-    return {"cores": part.cores, "coreRequest": part.core_request, "memory": mebibytes(part.memory)}
+    cpu = {"cores": part.cores, "coreRequest": part.core_request, **non_empty(coreLimit=part.core_limit)}
+    return {**cpu, "memory": mebibytes(part.memory)}
 
 
 def _template(run: SparkRun, component: str, settings: Settings, *, has_token: bool) -> Body:

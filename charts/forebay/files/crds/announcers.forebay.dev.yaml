@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:98dcb0b1504693a6863c30bad5fbdafaf466e407e59c0bd6e923552e919422db
+    forebay.dev/checksum: sha256:15c4fcceb33c1b3f5bb22a8d3be3328ab980e0ea0d681450031a691db9eee475
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1144,6 +1144,40 @@ spec:
                         : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                       message: must not exceed limits.memory; lower it or raise limits.memory
                       fieldPath: .requests.memory
+                  serviceAccountName:
+                    description: An existing ServiceAccount to run as, e.g. one with a cloud role.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  env:
+                    description: Additional environment variables. Those that the operator sets take precedence.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          description: Its name.
+                          type: string
+                          maxLength: 128
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
+                            message: expected a variable name, e.g. HTTPS_PROXY
+                        value:
+                          description: Its value, as in a Pod.
+                          type: string
+                          maxLength: 4096
+                          x-kubernetes-validations:
+                          - rule: self.matches("^.*$")
+                            message: expected one line of text
+                          default: ''
+                      required:
+                      - name
+                    maxItems: 32
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys:
+                    - name
                 x-kubernetes-validations:
                 - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                   message: must have label keys, e.g. example.com/pool

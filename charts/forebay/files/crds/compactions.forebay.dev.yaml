@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:40bece3d23ec0ef45d13d51c21817d024372c8cf7e46701cd14fa9103e99810e
+    forebay.dev/checksum: sha256:10d687343e260ef6b058d95256abc09e9bb00d90ef7e1619e04279ed937676d7
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -596,6 +596,13 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                     default: 100m
+                  coreLimit:
+                    description: 'CPU limit of the driver pod, at least `coreRequest`. Default: none.'
+                    type: string
+                    maxLength: 8
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
+                      message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
                     description: 'Java heap size of the driver. The pod gets 40% more for Python: at least 384 MiB, or 1 GiB
                       if the job calls a service.'
@@ -638,6 +645,13 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                     default: 100m
+                  coreLimit:
+                    description: 'CPU limit of each executor pod, at least `coreRequest`. Default: none.'
+                    type: string
+                    maxLength: 8
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
+                      message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
                     description: 'Java heap size of each executor. The pod gets 40% more for Python: at least 384 MiB, or
                       1 GiB if the job calls a service.'
@@ -1716,6 +1730,40 @@ spec:
                         : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                       message: must not exceed limits.memory; lower it or raise limits.memory
                       fieldPath: .requests.memory
+                  serviceAccountName:
+                    description: An existing ServiceAccount to run as, e.g. one with a cloud role.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  env:
+                    description: Additional environment variables. Those that the operator sets take precedence.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          description: Its name.
+                          type: string
+                          maxLength: 128
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
+                            message: expected a variable name, e.g. HTTPS_PROXY
+                        value:
+                          description: Its value, as in a Pod.
+                          type: string
+                          maxLength: 4096
+                          x-kubernetes-validations:
+                          - rule: self.matches("^.*$")
+                            message: expected one line of text
+                          default: ''
+                      required:
+                      - name
+                    maxItems: 32
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys:
+                    - name
                 x-kubernetes-validations:
                 - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                   message: must have label keys, e.g. example.com/pool

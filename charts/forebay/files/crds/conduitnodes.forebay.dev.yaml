@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:761e4042b0cd0c4d4a4d77348c640f4ccbb2863780d3e544a8848d6c3bffe1bd
+    forebay.dev/checksum: sha256:453eb3f06fc0874e86ea88be78da2f0739a5a8a2cc3a82417bdf2e9fba9ea7da
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1134,6 +1134,40 @@ spec:
                         : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
                       message: must not exceed limits.memory; lower it or raise limits.memory
                       fieldPath: .requests.memory
+                  serviceAccountName:
+                    description: An existing ServiceAccount to run as, e.g. one with a cloud role.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  env:
+                    description: Additional environment variables. Those that the operator sets take precedence.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          description: Its name.
+                          type: string
+                          maxLength: 128
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
+                            message: expected a variable name, e.g. HTTPS_PROXY
+                        value:
+                          description: Its value, as in a Pod.
+                          type: string
+                          maxLength: 4096
+                          x-kubernetes-validations:
+                          - rule: self.matches("^.*$")
+                            message: expected one line of text
+                          default: ''
+                      required:
+                      - name
+                    maxItems: 32
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys:
+                    - name
                 x-kubernetes-validations:
                 - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                   message: must have label keys, e.g. example.com/pool

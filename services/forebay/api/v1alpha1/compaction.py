@@ -372,6 +372,8 @@ class SparkDriver(Model):
     """Number of concurrent tasks when the driver runs them itself, as with `engine: Job`."""
     core_request: CoreRequest = "100m"
     """CPU request of the driver pod."""
+    core_limit: CoreRequest | None = None
+    """CPU limit of the driver pod, at least `coreRequest`. Default: none."""
     memory: Annotated[int, Size("512MiB", "1TiB")] = GIBIBYTE
     """Java heap size of the driver. The pod gets 40% more for Python: at least 384 MiB, or 1 GiB if the job
     calls a service.
@@ -387,6 +389,8 @@ class SparkExecutor(Model):
     """Number of concurrent tasks per executor."""
     core_request: CoreRequest = "100m"
     """CPU request of each executor pod."""
+    core_limit: CoreRequest | None = None
+    """CPU limit of each executor pod, at least `coreRequest`. Default: none."""
     memory: Annotated[int, Size("512MiB", "1TiB")] = GIBIBYTE
     """Java heap size of each executor. The pod gets 40% more for Python: at least 384 MiB, or 1 GiB if the job
     calls a service.

@@ -3,8 +3,10 @@
 from enum import StrEnum
 from typing import Annotated, ClassVar
 
+from annotated_types import MaxLen
+
 from forebay.api.model import Items, Model
-from forebay.api.rules import ClusterRule, NotAbove, Rule, Transition
+from forebay.api.rules import ClusterRule, Distinct, NotAbove, Rule, Transition
 from forebay.api.v1alpha1.metadata import WORD, Name
 from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
 from forebay.api.values import LABEL_KEY, Cpu, Integer, Size, StringMap, Text
@@ -64,9 +66,19 @@ def memory_set_by(field: str) -> ClusterRule:
     return ClusterRule(unset, "pod.resources", f"cannot set memory; use {field}")
 
 
+class EnvironmentVariable(Model):
+    """A variable of a container."""
+
+    name: Annotated[str, Text("^[A-Za-z_][A-Za-z0-9_]*$", "a variable name, e.g. HTTPS_PROXY", max_length=128)]
+    """Its name."""
+    value: Annotated[str, Text("^.*$", "one line of text", max_length=4096)] = ""
+    """Its value, as in a Pod."""
+
+
 class PodOptions(Model):
     """Metadata, placement and identity of pods. A field that is set, even if empty, replaces the chart's value."""
 
+    rules: ClassVar[tuple[Rule, ...]] = (Distinct("env", "name"),)
     transitions: ClassVar[tuple[Transition, ...]] = (
         ClusterRule(
             f"!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches('{LABEL_KEY}'))",
@@ -93,6 +105,10 @@ class PodOptions(Model):
     """Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift requires."""
     resources: ContainerResources | None = None
     """Requests and limits. Each amount replaces that of the chart."""
+    service_account_name: Name | None = None
+    """An existing ServiceAccount to run as, e.g. one with a cloud role."""
+    env: Annotated[Items[EnvironmentVariable], MaxLen(32)] = ()
+    """Additional environment variables. Those that the operator sets take precedence."""
 
 
 class ServiceType(StrEnum):

@@ -43,7 +43,9 @@ each_pod = pytest.mark.parametrize("kind", [*SERVICES, "valkey", "job", "driver"
 
 @each_pod
 def test_every_option_reaches_the_pod(kind):
-    assert {*POD_OPTIONS, "resources"} == {field.alias for field in PodOptions.model_fields.values()}
+    assert {*POD_OPTIONS, "resources", "env", "serviceAccountName"} == {
+        field.alias for field in PodOptions.model_fields.values()
+    }
     template = template_of(kind, POD_OPTIONS)
     for field in PLACEMENT:
         assert template["spec"][field] == POD_OPTIONS[field]
@@ -147,3 +149,24 @@ def test_an_exposed_service_admits_external_clients_and_restarts_nothing(name):
 def test_the_type_of_an_external_service_can_be_chosen(kind, name, type_, policy):
     spec = find_one(SERVICES[kind](externalService={"type": type_}), "Service", name)["spec"]
     assert (spec["type"], spec.get("externalTrafficPolicy")) == (type_, policy)
+
+
+@each_pod
+def test_account_and_variables_reach_the_pod(kind):
+    variable = {"name": "HTTPS_PROXY", "value": "http://proxy.example:3128"}
+    pod = template_of(kind, {"serviceAccountName": "own", "env": [variable]})["spec"]
+    assert pod["serviceAccountName"] == "own"
+    assert variable in pod["containers"][0]["env"]
+
+
+def test_own_account_of_a_mirrored_store_may_hold_the_lease():
+    objects = SERVICES["shop-store"](mirrors=1, pod={"serviceAccountName": "own"})
+    assert [each["name"] for each in find_one(objects, "RoleBinding")["subjects"]] == ["shop-store", "own"]
+
+
+def test_both_engines_apply_cpu_limits():
+    run = spark_run(compaction(driver={"coreLimit": "1"}, executor={"coreLimit": "2"}))
+    application = spark_application(run, spark_settings())["spec"]
+    [container] = spark_job(run, spark_settings())["spec"]["template"]["spec"]["containers"]
+    assert (application["driver"]["coreLimit"], application["executor"]["coreLimit"]) == ("1", "2")
+    assert container["resources"]["limits"]["cpu"] == "1"
