@@ -20,6 +20,7 @@ from forebay.store.backing.queue_reader import LOAD_MESSAGES, ExpiryScanner, Que
 from forebay.store.backing.queue_writer import QueueWriter
 from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.run import Arrival, Run, Span, total
+from forebay.store.backing.shelf import Shelf
 from forebay.store.backing.stages import QueueStages
 from forebay.store.errors import BrokenQueueError
 
@@ -61,6 +62,7 @@ class VariableQueue:
         )
         self._writer = QueueWriter(index, self._stages, self._rates)
         self._expiry = ExpiryScanner(self._stages, self._pager, self._reader)
+        self.shelf = Shelf(index, bodies, self._pending, self._loader, self._writer)
         self.lost = 0
         """Number of messages found damaged since the queue was opened."""
         self._lost_entries = 0
@@ -347,12 +349,12 @@ class VariableQueue:
     @property
     def unacked(self) -> int:
         """See `BackingQueue`."""
-        return self._pending.count
+        return self._pending.count + self.shelf.count
 
     @property
     def unacked_octets(self) -> int:
         """See `BackingQueue`."""
-        return self._pending.size_bytes
+        return self._pending.size_bytes + self.shelf.size_bytes
 
     @property
     def ram_octets(self) -> int:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Set
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -32,6 +32,8 @@ from forebay.store.memory_shares import MemoryShares
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
+from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, MQTT_LOG
 from forebay.store.queueing.publishing.session import HubPublisher
 from forebay.store.queueing.queue_process import QueueProcess
@@ -162,6 +164,10 @@ class Broker:
         return self._hub.max_message_bytes
 
     # Publishing and consuming
+    def screen_mqtt(self, screen: Callable[[IncomingBatch, Admission], Set[int]]) -> None:
+        """Set `MessageRouter.screen_mqtt`."""
+        self._hub.router.screen_mqtt = screen
+
     def open_publisher(self) -> HubPublisher:
         """Return a publisher for a client that sends batches of its own."""
         return self._hub.publisher("")

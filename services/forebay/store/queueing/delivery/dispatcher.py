@@ -220,6 +220,10 @@ class DeliveryDispatcher:
         """Whether no other pod can have taken over. If one may have, `serve` runs once that is ruled out."""
         return not self._followers or self._followers.leads(self._resume)
 
+    def may_deliver(self, resume: Callable[[], None]) -> bool:
+        """Like `leads`, for a reader that is not a consumer. If not, call `resume` once it may."""
+        return not self._followers or self._followers.leads(resume)
+
     def pass_through(self, arrivals: Arrivals, size_bytes: int) -> bool:
         """Give new transient messages to the only consumer of an empty queue, if it takes them all without acks.
 

@@ -43,9 +43,11 @@ class QueueMemory(NamedTuple):
         backing = queue.core.backing
         levels = get_levels(backing)
         in_memory = len(backing) - sum(level.delta for level in backing.insides())
+        held_runs = sum(level.held_runs for level in levels)
+        held = backing.unacked if held_runs or not levels else 0  # Messages on a `Shelf` have no metadata here.
         return cls(
             backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels),
-            MESSAGE_OVERHEAD * backing.unacked + HELD_RUN_OVERHEAD * sum(level.held_runs for level in levels),
+            MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs,
             queue.sequences.memory_bytes,
             queue.core.uncommitted_bytes,
         )

@@ -1,13 +1,19 @@
 """Collects the outcomes of published batches from their target queues, and releases them in publish order."""
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from typing import NamedTuple
 
 UNROUTED, DUPLICATE, CONFIRMED, REFUSED, TOO_LARGE = range(5)
 """Message outcomes. If queues report different ones, the highest wins."""
+
+
+class TooLarge(str):
+    """The reason for a refusal that no retry can overcome."""
+
+    __slots__ = ()
 
 
 class OutcomeRange(NamedTuple):
@@ -60,6 +66,12 @@ class PendingConfirm:
             for position in positions:
                 self._reasons.setdefault(position, reason)
 
+    def note_unrouted(self, positions: Iterable[int]) -> None:
+        """Withdraw the confirmation of messages that no queue keeps after all."""
+        for position in positions:
+            if self._codes[position] == CONFIRMED:
+                self._codes[position] = UNROUTED
+
     def wait(self) -> None:
         """Add a pending operation, to be completed with `close`."""
         self._waiting += 1
@@ -74,10 +86,14 @@ class PendingConfirm:
         """Return some messages as runs, each with its length and the reason for its refusal, if any."""
         if self._highest < REFUSED:
             return [(count, None)]
-        reasons = (
-            self._reasons.get(at, "") if self._codes[at] >= REFUSED else None for at in range(start, start + count)
-        )
-        return [(len(list(group)), reason) for reason, group in groupby(reasons)]
+        runs = groupby(map(self._refusal, range(start, start + count)), lambda reason: (reason, type(reason)))
+        return [(len(list(group)), reason) for (reason, _), group in runs]
+
+    def _refusal(self, position: int) -> str | None:
+        if self._codes[position] < REFUSED:
+            return None
+        reason = self._reasons.get(position, "")
+        return TooLarge(reason) if self._codes[position] == TOO_LARGE else reason
 
     def outcomes(self) -> Iterator[OutcomeRange]:
         """Yield all outcomes, in order."""

@@ -1,7 +1,8 @@
 """Routes batches of messages to the queues that their exchanges select, storing each body once."""
 
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from dataclasses import replace
 from itertools import repeat
 from struct import Struct
 
@@ -17,6 +18,7 @@ from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import TOO_LARGE, UNROUTED, PendingConfirm
+from forebay.store.queueing.publishing.resends import withdraw_refused
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
@@ -45,6 +47,8 @@ class MessageRouter:
         """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
         self.screen: Callable[[IncomingBatch, Admitted], None] | None = None
         """Sees what the queues have admitted from a publisher, and may refuse more."""
+        self.screen_mqtt: Callable[[IncomingBatch, Admission], Set[int]] | None = None
+        """Like `screen`, for `MQTT_LOG`. Returns the messages that it only passes on to connected subscribers."""
         self._committer = committer
         self._start = os.urandom(8)
         self._ids = 0
@@ -65,9 +69,10 @@ class MessageRouter:
         admitted = [(queue, queue.admit(incoming, positions, name, confirm.first)) for queue, positions in shares]
         if self.screen:
             self.screen(incoming, admitted)
+        passing = self._apply_mqtt_rules(incoming, admitted, confirm) if self.screen_mqtt else None
         targets = fanouts(shares, len(incoming.contents))
         if name:
-            if 0 in (takers := _takers(targets, admitted)):
+            if 0 in (takers := _takers(targets, admitted, passing or ())):
                 # A queue may be bound to that address later, and must not take the message for a duplicate then.
                 numbers = incoming.numbers or range(confirm.first, confirm.first + len(incoming.contents))
                 incoming.untaken = [number for number, count in zip(numbers, takers, strict=True) if not count]
@@ -76,10 +81,28 @@ class MessageRouter:
                 refused = (incoming.numbers[each.refused[-1]] for _, each in admitted if each.refused)
                 taken_from = self._origin_first(name, sorted([*incoming.untaken[-1:], *refused]))
             for queue, admission in admitted:
-                queue.record_sequences(name, confirm.first, taken_from, admission, incoming)
+                taken = _without(admission, passing) if passing and queue.spec.name == MQTT_LOG else admission
+                queue.record_sequences(name, confirm.first, taken_from, taken, incoming)
         self._enter(incoming, confirm, admitted, targets)
+        if passing:
+            confirm.note_unrouted(at for at in passing if targets[at] == 1)
         confirm.close()
         return incoming.untaken[-1] + 1 if incoming.untaken and not incoming.numbers else stream_first
+
+    def _apply_mqtt_rules(
+        self, incoming: IncomingBatch, admitted: Admitted, confirm: PendingConfirm
+    ) -> Set[int] | None:
+        """Apply `screen_mqtt` and `withdraw_refused`, and return the result of the former."""
+        passing = None
+        refused = False
+        for queue, admission in admitted:
+            if queue.spec.name == MQTT_LOG and self.screen_mqtt:
+                passing = self.screen_mqtt(incoming, admission)
+            if admission.refused:
+                refused = True
+        if refused and incoming.messages.targets:
+            withdraw_refused(incoming.messages.targets, admitted, confirm)
+        return passing
 
     def _origin_first(self, name: bytes, untaken: Sequence[int]) -> int:
         """Return the `stream_first` of an origin, whose batches may come in any streams, and note it for the next."""
@@ -272,9 +295,15 @@ def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[
     return numbers
 
 
-def _takers(targets: list[int], admitted: Admitted) -> list[int]:
-    """Return the number of target queues that did not refuse each message."""
+def _without(admission: Admission, positions: Set[int]) -> Admission:
+    return replace(admission, kept=[at for at in admission.kept if at not in positions])
+
+
+def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int]) -> list[int]:
+    """Return the number of target queues that neither refused each message nor only pass it on."""
     takers = targets.copy()
+    for position in passing:
+        takers[position] -= 1
     for _, admission in admitted:
         for position in admission.refused:
             takers[position] -= 1

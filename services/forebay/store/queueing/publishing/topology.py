@@ -267,7 +267,7 @@ class Topology:
         if found is None:
             found, cacheable = self._find(exchange, key, headers)
             if len(self._cache) >= MAX_CACHED_ADDRESSES:
-                self.changed()
+                self._cache = {}
             if cacheable:
                 self._cache[exchange, key] = found
         return found
