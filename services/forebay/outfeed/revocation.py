@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from forebay.api.v1alpha1 import NntpListener, Outfeed
+from forebay.api.v1alpha1 import NntpListener, Outfeed, OutfeedSpec
 from forebay.outfeed.incoming.access import ListenerAccess, parse_network
 from forebay.runtime.security.secret import Secret
 
@@ -14,7 +14,7 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
     """Return the last valid Outfeed with the networks, users and TLS that an invalid `spec` states.
 
     An invalid network admits nobody, and an invalid user keeps the previous password. A missing field changes nothing.
-    The listener is removed if a stated list admits nobody.
+    The listener is removed if a stated list admits nobody, or if the spec clearly has none.
     """
     listener = previous.spec.listeners.nntp
     stated = _field(_field(spec, "listeners"), "nntp")
@@ -26,7 +26,8 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
     lists = {"allow": tuple(_valid_items(stated, "allow")), "users": tuple(users.values())}
     rules = {name: items for name, items in lists.items() if isinstance(_field(stated, name), list | tuple)}
     tls = _validated("tls", _field(stated, "tls")) or listener.tls
-    restricted = listener.model_copy(update={**rules, "tls": tls}) if all(rules.values()) else None
+    is_removed = not all(rules.values()) or (stated is None and _is_spelled_correctly(spec, previous.spec))
+    restricted = None if is_removed else listener.model_copy(update={**rules, "tls": tls})
     listeners = previous.spec.listeners.model_copy(update={"nntp": restricted})
     return previous.model_copy(update={"spec": previous.spec.model_copy(update={"listeners": listeners})})
 
@@ -44,6 +45,15 @@ def restricted_access(
         return None
     networks = tuple(map(parse_network, wanted.allow or ()))
     return replace(access, networks=networks or access.networks, passwords=kept or access.passwords)
+
+
+def _is_spelled_correctly(spec: Any, valid: OutfeedSpec) -> bool:
+    """Return whether a spec has no unknown field that may be a misspelled or misplaced listener."""
+    try:
+        type(valid.listeners).model_validate(_field(spec, "listeners") or {})
+    except ValueError:
+        return False
+    return isinstance(spec, Mapping) and spec.keys() <= {each.alias for each in OutfeedSpec.model_fields.values()}
 
 
 def _field(parent: Any, name: str) -> Any:

@@ -4,7 +4,7 @@ import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import structlog
@@ -17,6 +17,7 @@ from forebay.cli.hosting.addresses import names_by_address, nntp_host, service_a
 from forebay.cli.hosting.data_directories import warn_of_unused
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.managed_spills import EmbeddedValkeys
+from forebay.cli.hosting.revocations import StatedRules
 from forebay.cli.hosting.service_kind import service_kind, service_resources
 from forebay.cli.hosting.summary import print_summary, warn_if_refused
 from forebay.cli.manifests.documents import build_document, next_revision
@@ -24,6 +25,7 @@ from forebay.cli.options import Output
 from forebay.cli.status.local_services import recorded
 from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
+from forebay.runtime.base_service import BaseService
 from forebay.runtime.config.changes import Identity
 
 ServiceSelector = Callable[[Manifests], Sequence[ServiceResource]]
@@ -135,21 +137,32 @@ class ServiceGroup:
             host.released.set()
 
     async def reload(self) -> None:
-        """Read the files again and apply them. If they are invalid, log the errors and keep the configuration."""
+        """Read the files again and apply them. If they are invalid, log the errors and apply only access rules."""
         try:
             manifests = await asyncio.to_thread(read_manifests, self._config)
             chosen = self._select(manifests)
-            current = max(host.configuration.revisions.current for host in self.hosts.values())
-            document = build_document(
-                manifests, await asyncio.to_thread(next_revision, self._config.hosting.data, current)
-            )
+            document = build_document(manifests, await self._next_revision())
         except (ApiError, InputError, OSError) as error:
             log.error("reload failed, keeping the current configuration", problems=str(error).splitlines())
+            await self._apply_access_rules()
             return
         for problem in restart_warnings(self.resources, chosen):
             log.warning(problem)
         for host in self.hosts.values():
             await host.reconfigure(document)
+
+    async def _apply_access_rules(self) -> None:
+        stated = await asyncio.to_thread(StatedRules, self._config.files)
+        for identity, host in self.hosts.items():
+            fields = host.service.rule_fields if isinstance(host.service, BaseService) else ()
+            document = stated.applied_to(host.document, identity, ("access", *fields))
+            if document != host.document:
+                await host.reconfigure(replace(document, revision=await self._next_revision()))
+                log.warning("applied only the access rules of the invalid files", resource="/".join(identity))
+
+    async def _next_revision(self) -> int:
+        current = max(host.configuration.revisions.current for host in self.hosts.values())
+        return await asyncio.to_thread(next_revision, self._config.hosting.data, current)
 
     def _host(self, resource: ServiceResource, document: ConfigDocument) -> DelayedHost:
         hosting = self._config.hosting

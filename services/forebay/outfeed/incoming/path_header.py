@@ -30,7 +30,7 @@ def count_hops(path: bytes, entries: list[bytes]) -> int:
 def relays(entries: list[bytes]) -> list[bytes]:
     """Return those `sites` of a Path that have had the article.
 
-    The poster chooses the last entry and those after `.POSTED`, so RFC 5537 does not count them.
+    The poster chooses the last entry and those after `.POSTED`, so RFC 5537 (section 3.6) does not count them.
     """
     for index, entry in enumerate(entries):
         if entry == b".posted" or entry.startswith(b".posted."):
