@@ -1,6 +1,7 @@
 """The masterfeed: a verdict for each article, once it is durable, and what goes to which peer."""
 
 import asyncio
+import gc
 from contextlib import contextmanager
 from operator import attrgetter
 from types import SimpleNamespace
@@ -236,6 +237,22 @@ async def test_article_is_fanned_out_even_if_the_offer_is_canceled(intake):
         opening.set_result(None)
         await eventually(lambda: intake.peers[0].offered)
     assert verdicts(await offer(intake, content("a"))) == [DUPLICATE]
+
+
+async def test_refusal_of_a_canceled_offer_is_not_logged_as_an_exception(intake, monkeypatch):
+    unhandled = []
+    monkeypatch.setattr(asyncio.get_running_loop(), "call_exception_handler", unhandled.append)
+    with gate(intake.storage.store, "put") as opening:
+        work = asyncio.ensure_future(offer(intake, content("a")))
+        await settle(50)
+        work.cancel()
+        await asyncio.wait([work])
+        opening.set_exception(DiskFullError("disk full"))
+        await eventually(lambda: intake.masterfeed.counts.refused)
+    del work, opening
+    await settle(50)
+    gc.collect()
+    assert not [each for each in unhandled if isinstance(each.get("exception"), IntakeFullError)]
 
 
 # Concurrent duplicates

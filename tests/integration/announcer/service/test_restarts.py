@@ -4,7 +4,7 @@ import pytest
 
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from support.announcer.announce_requests import announce
-from support.announcer.trackers import GOOD, Reply, failure_reply
+from support.announcer.trackers import GOOD, V4, Reply, failure_reply
 from support.common.eventually import eventually
 
 pytestmark = pytest.mark.slow
@@ -37,6 +37,23 @@ async def test_a_scheduled_job_runs_at_its_time_after_kill_9(server, tracker, va
     async with server.client() as client:
         await eventually(lambda: nothing_pending(client))
     assert len(tracker.requests) == 1
+
+
+async def test_client_gets_upstream_peers_after_a_job_has_outlasted_its_swarm(server, tracker, valkey):
+    tracker.replies["/announce"] = Reply(status=503)
+    await announce(server)
+    await eventually(lambda: scheduled(server))
+    await eventually(lambda: persisted_job_count(valkey))
+    server.running.kill()
+    tracker.replies["/announce"] = GOOD
+    tracker.requests.clear()
+    await server.start()
+    await eventually(lambda: tracker.requests)
+    async with server.client() as client:
+        await eventually(lambda: nothing_pending(client))
+        await announce(server)
+        await eventually(lambda: nothing_pending(client))
+    assert (await announce(server))[b"peers"] == V4
 
 
 async def test_every_job_that_the_queue_shows_is_in_redis(server, tracker, valkey):
