@@ -22,6 +22,7 @@ from forebay.protocols.router.skal import (
     MAX_COMMENT_LENGTH,
     NOTICES,
 )
+from forebay.router.backlog import ThreadId
 from forebay.router.outlet import MAX_UNREAD_RECEIPTS
 from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
@@ -70,7 +71,6 @@ class Attachment:
         self._joined: set[tuple[str, str]] = set()
         """(group, thread) pairs."""
         self._registrations: list[pb.Registration] = []
-        self._is_returning = hello.returning
         self._holds_broadcasts = switch.has_spill
         self._beat = False
         self._welcome_due = False
@@ -86,6 +86,7 @@ class Attachment:
             "next_bytes": self._announced,
             "dropped": self._dropped,
             "hold_broadcasts": self._hold_broadcasts,
+            "held_tickets": self._held_tickets,
         }
         switch.outlets.add(self.outlet)
 
@@ -141,7 +142,11 @@ class Attachment:
     def _hold_broadcasts(self, threads: Mapping[str, bool]) -> None:
         for name, held in threads.items():
             if self._holds_broadcasts and name in self.threads:
-                self._switch.held_broadcasts.set_held(self.outlet, name, held=held)
+                self._switch.held_broadcasts.set_held(self.outlet, ThreadId(name, self.threads[name]), held=held)
+
+    def _held_tickets(self, tickets: Mapping[str, int]) -> None:
+        for name, ticket in tickets.items():
+            self._switch.held_broadcasts.confirm(self.outlet, name, ticket)
 
     def _birth(self, birth: pb.Birth) -> None:
         state, problem = self._validate(birth.name, birth.incarnation)
@@ -157,6 +162,9 @@ class Attachment:
                     int(self._switch.clock.wall() * 1000),
                 )
             )
+            if self._holds_broadcasts:
+                thread = ThreadId(birth.name, birth.incarnation)
+                self._switch.held_broadcasts.resume(self.outlet, thread, had_backlog=birth.has_backlog)
         self.register(birth.name[: MAX_NAME_LENGTH + 1], birth.incarnation, state, problem)
 
     def _validate(self, name: str, incarnation: int) -> tuple[pb.RegistrationState, str]:
@@ -206,6 +214,7 @@ class Attachment:
     def evict(self, name: str, problem: str | None) -> None:
         """Remove a thread because an older one of its name runs at another router, or (no `problem`) it moved there."""
         incarnation = self.threads.pop(name, 0)
+        self._switch.held_broadcasts.detach(self.outlet, name)
         self._switch.remove_thread(name, self.outlet)
         if problem:
             self.register(name, incarnation, pb.REGISTRATION_STATE_TAKEN, problem)
@@ -220,7 +229,7 @@ class Attachment:
         elif is_group(group) and len(self._joined) < switch.settings.max_groups:
             switch.join(group, thread, self.outlet)
             self._joined.add((group, thread))
-            if self._is_returning and switch.groups.members_at(group, self.outlet) == 1:
+            if membership.rejoin and switch.groups.members_at(group, self.outlet) == 1:
                 switch.replay_broadcasts(group, self.outlet)
         else:
             comment = (
@@ -358,7 +367,10 @@ class Attachment:
     def close(self) -> None:
         """Remove the process's threads and its outlet."""
         self.over = True
+        may_return = self.monitored and not self.left
         for name in self.threads:
+            if may_return:
+                self._switch.held_broadcasts.detach(self.outlet, name)
             self._switch.remove_thread(name, self.outlet)
         self.threads = {}
         self._switch.outlets.discard(self.outlet)

@@ -1,100 +1,168 @@
-"""Keeps the broadcasts for slow threads in queues of their own, which overflow to the Spill.
+"""Keeps the broadcasts for slow threads in backlogs of their own, which outlast a connection.
 
 The rest of their process is not delayed: it gets each broadcast at once, marked as not meant for these threads.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from typing import NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.flags import MULTICAST
 from forebay.protocols.router.message import ENVELOPE_BYTES
+from forebay.router.backlog import Backlog, Fate, ThreadId
 from forebay.router.group_routes import GroupRoutes
 from forebay.router.outlet import Outlet
+from forebay.router.registry import ThreadRegistry
+from forebay.router.settings import OutletLimits
+from forebay.runtime.clock import Clock
 
 MAX_NAME_BYTES = ENVELOPE_BYTES // 2
 """Limit on the names of one process's slow threads, which have to fit into a parcel's envelope."""
 NAME_OVERHEAD = 4
+RETURN_SECONDS = 120.0
+"""Time for which a backlog waits for a thread that is disconnected."""
 
 
-class Backlog(Outlet):
-    """The broadcasts that wait for one thread."""
-
-    is_held = True
-    messages = 0
-    """Their number, including those in the Spill."""
-
-    def end_spilling(self) -> None:
-        """Also wake the process, so that an empty backlog ends."""
-        super().end_spilling()
-        self.wake()
+class _Detached(NamedTuple):
+    backlog: Backlog
+    groups: Collection[str]
+    since: float
 
 
 class HeldBroadcasts:
-    """The backlogs of all slow threads, by the outlet of their process and their name."""
+    """The backlogs of all slow threads."""
 
-    def __init__(self, groups: GroupRoutes, spill: Callable[[pb.Parcel, Outlet], bool]) -> None:
-        """`spill` puts a parcel in a queue's overflow, and returns whether that was possible."""
+    def __init__(
+        self, groups: GroupRoutes, registry: ThreadRegistry, router: str, clock: Clock, on_loss: Callable[[int], None]
+    ) -> None:
+        """`on_loss` is called with the number of messages in a backlog that is discarded."""
         self.processes: dict[Outlet, dict[str, Backlog]] = {}
+        """Those of connected threads, by the outlet of their process and their name."""
+        self.detached: dict[ThreadId, _Detached] = {}
+        """Those of threads that may return."""
+        self.on_created: Callable[[Backlog], None] = lambda _: None
         self._groups = groups
-        self._spill = spill
+        self._registry = registry
+        self._router = router
+        self._clock = clock
+        self._on_loss = on_loss
 
-    def queues(self) -> set[Outlet]:
-        """Return the queues of all backlogs."""
-        return {backlog for threads in self.processes.values() for backlog in threads.values()}
+    def queues(self) -> set[Backlog]:
+        """Return all backlogs."""
+        connected = {backlog for threads in self.processes.values() for backlog in threads.values()}
+        return connected | {each.backlog for each in self.detached.values()}
 
-    def set_held(self, process: Outlet, thread: str, *, held: bool) -> None:
+    def set_held(self, process: Outlet, thread: ThreadId, *, held: bool) -> None:
         """Stop or resume sending broadcasts to a thread."""
-        threads = self.processes.get(process, {})
-        if thread in threads:
-            threads[thread].is_held = held
+        if held:
+            self._connect(process, thread, is_adopted=False)
+        if backlog := self.processes.get(process, {}).get(thread.name):
+            backlog.is_held = held
+            backlog.wake()
             process.wake()
-        elif held and sum(len(name.encode()) + NAME_OVERHEAD for name in threads) < MAX_NAME_BYTES:
-            queue = Backlog(f"{process.name}/{thread}", process.limits)
-            queue.wake = process.wake
-            self.processes.setdefault(process, {})[thread] = queue
+
+    def resume(self, process: Outlet, thread: ThreadId, *, had_backlog: bool) -> None:
+        """Give a thread that has registered the backlog that it had at this router or at an earlier one."""
+        if had_backlog or thread in self.detached:
+            self._connect(process, thread, is_adopted=True)
+
+    def _connect(self, process: Outlet, thread: ThreadId, *, is_adopted: bool) -> None:
+        names = self.processes.get(process, {})
+        if thread.name in names or sum(len(name.encode()) + NAME_OVERHEAD for name in names) >= MAX_NAME_BYTES:
+            return
+        if thread in self.detached:
+            backlog = self.detached.pop(thread).backlog
+        else:
+            backlog = Backlog(thread, process.limits, is_adopted=is_adopted)
+            self.on_created(backlog)
+        backlog.process = process
+        backlog.wake()
+        self.processes.setdefault(process, {})[thread.name] = backlog
+
+    def adopt(self, thread: ThreadId) -> None:
+        """Take charge of a backlog that was found in the Spill, unless its thread is at another router."""
+        if not self._has_moved(thread):
+            backlog = Backlog(thread, OutletLimits(), is_adopted=True)
+            self.on_created(backlog)
+            self._keep(backlog, ())
+
+    def confirm(self, process: Outlet, thread: str, ticket: int) -> None:
+        """Record how much of its backlog a thread has received."""
+        if backlog := self.processes.get(process, {}).get(thread):
+            backlog.confirm(ticket)
+            process.wake()
 
     def split(self, parcel: pb.Parcel, group: str, process: Outlet) -> tuple[list[Backlog], pb.Parcel | None]:
-        """Return the queues of a process's slow members, and the parcel for its other members if it has any."""
+        """Return the backlogs of a process's slow members, and the parcel for its other members if it has any."""
         threads = self.processes[process]
         slow = [name for name in threads if self._groups.is_member(group, name)]
-        queues = [threads[name] for name in slow]
+        backlogs = [threads[name] for name in slow]
         if len(slow) == self._groups.members_at(group, process):
-            return queues, None
+            return backlogs, None
         shared = pb.Parcel(except_threads=slow)
         shared.MergeFrom(parcel)
-        return queues, shared
+        return backlogs, shared
 
-    def put(self, parcel: pb.Parcel, queue: Backlog) -> bool:
-        """Add a parcel to a backlog, and return whether there was room for it."""
-        is_spilled = (queue.spilling or queue.full) and self._spill(parcel, queue)
-        if not is_spilled:
-            if queue.spilling or queue.at_limit:
-                return False
-            queue.parcel(parcel)
-        queue.messages += parcel.count
-        return True
+    def absent_members(self, group: str) -> list[Backlog]:
+        """Return the backlogs of a group's members that are disconnected."""
+        return [each.backlog for each in self.detached.values() if group in each.groups]
+
+    def is_congested(self, group: str) -> bool:
+        """Return whether a group's broadcasts arrive faster than the Spill takes them."""
+        members = [each for each in self.queues() if self._groups.is_member(group, each.thread.name)]
+        return any(backlog.is_congested for backlog in members + self.absent_members(group))
 
     def forward(self, process: Outlet) -> None:
         """Pass on the next broadcasts for threads that want them, and end the backlogs that are empty."""
-        if process.spilling or process.full:
-            return
         for thread, backlog in list(self.processes[process].items()):
-            if backlog.is_held:
-                continue
-            if freight := backlog.take():
-                for parcel in freight.parcels:
-                    backlog.messages -= parcel.count
-                    parcel.held_for = thread
-                    process.parcel(parcel)
-            if backlog.is_empty and not backlog.spilling:
-                self.remove(process, thread)
+            if backlog.forward(process):
+                process.parcel(pb.Parcel(flags=MULTICAST, held_for=thread))
+                self._disconnect(process, thread)
+                self._end(backlog, Fate.DELIVERED)
 
-    def remove(self, process: Outlet, thread: str) -> int:
-        """Discard a thread's backlog, if it has one, and return the number of messages in it."""
+    def detach(self, process: Outlet, thread: str) -> None:
+        """Keep the backlog of a thread that may return, if it has one. Call this while it is still in its groups."""
+        if backlog := self._disconnect(process, thread):
+            self._keep(backlog, frozenset(self._groups.of(thread)))
+
+    def discard(self, process: Outlet, thread: str) -> None:
+        """Discard the backlog of a thread that has ended, if it has one."""
+        if backlog := self._disconnect(process, thread):
+            self._end(backlog, Fate.DISCARDED)
+
+    def tick(self) -> None:
+        """End the backlogs of threads that have moved, were replaced or have not returned."""
+        for thread, detached in list(self.detached.items()):
+            if self._has_moved(thread):
+                self._end(detached.backlog, Fate.HANDED_OVER)
+            elif thread.name in self._registry.entries or self._clock.monotonic() >= detached.since + RETURN_SECONDS:
+                self._end(detached.backlog, Fate.DISCARDED)
+
+    def hand_over(self) -> None:
+        """Leave all backlogs to the next router."""
+        for backlog in self.queues():
+            backlog.disconnect()
+            self._end(backlog, Fate.HANDED_OVER)
+        self.processes.clear()
+
+    def _has_moved(self, thread: ThreadId) -> bool:
+        entry = self._registry.entries.get(thread.name)
+        return entry is not None and entry.incarnation == thread.incarnation and entry.router != self._router
+
+    def _keep(self, backlog: Backlog, groups: Collection[str]) -> None:
+        self.detached[backlog.thread] = _Detached(backlog, groups, self._clock.monotonic())
+
+    def _disconnect(self, process: Outlet, thread: str) -> Backlog | None:
         threads = self.processes.get(process, {})
-        if thread not in threads:
-            return 0
-        backlog = threads.pop(thread)
-        backlog.close()
-        if not threads:
-            del self.processes[process]
-        return backlog.messages
+        if backlog := threads.pop(thread, None):
+            backlog.disconnect()
+            if not threads:
+                del self.processes[process]
+        return backlog
+
+    def _end(self, backlog: Backlog, fate: Fate) -> None:
+        self.detached.pop(backlog.thread, None)
+        backlog.fate = fate
+        backlog.wake()
+        if fate is Fate.DISCARDED:
+            self._on_loss(backlog.messages)

@@ -11,6 +11,7 @@ from forebay.router.links.dialer import DialerSet, accept_udp
 from forebay.router.links.neighbors import NeighborTable
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.udp import UdpEndpoint, UdpSession
+from forebay.router.overflow.backlog_store import BacklogStore
 from forebay.router.overflow.overflow_pump import OverflowPump
 from forebay.router.processes import ProcessTable
 from forebay.router.settings import RouterSettings
@@ -44,8 +45,19 @@ class RouterNode:
         """The socket for UDP links; None without a UDP listener."""
         self.udp_port = 0
         """The bound UDP port, if any."""
+        self._backlogs: BacklogStore | None = None
         self._spilling: asyncio.Task[None] | None = None
         self._listening: tuple[str, bytes] = ("", b"")
+
+    @property
+    def spilled_bytes(self) -> int:
+        """Bytes queued in the Spill."""
+        return sum(each.nbytes for each in (self.overflow_pump, self._backlogs) if each)
+
+    @property
+    def spill_problem(self) -> str:
+        """Why the Spill cannot be used, or ""."""
+        return next((each.problem for each in (self.overflow_pump, self._backlogs) if each and each.problem), "")
 
     async def start(self) -> str:
         """Start routing, with a grace period for unknown recipients. The result is that of `configure`."""
@@ -123,6 +135,7 @@ class RouterNode:
         """Start spilling to Redis what exceeds the memory limits."""
         self.overflow_pump = OverflowPump(spill, router, self._clock)
         self.switch.overflows = self.overflow_pump.create_queue
+        self._backlogs = BacklogStore(spill, self.switch.held_broadcasts, self._tasks)
         self.switch.has_spill = True
         self._spilling = self._tasks.spawn("spill", self.overflow_pump.run)
         self._tasks.spawn("spill cleanup", self.overflow_pump.purge_stale)
@@ -132,6 +145,8 @@ class RouterNode:
         await self.gateway.close()
         self._stop_listening()
         await self.dialers.close()
+        if self._backlogs:
+            await self._backlogs.close()
         if self.overflow_pump and self._spilling:
             self._spilling.cancel()
             await asyncio.wait([self._spilling])

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
+from forebay.router.backlog import Backlog
 from forebay.router.outlet import Outlet
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.runtime.memory import HIGH, resident_bytes
@@ -19,7 +20,7 @@ class QueueMemory:
         self.is_short = False
         self._resident = resident
 
-    def limits(self, outlets: Collection[Outlet], settings: RouterSettings) -> OutletLimits:
+    def limits(self, outlets: Collection[Outlet | Backlog], settings: RouterSettings) -> OutletLimits:
         """Return the limits that apply to every queue at present."""
         sizes = [outlet.nbytes for outlet in outlets if outlet.nbytes]
         total, budget, limits = sum(sizes), int(settings.memory * QUEUES_SHARE), settings.outlets

@@ -86,7 +86,15 @@ class RouterService(BaseService[Router, Selection]):
         links = self._links_settings(router, selection)
         violations: Violations = {}
         ours = violations.setdefault(("Router", self._identity[1]), [])
-        node, problem = self.node or RouterNode(settings, links, self._clock, self._tasks), ""
+        node = self.node or RouterNode(settings, links, self._clock, self._tasks)
+        # Before any process can attach, so that a returning thread finds its backlog.
+        if problem := self._spill.apply(
+            selection.url, selection.durability, router.metadata.uid, lambda spill: node.spill(spill, self.router_name)
+        ):
+            violations["Spill", router.spec.spill_ref.name if router.spec.spill_ref else ""] = [
+                FieldViolation("spec", problem)
+            ]
+        problem = ""
         try:
             if self.node is None:
                 self.node = self._servicer.node = node
@@ -105,12 +113,6 @@ class RouterService(BaseService[Router, Selection]):
             )
         if problem := await self._listen(router):
             ours.append(FieldViolation("spec.listeners.tcp", problem))
-        if problem := self._spill.apply(
-            selection.url, selection.durability, router.metadata.uid, lambda spill: node.spill(spill, self.router_name)
-        ):
-            violations["Spill", router.spec.spill_ref.name if router.spec.spill_ref else ""] = [
-                FieldViolation("spec", problem)
-            ]
         return violations
 
     async def _listen(self, router: Router) -> str:
@@ -190,13 +192,16 @@ def degradations(node: RouterNode, router: Router) -> list[Degradation]:
         )
     lost_at = node.switch.group_loss_at
     if lost_at is not None and node.switch.clock.monotonic() - lost_at < GROUP_LOSS_SECONDS:
-        problem = "a slow member or link has missed group messages: see `forebay router alarms`, and speed it up"
+        problem = (
+            "a slow or disconnected member or link has missed group messages: "
+            "see `forebay router alarms` and forebay_router_dropped_total"
+        )
         found.append(Degradation("GroupMessagesLost", problem))
     spill = router.spec.spill_ref
     if spill and node.overflow_pump is None:
         problem = "cannot resolve the Redis URL: fix the Spill's errors; senders retain messages that exceed the queues"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
-    elif spill and node.overflow_pump and (cause := node.overflow_pump.problem):
+    elif spill and (cause := node.spill_problem):
         problem = f"messages cannot be spilled ({cause}); senders retain messages that exceed the queues"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     return found

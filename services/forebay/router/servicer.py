@@ -209,7 +209,7 @@ class RouterServicer(GeneratedServicer):
             threads=len(switch.registry),
             messages=switch.messages,
             dropped=switch.dropped,
-            spilled_octets=node.overflow_pump.nbytes if node.overflow_pump else 0,
+            spilled_octets=node.spilled_bytes,
             alarms=len(switch.alarms.raised()),
         )
 

@@ -3,6 +3,7 @@
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import partial
 from typing import Protocol, TypeVar
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -14,6 +15,7 @@ from forebay.protocols.router.skal import (
     ALARM_DROP_TTL,
     ALARM_STALLED,
     CONTROL_TTL,
+    DROP_DISCONNECTED,
     DROP_FULL,
     DROP_GROUP_FULL,
     DROP_NAMES,
@@ -21,6 +23,7 @@ from forebay.protocols.router.skal import (
     OUTCOME_UNKNOWN,
 )
 from forebay.router.alarm_board import AlarmBoard
+from forebay.router.backlog import Backlog
 from forebay.router.group_routes import GroupRoutes
 from forebay.router.held_broadcasts import HeldBroadcasts
 from forebay.router.outlet import Outlet, OverflowStore, Waiter
@@ -83,11 +86,13 @@ class Switch:
         self.dropped: Counter[str] = Counter()
         """Number of messages dropped, by notice."""
         self.group_loss_at: float | None = None
-        """Monotonic time at which a member last missed group messages because a queue was full."""
+        """Monotonic time at which a member last missed group messages."""
         self.overflows: Callable[[Outlet], OverflowStore | None] = lambda _: None
         """Creates the overflow of an outlet that is at its limit, if spilling is possible."""
         self.has_spill = False
-        self.held_broadcasts = HeldBroadcasts(self.groups, self._spill)
+        self.held_broadcasts = HeldBroadcasts(
+            self.groups, self.registry, settings.router, clock, partial(self.count, DROP_GROUP_FULL)
+        )
         self._stalls: dict[Outlet, float] = {}
         """Full outlets, with the time at which each became full."""
         self._obituaries: OrderedDict[str, None] = OrderedDict()
@@ -105,8 +110,11 @@ class Switch:
         self._limit_queues()
 
     def _limit_queues(self) -> None:
-        outlets = self.outlets | self.links | self.held_broadcasts.queues()
-        limits = self.queue_memory.limits(outlets, self.settings)
+        outlets = self.outlets | self.links
+        backlogs = self.held_broadcasts.queues()
+        limits = self.queue_memory.limits(outlets | backlogs, self.settings)
+        for backlog in backlogs:
+            backlog.limits = limits
         for outlet in outlets:
             if outlet.limits is not limits:
                 outlet.set_limits(limits)
@@ -228,16 +236,17 @@ class Switch:
     def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
         """Forward to every process with members, and to peer routers unless the parcel came from one."""
         outlets = self.groups.outlets(group)
-        is_kept = False
-        if self.unknown_recipients.is_recovering and parcel.count:
-            was_forwarded = bool(outlets) or source in self.peers
-            is_kept = self.unknown_recipients.keep_broadcast(group, parcel, was_forwarded=was_forwarded)
+        accepted = False
+        if self.held_broadcasts.detached and parcel.count:
+            accepted = self._add_to_backlogs(parcel, self.held_broadcasts.absent_members(group))
+        is_kept = self.unknown_recipients.is_recovering and self._keep_for_returning_members(
+            parcel, group, was_forwarded=accepted or bool(outlets) or source in self.peers
+        )
         if source in self.peers:
             for outlet in outlets:
                 if outlet not in self.peers:
                     self._broadcast(parcel, group, outlet)
-        elif outlets:
-            accepted = False
+        elif outlets or accepted:
             for outlet in outlets:
                 accepted |= self._broadcast(parcel, group, outlet)
             if accepted and parcel.flags & CONFIRM:
@@ -249,18 +258,32 @@ class Switch:
             # A probe gets no answer while members may still be attaching.
             self._drop_unroutable(parcel)
 
+    def _keep_for_returning_members(self, parcel: pb.Parcel, group: str, *, was_forwarded: bool) -> bool:
+        if not parcel.count:
+            return False
+        is_kept = self.unknown_recipients.keep_broadcast(group, parcel, was_forwarded=was_forwarded)
+        if self.unknown_recipients.pauses(group):
+            self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
+        return is_kept
+
     def _broadcast(self, parcel: pb.Parcel, group: str, outlet: Outlet) -> bool:
         """Queue a parcel for the members behind an outlet, and return whether there was room for any of them."""
         if outlet not in self.held_broadcasts.processes or not parcel.count or parcel.flags & URGENT:
             return self._send(parcel, outlet)
-        queues, shared = self.held_broadcasts.split(parcel, group, outlet)
+        backlogs, shared = self.held_broadcasts.split(parcel, group, outlet)
         accepted = shared is not None and self._send(shared, outlet)
-        for queue in queues:
-            if self.held_broadcasts.put(parcel, queue):
+        return self._add_to_backlogs(parcel, backlogs) or accepted
+
+    def _add_to_backlogs(self, parcel: pb.Parcel, backlogs: Iterable[Backlog]) -> bool:
+        accepted = False
+        for backlog in backlogs:
+            if backlog.is_congested:
+                self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
+            if backlog.put(parcel):
                 accepted = True
                 self.messages += parcel.count
                 if self.traces:
-                    self.traces.record(parcel, queue.name)
+                    self.traces.record(parcel, backlog.thread.name)
             else:
                 self.count(DROP_FULL, parcel.count, group=True)
         return accepted
@@ -303,7 +326,7 @@ class Switch:
         """Count dropped messages. `group` marks group messages that did not fit into a queue."""
         if messages:
             self.dropped[notice] += messages
-            if group or notice == DROP_GROUP_FULL:
+            if group or notice in (DROP_GROUP_FULL, DROP_DISCONNECTED):
                 self.group_loss_at = self.clock.monotonic()
 
     # Receipts, signals and crashes.
@@ -326,13 +349,16 @@ class Switch:
             if outlet is None:
                 name = split(signal.recipient)[0]
                 may_return = self.unknown_recipients.is_open and self.unknown_recipients.awaits(name)
-                if asks and (not may_return or self.groups.outlets(name)):
+                if asks and (not may_return or self.groups.outlets(name)) and not self._pauses_broadcasts(name):
                     self._signal(signal.recipient, signal.sender, pb.SIGNAL_KIND_XON)
             elif asks and (outlet.full or outlet.spilling):
                 outlet.wait(signal.sender, signal.recipient)
             elif signal.ttl:
                 signal.ttl -= 1
                 outlet.signal(signal)
+
+    def _pauses_broadcasts(self, group: str) -> bool:
+        return self.unknown_recipients.pauses(group) or self.held_broadcasts.is_congested(group)
 
     def _next_hop(self, address: str) -> Outlet | None:
         name, domain = split(address)
@@ -396,7 +422,7 @@ class Switch:
 
     def remove_thread(self, name: str, outlet: Outlet) -> None:
         """Unregister a local thread, and announce that to peers."""
-        self.count(DROP_GROUP_FULL, self.held_broadcasts.remove(outlet, name))
+        self.held_broadcasts.discard(outlet, name)
         for group in self.groups.drop(name, outlet):
             self._group_changed(group, here=False)
         if self.registry.remove(name, outlet):
@@ -421,6 +447,7 @@ class Switch:
         """Drop expired held parcels, and raise alarms for stalled outlets. Call several times per second."""
         self._limit_queues()
         self._check_stalls()
+        self.held_broadcasts.tick()
         for parcel in self.unknown_recipients.expired():
             self._drop_unroutable(parcel)
 

@@ -15,6 +15,8 @@ MAX_STARTUP_SECONDS = 120.0
 """Time that readiness probes and DNS may take to make a new router reachable."""
 BROADCAST_SHARE = 0.7
 """Fill of the buffer above which it keeps no more broadcasts, so that they leave room for receipts."""
+PAUSE_SHARE = 0.4
+"""Fill above which the senders of broadcasts are paused until the recovery ends."""
 RECEIPT_BYTES = 256
 """Approximate memory of a receipt."""
 
@@ -114,6 +116,10 @@ class UnknownRecipientBuffer:
             return False
         self._broadcasts.setdefault(group, []).append(RecentBroadcast(parcel, was_forwarded))
         return True
+
+    def pauses(self, group: str) -> bool:
+        """Return whether a group's senders must wait, because members that return would miss further broadcasts."""
+        return group in self._broadcasts and self._nbytes > PAUSE_SHARE * self._max_bytes
 
     def _reserve(self, nbytes: int) -> bool:
         fits = self._nbytes + nbytes <= self._max_bytes

@@ -383,7 +383,7 @@ async def test_draining_subscriber_receives_its_backlog(router, attach):
         await stream.write(pb.SubscribeRequest(start=pb.Subscription(groups=["viewers"], prefetch=1)))
         await stream.read()
         sent = received = 0
-        while not any(backlog.spilling for backlog in router.switch.held_broadcasts.queues()):
+        while not any(backlog.stored for backlog in router.switch.held_broadcasts.queues()):
             await broadcast(alice, 1, 50_000)
             sent += 1
             await eventually(lambda sent=sent: router.switch.messages == sent)

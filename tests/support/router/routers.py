@@ -29,7 +29,8 @@ class FixedService(Service):
     name = "router"
     node: RouterNode
 
-    def __init__(self, settings, links):
+    def __init__(self, settings, links, make_spill=None):
+        self.make_spill = make_spill
         self.settings = settings
         self.links = links
         self.servicer = RouterServicer()
@@ -44,6 +45,8 @@ class FixedService(Service):
     async def start(self, tasks):
         await self.servicer.sockets.configure(unix=True, tcp=None)
         self.node = RouterNode(self.settings, self.links, SystemClock(), tasks)
+        if self.make_spill:
+            self.node.spill(self.make_spill(), self.settings.router)
         await self.node.start()
         self.servicer.node = self.node
 
@@ -78,6 +81,7 @@ class Router:
         self.settings = settings
         self.links = links or LinksSettings()
         self.port = port
+        self.make_spill = None
         self.service: FixedService
         self.host: Host
 
@@ -95,7 +99,7 @@ class Router:
 
     async def start(self, attach=None) -> None:
         """Start the router. `attach` replaces the handler for attaching processes."""
-        self.service = FixedService(self.settings, self.links)
+        self.service = FixedService(self.settings, self.links, self.make_spill)
         settings = HostSettings(
             grpc=GrpcSettings(listen=self.address, concurrent_calls=10_000, tls=self.tls),
             drain=DrainSettings(calls=self.drain),

@@ -1,15 +1,29 @@
 """A Router with direct messages, load-balanced requests and broadcasts, a slow member, and workers that die."""
 
 import asyncio
+import time
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 
 from forebay.client.router import Crashed, DroppedError, OutcomeUnknownError, Process
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.router.attachment import LINK_CLOSED, NO_HEARTBEAT
 from support.common.processes import Forked
 from support.router.server import RouterProcess
 from support.workload.base import REDIS_FAULTS, RESTARTS, Workload, number_of, numbered, until
 
 REQUESTS = 40
 PROBE = "probe"
+MARKER = "marker"
+BACKLOG_FAULTS = ("restart_with_backlog", "kill_with_backlog", "disconnect_with_backlog")
+WORKER_FAULTS = ("kill_worker", "freeze_worker", "kill_worker_during_restart")
+ROUTER_RESTARTS = (*RESTARTS, "long_restart", "kill_worker_during_restart")
+"""Those in the middle of a burst, which may lose the broadcasts that are on their way."""
+OVERFLOWING = {"count": 200, "size": 500_000}
+"""More than the queue of a thread holds."""
+STALL_SECONDS = 1.0
+LONG_OUTAGE_SECONDS = 6.0
 
 
 class Recorder:
@@ -17,6 +31,7 @@ class Recorder:
 
     def __init__(self):
         self.numbers = []
+        self.marker = None
         self.open = asyncio.Event()
         self.open.set()
 
@@ -24,6 +39,8 @@ class Recorder:
         await self.open.wait()
         if message.name == PROBE:
             thread.reply(message, PROBE)
+        elif message.name == MARKER:
+            self.marker = number_of(message.body)
         else:
             self.numbers.append(number_of(message.body))
 
@@ -40,9 +57,14 @@ def _run_stuck_worker(address, name):
 
 
 class RouterWorkload(Workload):
-    bursts = ((10, 10), (20_000, 100), (200, 500_000), (3, 12_000_000))
-    faults = ("kill_worker", "freeze_worker", "long_restart")
+    bursts = ((10, 10), (20_000, 100), tuple(OVERFLOWING.values()), (3, 12_000_000))
+    faults = (*WORKER_FAULTS, *BACKLOG_FAULTS, "long_restart", "drain_subscriber")
     lasting = frozenset({"GroupMessagesLost", "SpillDataLost"})
+
+    @classmethod
+    def make_plan(cls, seed):
+        plan = super().make_plan(seed)
+        return [step._replace(**OVERFLOWING) if step.fault in BACKLOG_FAULTS else step for step in plan]
 
     async def start(self):
         self.server = RouterProcess(self.directory, "main", self.redis.url)
@@ -50,46 +72,61 @@ class RouterWorkload(Workload):
         await self.server.start()
         self.sent = 0
         self.reported = []
-        self.was_stalled = False
-        """Whether a live process has missed its heartbeats, as on an overloaded machine. Losses are then expected."""
+        self.crashes = []
+        """This round's crash notices for live processes. An overloaded machine causes them, and then losses."""
+        self.expected_crash = None
+        self.stalled_rounds = 0
+        self.has_loop_stalled = False
+        self.stack.callback(asyncio.create_task(self._watch_loop()).cancel)
+        self.earlier_drops = {}
+        """By the router's process ID."""
+        self.is_sent = asyncio.Event()
         self.recorders = {name: Recorder() for name in ("direct", "fast", "slow", "worker")}
+        self.processes = {name: await self._attach(name) for name in (*self.recorders, "sender")}
         for name, recorder in self.recorders.items():
-            thread = await (await self._attach(name)).thread(name, recorder)
+            thread = await self.processes[name].thread(name, recorder, on_event=self._on_event)
             if name != "direct":
                 thread.join("workers" if name == "worker" else "viewers")
-        self.process = await self._attach("sender")
-        self.sender = await self.process.thread("sender", on_event=self._on_event)
+        self.sender = await self.processes["sender"].thread("sender", on_event=self._on_event)
         await self._wait_until_settled()
 
     async def _attach(self, name):
         return await self.stack.enter_async_context(Process.connect(self.server.address, name))
 
+    async def _watch_loop(self):
+        while not self.has_loop_stalled:
+            before = time.monotonic()
+            await asyncio.sleep(STALL_SECONDS / 4)
+            self.has_loop_stalled = time.monotonic() - before > STALL_SECONDS
+
     def _on_event(self, thread, event):
         if not isinstance(event, Crashed):
             self.reported.append(event)
-        elif event.process in self.recorders:
-            self.was_stalled = True
+        elif event.process in self.processes and (event.process, event.reason) != self.expected_crash:
+            self.crashes.append(event)
 
     async def _wait_until_settled(self):
         for name in self.recorders:
             await self._request(name, may_fail=False)
 
-        async def redis_is_used():
+        async def is_settled():
             assert "SpillUnavailable" not in await self.reasons(), "the router has not returned to Redis"
+            # It follows the burst, and so lets the members notice what they have missed.
+            self.sender.multicast("viewers", MARKER, numbered(self.sent, 4))
+            assert self.recorders["fast"].marker == self.recorders["slow"].marker == self.sent, "broadcasts are stuck"
 
-        await until(redis_is_used)
+        await until(is_settled)
 
     async def _request(self, recipient, *, may_fail, balanced=False):
         try:
             await self.sender.request(recipient, PROBE, timeout=600, balanced=balanced)
-        except (DroppedError, OutcomeUnknownError):
-            await asyncio.sleep(0.1)  # The notice of a crash follows.
-            if not (may_fail or self.was_stalled):
-                raise
+        except (DroppedError, OutcomeUnknownError) as error:
+            if not may_fail:
+                self.reported.append(error)
 
     async def burst(self, step):
         self.recorders["slow"].open.clear()
-        may_fail = step.fault.endswith("worker")
+        may_fail = step.fault in WORKER_FAULTS
         async with asyncio.TaskGroup() as requests:
             for index in range(step.count):
                 body = numbered(self.sent, step.size)
@@ -99,7 +136,8 @@ class RouterWorkload(Workload):
                 if index % max(1, step.count // REQUESTS) == 0:
                     requests.create_task(self._request("workers", may_fail=may_fail, balanced=True))
                     await self.sender.drain()
-        await self.process.flush()
+        await self.processes["sender"].flush()
+        self.is_sent.set()
 
     async def check_round(self, step):
         self.recorders["slow"].open.set()
@@ -108,17 +146,33 @@ class RouterWorkload(Workload):
         for name, recorder in self.recorders.items():
             assert recorder.numbers == sorted(set(recorder.numbers)), f"{name} got duplicates, or the wrong order"
         await until(self._assert_space_returns)
+        silent = [event for event in self.crashes if event.reason == NO_HEARTBEAT]
+        assert self.has_loop_stalled or not silent, f"a process that sent its heartbeats was declared dead: {silent}"
+        self.stalled_rounds += bool(self.crashes)
+        self.earlier_drops[self.server.pid] = await self._dropped()
+        self.expected_crash = None
+        self.crashes.clear()
+        self.reported.clear()
+        self.is_sent.clear()
+
+    def _missing(self, name, step):
+        return len(set(range(self.sent - step.count, self.sent)).difference(self.recorders[name].numbers))
+
+    async def _dropped(self):
+        return sum(each.value for each in await self.server.scrape() if each.name == "forebay_router_dropped_total")
 
     async def _assert_delivered(self, step):
-        assert self.was_stalled or not self.reported, f"messages between live processes failed: {self.reported[0]}"
-        arrived = len(self.recorders["direct"].numbers)
-        assert arrived + len(self.reported) >= self.sent, f"{arrived} of {self.sent} direct messages have arrived"
-        if self.was_stalled or step.fault in (*RESTARTS, "long_restart"):
-            return  # Broadcasts end with the router that holds them.
-        for name in ("fast", "slow"):
-            missing = set(range(self.sent - step.count, self.sent)).difference(self.recorders[name].numbers)
-            is_reported = step.fault in REDIS_FAULTS and self.lasting & await self.reasons()
-            assert is_reported or not missing, f"{name} has missed {len(missing)} broadcasts"
+        assert self.crashes or not self.reported, f"messages between live processes failed: {self.reported[0]}"
+        assert self._missing("direct", step) <= len(self.reported), "direct messages are missing without a report"
+        missing = {name: self._missing(name, step) for name in ("fast", "slow")}
+        if self.crashes or not any(missing.values()):
+            return
+        assert step.fault in (*ROUTER_RESTARTS, *REDIS_FAULTS), f"broadcasts are missing: {missing}"
+        if step.fault in REDIS_FAULTS and not missing["fast"] and "SpillDataLost" in await self.new_reasons():
+            return
+        counted = await self._dropped() - self.earlier_drops.get(self.server.pid, 0)
+        assert sum(missing.values()) <= counted, f"broadcasts are missing: {missing}; the router counts {counted}"
+        await self.assert_reported("GroupMessagesLost")
 
     async def _assert_space_returns(self):
         for name in ("waiting_bytes", "spilled_bytes", "stalled"):
@@ -127,21 +181,76 @@ class RouterWorkload(Workload):
 
     async def check_end(self):
         await until(self.assert_redis_is_empty)
-        return f"{self.sent} messages" + (", with a stalled process" if self.was_stalled else "")
+        return f"{self.sent} messages, {self.stalled_rounds} rounds with a stalled process"
 
     async def long_restart(self):
         """Stay down until the clients wait their longest between attempts."""
         await self.server.stop()
-        await asyncio.sleep(6)
+        await asyncio.sleep(LONG_OUTAGE_SECONDS)
         await self.server.start()
 
+    async def restart_with_backlog(self):
+        await self._wait_for_backlog()
+        await self.restart()
+
+    async def kill_with_backlog(self):
+        await self._wait_for_backlog()
+        await self.kill()
+
+    async def disconnect_with_backlog(self):
+        await self._wait_for_backlog()
+        self.expected_crash = ("slow", LINK_CLOSED)
+        self.processes["slow"]._stream.cut()
+
+    async def _wait_for_backlog(self):
+        """Wait until every broadcast is at its member or in Redis."""
+
+        async def is_stored():
+            assert not await self.server.metric("forebay_router_waiting_bytes"), "the backlog stays in memory"
+
+        await self.is_sent.wait()
+        for name in ("fast", "slow"):
+            await self.sender.send_confirmed(name, MARKER, numbered(0, 4), handled=False)
+        await until(is_stored)
+
+    async def drain_subscriber(self):
+        """Let a worker on the simple API take a request and leave, as in a rolling replacement."""
+        async with self.server.open_channel() as channel, asyncio.TaskGroup() as requests:
+            stream = RouterServiceStub(channel).Subscribe()
+            await stream.write(pb.SubscribeRequest(start=pb.Subscription(groups=["workers"])))
+            await stream.read()
+            first = requests.create_task(stream.read())
+
+            async def has_request():
+                for _ in range(REQUESTS):
+                    requests.create_task(self._request("workers", may_fail=False, balanced=True))
+                assert first.done(), "a new worker gets no requests"
+
+            await until(has_request)
+            await stream.write(pb.SubscribeRequest(drain=True))
+            response = first.result()
+            while isinstance(response, pb.SubscribeResponse):
+                acks = [pb.Ack(id=each.id, reply=pb.Message(name=PROBE)) for each in response.deliveries]
+                await stream.write(pb.SubscribeRequest(acks=acks))
+                response = await stream.read()
+
     async def kill_worker(self):
-        await self._lose_worker(Forked.kill)
+        async with self._stuck_worker() as worker:
+            worker.kill()
 
     async def freeze_worker(self):
-        await self._lose_worker(Forked.freeze)
+        async with self._stuck_worker() as worker:
+            worker.freeze()
 
-    async def _lose_worker(self, end):
+    async def kill_worker_during_restart(self):
+        async with self._stuck_worker() as worker:
+            await self.server.stop()
+            worker.kill()
+            await self.server.start()
+
+    @asynccontextmanager
+    async def _stuck_worker(self):
+        """Yield a process that holds requests, and then wait until they have ended."""
         name = f"doomed{self.sent}"
         worker = await asyncio.to_thread(
             Forked, partial(_run_stuck_worker, self.server.address, name), self.directory / name
@@ -149,13 +258,15 @@ class RouterWorkload(Workload):
         self.stack.callback(worker.kill)
 
         async def has_attached():
-            assert await self.server.metric("forebay_router_threads") > len(self.recorders) + 1, "no worker has come"
+            assert await self.server.metric("forebay_router_threads") > len(self.processes), "no worker has come"
 
         await until(has_attached)
-        requests = asyncio.gather(
-            self._request(name, may_fail=True),
-            *(self._request("workers", may_fail=True, balanced=True) for _ in range(REQUESTS)),
-        )
-        await asyncio.sleep(0.2)
-        end(worker)
-        await requests
+        async with asyncio.TaskGroup() as requests:
+            requests.create_task(self._request(name, may_fail=True))
+            for _ in range(REQUESTS):
+                requests.create_task(self._request("workers", may_fail=True, balanced=True))
+            # The receipt of the second message covers the request, which is sent only after the first.
+            for _ in range(2):
+                with suppress(DroppedError, OutcomeUnknownError):
+                    await self.sender.send_confirmed(name, "m", handled=False)
+            yield worker

@@ -20,7 +20,7 @@ def switch():
 
 def attach(switch, thread, *groups, returning=True):
     attachment = ProcessTable(switch).attach(pb.Hello(process=thread, returning=returning), ())
-    memberships = [pb.Membership(thread=thread, group=group) for group in groups]
+    memberships = [pb.Membership(thread=thread, group=group, rejoin=returning) for group in groups]
     attachment.handle(pb.AttachRequest(births=[pb.Birth(name=thread)], memberships=memberships))
     return attachment
 
@@ -45,6 +45,18 @@ def test_broadcast_reaches_members_that_return_later_but_no_new_ones(switch):
     members = [attach(switch, "b", "news"), attach(switch, "c", "news"), attach(switch, "d", "news", returning=False)]
     wait(switch, 60)
     assert ([len(each.take().freight.parcels) for each in members], switch.dropped) == ([1, 1, 0], {})
+
+
+def test_sender_of_many_broadcasts_pauses_until_all_members_can_be_back(switch):
+    sender = attach(switch, "a", "news")
+    large = parcel("news@x", flags=MULTICAST)
+    large.messages = bytes(500)
+    switch.unknown_recipients.configure(switch.settings.grace, 1000)
+    switch.parcels([large], sender.outlet)
+    for seconds, kind in ((0, pb.SIGNAL_KIND_XOFF), (60, pb.SIGNAL_KIND_XON)):
+        wait(switch, seconds)
+        switch.signals([pb.Signal(sender="a@x", recipient="news@x", kind=pb.SIGNAL_KIND_NTF_XON)])
+        assert [signal.kind for signal in sender.take().freight.signals] == [kind]
 
 
 def test_message_to_another_domain_waits_for_the_link(switch):

@@ -93,10 +93,9 @@ class GroupFilters:
             self._filters.pop(group, None)
         return known is not None
 
-    def drop(self, thread: str) -> None:
-        """Remove a thread from all groups."""
-        for group in list(self._filters):
-            self.leave(group, thread)
+    def drop(self, thread: str) -> list[str]:
+        """Remove a thread from all groups, and return them."""
+        return [group for group in list(self._filters) if self.leave(group, thread)]
 
     def memberships(self) -> list[tuple[str, str]]:
         """Return all (thread, group) pairs."""

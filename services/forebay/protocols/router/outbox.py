@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.confirmations import Confirmations
-from forebay.protocols.router.flags import CONFIRM, MULTICAST, RETRANSMITTED, SENT_ONCE
+from forebay.protocols.router.flags import CONFIRM, MULTICAST, REQUEST, RETRANSMITTED, SENT_ONCE
 from forebay.protocols.router.message import Fields, check_header, check_size, encode, encode_correlated, plain_prefix
 from forebay.protocols.router.skal import CONTROL_TTL
 from forebay.runtime.arguments import as_integer, as_seconds, check_fields
@@ -317,6 +317,10 @@ class Outbox:
         """Return a probe for a confirmation that may have been lost, if one is overdue."""
         oldest = self.confirmations.overdue(now, self._settings.repeat)
         return self._probe(oldest, CONTROL_TTL, CONFIRM) if oldest is not None and oldest < self.floor else None
+
+    def request_probe(self) -> pb.Parcel:
+        """Return a probe that asks whether the thread that has acknowledged the messages still exists."""
+        return self._probe(self.floor - 1, CONTROL_TTL, REQUEST)
 
     def _probe(self, first: int, ttl: int, flags: int) -> pb.Parcel:
         return pb.Parcel(

@@ -41,9 +41,10 @@ _DUPLICATE = Decision(Disposition.DUPLICATE)
 class SenderSequence:
     """The sequence numbers that one recipient has received from one incarnation of a sender."""
 
-    __slots__ = ("_early", "expected")
+    __slots__ = ("_early", "expected", "start")
 
     def __init__(self, expected: int) -> None:
+        self.start = expected
         self.expected = expected
         """Lowest sequence number that is still outstanding."""
         self._early: dict[int, int] = {}
@@ -106,6 +107,14 @@ class SequenceTracker:
             # Lower numbers were dropped, or received by an earlier thread of the same name.
             source = self._open(key, min(floor, first))
         return source.check(first, parcel.count, floor, any_order=parcel.flags & OUT_OF_ORDER_OK != 0)
+
+    def first_received(self, probe: pb.Parcel) -> int:
+        """Return the number from which the present recipient has received the messages of a probe's sender."""
+        key = (probe.sender, probe.incarnation, probe.recipient)
+        if key not in self._sources:
+            return probe.floor
+        self._sources.move_to_end(key)
+        return self._sources[key].start
 
     def _open(self, key: tuple[str, int, str], expected: int) -> SenderSequence:
         source = self._sources[key] = SenderSequence(expected)

@@ -14,6 +14,8 @@ DROP_FULL = "skal-drop-full"
 DROP_NO_MEMBERS = "skal-drop-no-members"
 DROP_GROUP_FULL = "skal-drop-group-full"
 """Counts group messages that a member missed because its queue was at its limit. The sender gets no notice."""
+DROP_DISCONNECTED = "skal-drop-disconnected"
+"""Counts group messages that a process missed because it lost its router. The sender gets no notice."""
 DROP_TOO_LARGE = "skal-drop-too-large"
 DROP_UNREADABLE = "skal-drop-unreadable"
 DROP_REJECTED = "skal-drop-rejected"
@@ -36,6 +38,7 @@ NOTICES = (
     DROP_FULL,
     DROP_NO_MEMBERS,
     DROP_GROUP_FULL,
+    DROP_DISCONNECTED,
     DROP_TOO_LARGE,
     DROP_UNREADABLE,
     DROP_REJECTED,

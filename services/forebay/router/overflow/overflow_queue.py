@@ -1,7 +1,6 @@
 """The overflow queue of one process or link: a write buffer, Redis streams and a read buffer, in FIFO order."""
 
 from collections import deque
-from itertools import islice
 from typing import TYPE_CHECKING
 
 import structlog
@@ -10,6 +9,7 @@ from google.protobuf.message import DecodeError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import MULTICAST
 from forebay.router.outlet import Outlet
+from forebay.router.overflow.batches import next_batch, read_batch
 from forebay.spill import Kind, Spool
 from forebay.spill.errors import SpillFullError
 
@@ -20,10 +20,6 @@ from enum import Enum
 
 MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
 """Size of the write buffer at which broadcasts are slowed down, and other parcels are refused."""
-BATCH_PARCELS = 256
-"""Maximum parcels per read or write."""
-BATCH_BYTES = 4 * 1024 * 1024
-"""Maximum bytes per write."""
 MAX_PAIRS = 65_536
 """Maximum sender and recipient pairs to track."""
 
@@ -218,13 +214,7 @@ class OverflowQueue:
 
     async def _fetch(self) -> None:
         """Read about as many parcels as fit into the outlet."""
-        state = self._spool.state
-        waiting = state.backlog.entries + state.resend.entries
-        mean = max(1, (state.backlog.bytes + state.resend.bytes) // max(1, waiting))
-        count = max(1, min(BATCH_PARCELS, self._capacity // mean))
-        entries = await self._spool.read(count)
-        if not entries and (await self._spool.promote(0)).done:
-            entries = await self._spool.read(count)
+        entries = await read_batch(self._spool, self._capacity)
         self._count()
         for entry in entries:
             self._done.append(entry.id)
@@ -238,13 +228,7 @@ class OverflowQueue:
 
     async def _store(self) -> None:
         """Write one batch from the write buffer."""
-        batch: list[bytes] = []
-        nbytes = 0
-        for parcel in islice(self._unwritten, BATCH_PARCELS):
-            if batch and nbytes + len(parcel.messages) > BATCH_BYTES:
-                break
-            nbytes += len(parcel.messages)
-            batch.append(parcel.SerializeToString())
+        batch = next_batch(self._unwritten)
         try:
             await self._spool.append(Kind.BACKLOG, batch)
         except SpillFullError as error:

@@ -242,7 +242,7 @@ class Delivery(_message.Message):
     def __init__(self, id: _Optional[int] = ..., sender: _Optional[str] = ..., recipient: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., wants_reply: _Optional[bool] = ...) -> None: ...
 
 class Parcel(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms", "held_for", "except_threads")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms", "held_for", "except_threads", "held_ticket")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -258,6 +258,7 @@ class Parcel(_message.Message):
     QUEUED_MS_FIELD_NUMBER: _ClassVar[int]
     HELD_FOR_FIELD_NUMBER: _ClassVar[int]
     EXCEPT_THREADS_FIELD_NUMBER: _ClassVar[int]
+    HELD_TICKET_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     incarnation: int
@@ -273,7 +274,8 @@ class Parcel(_message.Message):
     queued_ms: int
     held_for: str
     except_threads: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ...) -> None: ...
+    held_ticket: int
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ..., held_ticket: _Optional[int] = ...) -> None: ...
 
 class Signal(_message.Message):
     __slots__ = ("sender", "recipient", "kind", "ttl")
@@ -342,7 +344,7 @@ class Freight(_message.Message):
     def __init__(self, parcels: _Optional[_Iterable[_Union[Parcel, _Mapping]]] = ..., signals: _Optional[_Iterable[_Union[Signal, _Mapping]]] = ..., receipts: _Optional[_Iterable[_Union[Receipt, _Mapping]]] = ..., obituaries: _Optional[_Iterable[_Union[Obituary, _Mapping]]] = ...) -> None: ...
 
 class AttachRequest(_message.Message):
-    __slots__ = ("hello", "births", "memberships", "freight", "alarms", "deaths", "leaving", "heartbeat_ms", "next_bytes", "dropped", "hold_broadcasts")
+    __slots__ = ("hello", "births", "memberships", "freight", "alarms", "deaths", "leaving", "heartbeat_ms", "next_bytes", "dropped", "hold_broadcasts", "held_tickets")
     class DroppedEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -357,6 +359,13 @@ class AttachRequest(_message.Message):
         key: str
         value: bool
         def __init__(self, key: _Optional[str] = ..., value: _Optional[bool] = ...) -> None: ...
+    class HeldTicketsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     HELLO_FIELD_NUMBER: _ClassVar[int]
     BIRTHS_FIELD_NUMBER: _ClassVar[int]
     MEMBERSHIPS_FIELD_NUMBER: _ClassVar[int]
@@ -368,6 +377,7 @@ class AttachRequest(_message.Message):
     NEXT_BYTES_FIELD_NUMBER: _ClassVar[int]
     DROPPED_FIELD_NUMBER: _ClassVar[int]
     HOLD_BROADCASTS_FIELD_NUMBER: _ClassVar[int]
+    HELD_TICKETS_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     births: _containers.RepeatedCompositeFieldContainer[Birth]
     memberships: _containers.RepeatedCompositeFieldContainer[Membership]
@@ -379,7 +389,8 @@ class AttachRequest(_message.Message):
     next_bytes: int
     dropped: _containers.ScalarMap[str, int]
     hold_broadcasts: _containers.ScalarMap[str, bool]
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ..., hold_broadcasts: _Optional[_Mapping[str, bool]] = ...) -> None: ...
+    held_tickets: _containers.ScalarMap[str, int]
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ..., hold_broadcasts: _Optional[_Mapping[str, bool]] = ..., held_tickets: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("process", "incarnation", "wants_socket", "socket_id", "returning")
@@ -408,22 +419,26 @@ class SocketOffer(_message.Message):
     def __init__(self, id: _Optional[bytes] = ..., grpc_port: _Optional[int] = ..., unix: _Optional[bool] = ..., tcp_port: _Optional[int] = ...) -> None: ...
 
 class Birth(_message.Message):
-    __slots__ = ("name", "incarnation")
+    __slots__ = ("name", "incarnation", "has_backlog")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    HAS_BACKLOG_FIELD_NUMBER: _ClassVar[int]
     name: str
     incarnation: int
-    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ...) -> None: ...
+    has_backlog: bool
+    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., has_backlog: _Optional[bool] = ...) -> None: ...
 
 class Membership(_message.Message):
-    __slots__ = ("thread", "group", "leave")
+    __slots__ = ("thread", "group", "leave", "rejoin")
     THREAD_FIELD_NUMBER: _ClassVar[int]
     GROUP_FIELD_NUMBER: _ClassVar[int]
     LEAVE_FIELD_NUMBER: _ClassVar[int]
+    REJOIN_FIELD_NUMBER: _ClassVar[int]
     thread: str
     group: str
     leave: bool
-    def __init__(self, thread: _Optional[str] = ..., group: _Optional[str] = ..., leave: _Optional[bool] = ...) -> None: ...
+    rejoin: bool
+    def __init__(self, thread: _Optional[str] = ..., group: _Optional[str] = ..., leave: _Optional[bool] = ..., rejoin: _Optional[bool] = ...) -> None: ...
 
 class AttachResponse(_message.Message):
     __slots__ = ("welcome", "registrations", "freight", "next_bytes", "sockets")

@@ -116,8 +116,8 @@ class Balancer:
         self.used = now
         """Approximate time at which there last were messages."""
         self.on_progress: Callable[[], None] = lambda: None
-        self.on_request_handled: Callable[[int, str], None] = lambda *_: None
-        """Called with a request's correlation number and its member, which may reply later."""
+        self.on_request_handled: Callable[[int, Outbox, int], None] = lambda *_: None
+        """Called with a request's correlation number, outbox and sequence number. The member may reply later."""
         self._probe = probe
         self._name = probe.probe_name
         self._pool = pool
@@ -276,7 +276,7 @@ class Balancer:
             if is_idle and has_choice and job.declines < MAX_DECLINES and job.size <= MAX_DECLINABLE_BYTES:
                 flags |= MAY_DECLINE
             sequence = outbox.put(self._name, job.body, job.fields, job.ttl, flags, job.correlation, job.deadline)
-            outbox.confirmations.add(sequence, partial(self._settled, member, job), handled=True)
+            outbox.confirmations.add(sequence, partial(self._settled, member, job, sequence), handled=True)
             member.unhandled += 1
             self._outgoing.ready(outbox)
         self.full = self._settings.outbox.is_full(len(backlog), self.nbytes, was_full=self.full)
@@ -311,7 +311,7 @@ class Balancer:
         # One message may always wait at a member, so that other senders cannot starve this one.
         return not member.unhandled or (member.unhandled < member.allowance and load < member.prefetch)
 
-    def _settled(self, member: _Member, job: Job, failure: Failure | None) -> None:
+    def _settled(self, member: _Member, job: Job, sequence: int, failure: Failure | None) -> None:
         member.unhandled -= 1
         member.report(member.outbox.recipient_load, self._now)
         declined = failure is not None and failure.notice == BUSY
@@ -321,7 +321,7 @@ class Balancer:
         elif failure is None:
             member.allowance = min(member.allowance + 1, self._settings.prefetch)
             if job.correlation:
-                self.on_request_handled(job.correlation, member.outbox.recipient)
+                self.on_request_handled(job.correlation, member.outbox, sequence)
         elif failure.notice in (*_TRY_ANOTHER, OUTCOME_UNKNOWN):
             member.active, member.allowance = False, 1
         if declined or (failure and failure.notice in _TRY_ANOTHER):

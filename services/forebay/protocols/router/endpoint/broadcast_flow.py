@@ -1,5 +1,6 @@
 """Asks a router that has a Spill to keep the broadcasts for threads that have fallen behind."""
 
+from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.thread import Thread
 
@@ -13,18 +14,39 @@ class BroadcastFlow:
     def __init__(self, outgoing: RequestBuffer) -> None:
         self.router_holds = False
         """Whether the router honors such requests."""
+        self.with_backlog: set[Thread] = set()
+        """The threads for which broadcasts may be waiting at the router or in its Spill."""
         self._outgoing = outgoing
         self._held: set[Thread] = set()
 
     def restart(self, *, router_holds: bool) -> None:
-        """Begin a new attachment, for which nothing is held yet."""
+        """Begin a new attachment, and repeat the requests that still apply."""
         self.router_holds = router_holds
-        self._held.clear()
+        if not router_holds:
+            self._held.clear()
+            self.with_backlog.clear()
+        for thread in self._held:
+            self._outgoing.hold_broadcasts(thread.name, hold=True)
+
+    def received_held(self, parcel: pb.Parcel, thread: Thread) -> None:
+        """Confirm a parcel from a thread's backlog, or note that the backlog has ended."""
+        if parcel.held_ticket:
+            self._outgoing.confirm_held(thread.name, parcel.held_ticket)
+        if parcel.count:
+            self.with_backlog.add(thread)
+        elif thread not in self._held:
+            self.with_backlog.discard(thread)
+
+    def forget(self, thread: Thread) -> None:
+        """Discard the state of a thread that has ended."""
+        self._held.discard(thread)
+        self.with_backlog.discard(thread)
 
     def received(self, thread: Thread) -> None:
         """Have further broadcasts held if a thread now has enough."""
         if self.router_holds and thread not in self._held and thread.queue.broadcast_fill >= 1:
             self._held.add(thread)
+            self.with_backlog.add(thread)
             self._outgoing.hold_broadcasts(thread.name, hold=True)
             thread.gate.waiters.add(ROUTER)
 

@@ -9,9 +9,10 @@ from google.protobuf.message import DecodeError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.endpoint.broadcast_flow import BroadcastFlow
+from forebay.protocols.router.endpoint.broadcast_gaps import BroadcastGaps
 from forebay.protocols.router.endpoint.thread import Thread, ThreadHost
 from forebay.protocols.router.events import Crashed, Failure
-from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, URGENT
+from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, REQUEST, URGENT
 from forebay.protocols.router.groups import GroupFilters
 from forebay.protocols.router.message import Message, decode
 from forebay.protocols.router.outbox import Outbox
@@ -20,6 +21,7 @@ from forebay.protocols.router.sequencing import Disposition, SequenceTracker
 from forebay.protocols.router.skal import (
     ALARM_GROUP_OVERFLOW,
     BUSY,
+    DROP_DISCONNECTED,
     DROP_GROUP_FULL,
     DROP_NO_RECIPIENT,
     DROP_SHUTDOWN,
@@ -46,6 +48,7 @@ class InboundDispatcher:
 
     def __init__(self, process: DispatchHost) -> None:
         self.broadcasts = BroadcastFlow(process.outgoing)
+        self.gaps = BroadcastGaps()
         self._process = process
         self._sequences = SequenceTracker()
         self._overflowing: set[Thread] = set()
@@ -128,6 +131,11 @@ class InboundDispatcher:
         thread = self._process.local(probe.recipient)
         if thread is None:
             self._refuse(probe, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {self._process.name}")
+        elif probe.flags & REQUEST:
+            # An earlier thread of this name received the messages before this thread's first.
+            if (last := min(probe.first, self._sequences.first_received(probe) - 1)) > 0:
+                replaced = Failure(DROP_NO_RECIPIENT, f"another thread has taken the name {thread.name}")
+                self._answer(probe, pb.OUTCOME_NO_RECIPIENT, last, 0, replaced)
         elif probe.flags & CONFIRM:
             if 0 < (count := thread.settlements.first_unsettled(probe) - probe.first) <= MAX_RECEIPT_COUNT:
                 lost = Failure(OUTCOME_UNKNOWN, "the recipient's receipt was lost")
@@ -159,16 +167,30 @@ class InboundDispatcher:
     def _multicast(self, parcel: pb.Parcel, messages: list[Message]) -> None:
         """Deliver to every member whose filter matches, without flow control. Answer a probe for each member."""
         process, group = self._process, split(parcel.recipient)[0]
+        held_for = parcel.held_for
+        if held_for in process.threads:
+            self.broadcasts.received_held(parcel, process.threads[held_for])
         if not messages:
             for name in process.filters.matching_threads(group, parcel.probe_name):
                 self._answer_as_member(parcel, process.threads[name])
             return
-        held_for = parcel.held_for
         disposition, skip, _ = self._sequences.check(parcel, held_for and f"{held_for}@{process.domain}")
-        if disposition is not Disposition.TAKE:
-            return
+        if disposition is Disposition.TAKE:
+            self._check_gap(parcel, group)
+            self._share(parcel, group, messages[skip:])
+
+    def _check_gap(self, parcel: pb.Parcel, group: str) -> None:
+        missed = self.gaps.missed_before(parcel, group)
+        # An urgent broadcast overtakes a backlog.
+        if missed and not (parcel.flags & URGENT and self.broadcasts.with_backlog):
+            log.warning("missed group messages while reconnecting", group=group, sender=parcel.sender, messages=missed)
+            self._process.outgoing.count(DROP_DISCONNECTED, missed)
+
+    def _share(self, parcel: pb.Parcel, group: str, messages: list[Message]) -> None:
+        process = self._process
+        held_for = parcel.held_for
         shares: defaultdict[str, list[Message]] = defaultdict(list)
-        for message in messages[skip:]:
+        for message in messages:
             for name in process.filters.matching_threads(group, message.name):
                 shares[name].append(message)
         for name in parcel.except_threads:
@@ -222,7 +244,9 @@ class InboundDispatcher:
     def _receipts(self, receipts: Iterable[pb.Receipt]) -> None:
         outboxes = self._process.outboxes
         for receipt in receipts:
-            if owned := outboxes.get(receipt.incarnation):
+            if not receipt.count and receipt.flags & REQUEST:
+                self._request_probe_answered(receipt)
+            elif owned := outboxes.get(receipt.incarnation):
                 outbox, thread = owned
                 if receipt.outcome == pb.OUTCOME_GAP:
                     outbox.gap(receipt.first, self._process.clock.monotonic())
@@ -236,6 +260,10 @@ class InboundDispatcher:
                     self._process.outgoing.ready(outbox)
             elif balancing := outboxes.balancers.get(receipt.incarnation):
                 balancing[0].probe_answered(receipt)
+
+    def _request_probe_answered(self, receipt: pb.Receipt) -> None:
+        if receipt.outcome == pb.OUTCOME_NO_RECIPIENT and (sender := self._process.local(receipt.sender)):
+            sender.recipient_ended(receipt)
 
     def _resolve(self, receipt: pb.Receipt, outbox: Outbox, thread: Thread) -> None:
         first, outcome = receipt.first, receipt.outcome

@@ -210,6 +210,7 @@ class BaseProcess:
         if self.threads.get(thread.name) is thread:
             del self.threads[thread.name]
         self.incoming.forget(thread.address)
+        self.incoming.broadcasts.forget(thread)
         self.epoch += 1
 
     def local(self, address: str) -> Thread | None:
@@ -226,6 +227,7 @@ class BaseProcess:
         """Remove a thread from a group. Internal; use `Thread.leave`."""
         if self.filters.leave(group, thread):
             self.outgoing.membership(thread, group, leave=True)
+            self.incoming.gaps.forget(group)
 
     async def flush(self) -> None:
         """Wait until every message sent by this process has a receipt."""
@@ -248,10 +250,12 @@ class BaseProcess:
         self.domain = welcome.domain
         self.outgoing.restart()
         self.incoming.broadcasts.restart(router_holds=welcome.holds_broadcasts)
+        self.incoming.gaps.reconnected()
         for thread in self.threads.values():
-            self.outgoing.birth(thread.name, thread.incarnation)
+            has_backlog = thread in self.incoming.broadcasts.with_backlog
+            self.outgoing.birth(thread.name, thread.incarnation, has_backlog=has_backlog)
         for name, group in self.filters.memberships():
-            self.outgoing.membership(name, group)
+            self.outgoing.membership(name, group, rejoin=True)
         self.outboxes.rewind(self.clock.monotonic())
 
     def receive(self, response: pb.AttachResponse) -> None:
@@ -324,12 +328,16 @@ class BaseProcess:
 
     async def _tick(self) -> None:
         """Periodically ask for overdue receipts and discard the state of idle recipients."""
-        pruned = self.now
+        pruned = probed = self.now
         while True:
             await self.clock.sleep(TICK_SECONDS)
             self.now = now = self.clock.monotonic()
             if self._stream.attached.is_set():
                 self.outboxes.tick(now)
+                if now - probed >= self.settings.outbox.repeat:
+                    probed = now
+                    for thread in self.threads.values():
+                        thread.probe_requests()
             self._abandon_refused()
             self.incoming.clear_overflows()
             self._log_unknown()
@@ -433,7 +441,8 @@ class ThreadSupervisor:
             thread.settlements.settle(message, _INTERRUPTED)
         self._process.incoming.clear_overflows()
         thread.close(error)
-        self._process.filters.drop(thread.name)
+        for group in self._process.filters.drop(thread.name):
+            self._process.incoming.gaps.forget(group)
         self._process.epoch += 1
         self._process.spawn(self._unregister(thread))
 

@@ -1,14 +1,13 @@
 """Tracks a thread's requests until they are answered, fail or expire."""
 
 import asyncio
-from collections.abc import Container
+from collections.abc import Callable
 
 from forebay.protocols.router.endpoint.errors import ThreadEndedError, delivery_error
-from forebay.protocols.router.events import Undelivered
-from forebay.protocols.router.message import Message
-from forebay.protocols.router.skal import (
-    DROP_EXPIRED,
-)
+from forebay.protocols.router.events import Failure, Undelivered, undelivered
+from forebay.protocols.router.message import Marker, Message
+from forebay.protocols.router.outbox import Outbox
+from forebay.protocols.router.skal import DROP_EXPIRED, OUTCOME_UNKNOWN
 
 MessageId = tuple[int, int]
 """Incarnation and sequence number of a message."""
@@ -22,8 +21,8 @@ class PendingRequests:
         self._last = 0
         self._open: dict[int, tuple[Reply, MessageId, asyncio.TimerHandle]] = {}
         self._by_id: dict[MessageId, int] = {}
-        self._recipients: dict[int, str] = {}
-        """The thread from which each reply is expected, if that is known."""
+        self._sent: dict[int, tuple[Outbox, int]] = {}
+        """The outbox and sequence number of each request to a known thread of another process."""
 
     def begin(self, message_id: MessageId, timeout: float) -> tuple[int, Reply]:
         """Register a request, and return its correlation number and a future for the reply.
@@ -37,20 +36,27 @@ class PendingRequests:
         self._by_id[message_id] = number
         return number, reply
 
-    def expect(self, number: int, recipient: str) -> None:
-        """Record the thread that owes the reply to a request, unless the request has ended."""
+    def expect(self, number: int, outbox: Outbox, sequence: int) -> None:
+        """Record how a request is sent to the thread that owes the reply, unless the request has ended."""
         if number in self._open:
-            self._recipients[number] = recipient
+            self._sent[number] = outbox, sequence
 
-    def owed_by(self, recipients: Container[str]) -> list[tuple[MessageId, str]]:
-        """Return the requests that one of these threads has yet to answer, each with that thread."""
-        return [(self._open[number][1], name) for number, name in self._recipients.items() if name in recipients]
+    def waiting_outboxes(self) -> set[Outbox]:
+        """Return the outboxes with requests that were received, but not answered."""
+        return {outbox for outbox, sequence in self._sent.values() if sequence < outbox.floor}
+
+    def abandon(self, is_lost: Callable[[Outbox, int], bool], extra: str) -> None:
+        """Fail the requests, chosen by outbox and sequence number, whose recipients have gone."""
+        for number, (outbox, sequence) in self._sent.items():
+            if is_lost(outbox, sequence):
+                marker = Marker(outbox.sender, *self._open[number][1])
+                self.dropped(undelivered(Failure(OUTCOME_UNKNOWN, extra), marker, outbox.recipient))
 
     def end(self, number: int) -> None:
         """Forget a request."""
         _, message_id, timer = self._open.pop(number)
         timer.cancel()
-        self._recipients.pop(number, None)
+        self._sent.pop(number, None)
         self._by_id.pop(message_id, None)
 
     def complete(self, message: Message) -> None:

@@ -19,6 +19,7 @@ T = TypeVar("T")
 
 MAX_ITEMS = 1000
 """Registrations, memberships, alarms, probes, signals or receipts per request, which keeps it within gRPC's limit."""
+MAX_COUNT = 2**32 - 1
 MAX_PARCEL_BYTES = 3 << 20
 """Upper bound on the target size of the parcels in one request."""
 PARCEL_OVERHEAD = 1000
@@ -67,6 +68,7 @@ class RequestBuffer:
         self._deaths: list[str] = []
         self._dropped: Counter[str] = Counter()
         self._holds: dict[str, bool] = {}
+        self._tickets: dict[str, int] = {}
         self._heartbeat_ms = 0
 
     @property
@@ -81,9 +83,9 @@ class RequestBuffer:
             self._ready.append(outbox)
             self.wake()
 
-    def birth(self, name: str, incarnation: int) -> None:
+    def birth(self, name: str, incarnation: int, *, has_backlog: bool = False) -> None:
         """Queue the registration of a thread."""
-        self._births.append(pb.Birth(name=name, incarnation=incarnation))
+        self._births.append(pb.Birth(name=name, incarnation=incarnation, has_backlog=has_backlog))
         self.wake()
 
     def death(self, name: str) -> None:
@@ -91,14 +93,19 @@ class RequestBuffer:
         self._deaths.append(name)
         self.wake()
 
-    def membership(self, thread: str, group: str, *, leave: bool = False) -> None:
+    def membership(self, thread: str, group: str, *, leave: bool = False, rejoin: bool = False) -> None:
         """Queue a change of group membership."""
-        self._memberships.append(pb.Membership(thread=thread, group=group, leave=leave))
+        self._memberships.append(pb.Membership(thread=thread, group=group, leave=leave, rejoin=rejoin))
         self.wake()
 
     def hold_broadcasts(self, thread: str, *, hold: bool) -> None:
         """Queue the request to keep a thread's broadcasts at the router, or to send them."""
         self._holds[thread] = hold
+        self.wake()
+
+    def confirm_held(self, thread: str, ticket: int) -> None:
+        """Queue the confirmation of a thread's backlog up to a ticket."""
+        self._tickets[thread] = ticket
         self.wake()
 
     def probe(self, parcel: pb.Parcel) -> None:
@@ -108,7 +115,7 @@ class RequestBuffer:
 
     def count(self, notice: str, messages: int) -> None:
         """Add messages to the router's counter of a notice."""
-        self._dropped[notice] += messages
+        self._dropped[notice] = min(self._dropped[notice] + messages, MAX_COUNT)
         self.wake()
 
     def confirm_heartbeat(self, milliseconds: int) -> None:
@@ -182,7 +189,7 @@ class RequestBuffer:
     def take(self, now: float) -> pb.AttachRequest | None:
         """Return the next request, or None if there is nothing to send."""
         control = self._births or self._memberships or self._alarms or self._deaths or self._dropped
-        has_control = bool(control or self._holds or self._heartbeat_ms)
+        has_control = bool(control or self._holds or self._tickets or self._heartbeat_ms)
         if not (has_control or self._ready or self._signals or self._flush_requested or self._probes or self._large):
             return None
         request, self.parcel_bytes = pb.AttachRequest(), 0
@@ -215,6 +222,8 @@ class RequestBuffer:
         self._dropped.clear()
         for thread in list(self._holds)[:MAX_ITEMS]:
             request.hold_broadcasts[thread] = self._holds.pop(thread)
+        request.held_tickets.update(self._tickets)
+        self._tickets.clear()
         request.heartbeat_ms, self._heartbeat_ms = self._heartbeat_ms, 0
         return self._large is not None and request.ByteSize() > 0
 
@@ -262,6 +271,7 @@ class RequestBuffer:
         """Discard registrations, signals and probes, which are stale after a reconnect."""
         self._births, self._memberships, self._signals, self._deaths, self._probes = [], [], [], [], []
         self._holds.clear()
+        self._tickets.clear()
 
 
 def _take_some(items: list[T]) -> list[T]:

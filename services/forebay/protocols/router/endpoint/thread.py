@@ -308,7 +308,8 @@ class Thread:
             if balancer:
                 self._balance(balancer, body, fields, flags, ttl, number, deadline=deadline)
             else:
-                self._requests.expect(number, to.address)
+                if to.target is None and to.outbox:
+                    self._requests.expect(number, to.outbox, message_id[1])
                 self._emit(recipient, name, body, fields, flags, ttl, number, deadline)
             return await reply
         except TimeoutError:
@@ -619,10 +620,21 @@ class Thread:
 
     def abandon_requests(self, crashed: Container[str], extra: str) -> None:
         """Stop waiting for replies from threads that had received the requests before they crashed. Internal."""
-        for message_id, recipient in self._requests.owed_by(crashed):
-            if self._process.local(recipient) is None:
-                marker = Marker(self.address, *message_id)
-                self._requests.dropped(undelivered(Failure(OUTCOME_UNKNOWN, extra), marker, recipient))
+        self._requests.abandon(
+            lambda outbox, _: outbox.recipient in crashed and self._process.local(outbox.recipient) is None, extra
+        )
+
+    def probe_requests(self) -> None:
+        """Ask whether the threads that owe replies still exist, because only a crash is announced. Internal."""
+        for outbox in self._requests.waiting_outboxes():
+            self._process.outgoing.probe(outbox.request_probe())
+
+    def recipient_ended(self, answer: pb.Receipt) -> None:
+        """Fail the requests that the negative answer to such a probe covers. Internal."""
+        self._requests.abandon(
+            lambda outbox, sequence: outbox.incarnation == answer.incarnation and sequence <= answer.first,
+            f"the recipient has ended without replying ({answer.extra})",
+        )
 
     def notify(self, event: Event) -> None:
         """Queue an event for `on_event`. Internal."""

@@ -1,0 +1,90 @@
+"""Keeps the backlogs of slow threads in Redis, under names that a restarted router or another replica finds."""
+
+import asyncio
+import re
+from contextlib import suppress
+from functools import partial
+from typing import NoReturn
+
+import structlog
+
+from forebay.router.backlog import Backlog, Fate, ThreadId
+from forebay.router.held_broadcasts import HeldBroadcasts
+from forebay.router.overflow.backlog_worker import BacklogWorker
+from forebay.runtime.tasks import Supervisor
+from forebay.spill import Spill
+from forebay.spill.errors import SpillError
+from forebay.spill.pump import SHUTDOWN_TIMEOUT
+
+SEARCH_SECONDS = 30.0
+"""Interval of the search for backlogs that no router serves."""
+_OWNER = re.compile(r"@held/([0-9a-f]{1,16})/(.+)")
+"""The other spools begin with the name of a router, which has no `@`."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class BacklogStore:
+    """Runs a worker for each backlog."""
+
+    def __init__(self, spill: Spill, held: HeldBroadcasts, tasks: Supervisor) -> None:
+        self._spill = spill
+        self._held = held
+        self._tasks = tasks
+        self._next: dict[ThreadId, Backlog] = {}
+        """Backlogs whose spool is still in use by the thread's previous one."""
+        self._running: dict[ThreadId, asyncio.Task[None]] = {}
+        self._workers: set[BacklogWorker] = set()
+        self._searching = tasks.spawn("backlog search", self._adopt_orphans)
+        held.on_created = self._add
+
+    @property
+    def nbytes(self) -> int:
+        """Bytes in Redis."""
+        return sum(worker.nbytes for worker in self._workers)
+
+    @property
+    def problem(self) -> str:
+        """Why a backlog cannot use Redis, or ""."""
+        in_use = (backlog for backlog in self._held.queues() if backlog.process or backlog.unwritten)
+        return next((backlog.problem for backlog in in_use if backlog.problem), "")
+
+    async def close(self) -> None:
+        """Store what is in memory, and release the spools."""
+        self._searching.cancel()
+        self._held.hand_over()
+        running = list(self._running.values())
+        if running and self._spill.available:
+            await asyncio.wait(running, timeout=SHUTDOWN_TIMEOUT)
+        for task in running:
+            task.cancel()
+        await asyncio.wait([self._searching, *running])
+
+    def _add(self, backlog: Backlog) -> None:
+        backlog.problem = self._spill.problem
+        self._next[backlog.thread] = backlog
+        if backlog.thread not in self._running:
+            self._running[backlog.thread] = self._tasks.spawn("backlog", partial(self._serve, backlog.thread))
+
+    async def _serve(self, thread: ThreadId) -> None:
+        while backlog := self._next.pop(thread, None):
+            worker = BacklogWorker(backlog, self._spill.spool(f"@held/{thread.incarnation:x}/{thread.name}"))
+            self._workers.add(worker)
+            try:
+                await worker.run()
+            finally:
+                self._workers.remove(worker)
+                if backlog.fate is Fate.HANDED_OVER and (lost := sum(each.count for each in backlog.unwritten)):
+                    log.warning("cannot store a slow thread's last broadcasts", thread=thread.name, messages=lost)
+        del self._running[thread]
+
+    async def _adopt_orphans(self) -> NoReturn:
+        """Adopt the backlogs of earlier routers, so that they are deleted if their threads do not return."""
+        while True:
+            with suppress(SpillError):
+                await self._spill.ready()
+                for found in filter(None, map(_OWNER.fullmatch, await self._spill.owners())):
+                    thread = ThreadId(found[2], int(found[1], 16))
+                    if thread not in self._running:
+                        self._held.adopt(thread)
+            await asyncio.sleep(SEARCH_SECONDS)

@@ -1,0 +1,145 @@
+"""Moves the broadcasts of one slow thread to and from Redis."""
+
+import asyncio
+from contextlib import suppress
+
+import structlog
+from google.protobuf.message import DecodeError
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.router.backlog import Backlog, Fate
+from forebay.router.overflow.batches import next_batch, read_batch
+from forebay.spill import Kind, Spool
+from forebay.spill.errors import SpillError, SpillFullError
+from forebay.spill.pump import RETRY_DELAY
+
+POLL_SECONDS = 1.0
+"""Interval at which an idle worker checks its lease."""
+LOAD_SECONDS = 5.0
+"""Time after which the wait for another router's lease is reported."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class BacklogWorker:
+    """Serves a backlog until it ends. Each has its own task, because it may have to wait for another router's lease."""
+
+    def __init__(self, backlog: Backlog, spool: Spool) -> None:
+        self._backlog = backlog
+        self._spool = spool
+        self._is_loaded = False
+        self._work = asyncio.Event()
+        backlog.wake = self._work.set
+
+    @property
+    def nbytes(self) -> int:
+        """Bytes in Redis."""
+        return self._spool.state.total.bytes
+
+    async def run(self) -> None:
+        """Transfer parcels, and finally delete or release the spool."""
+        backlog = self._backlog
+        while True:
+            self._work.clear()
+            fate = backlog.fate
+            try:
+                if await self._load():
+                    await (self._finish() if fate else self._transfer())
+                if fate:
+                    return
+            except SpillError as error:
+                backlog.problem = str(error)
+            if backlog.process:
+                backlog.process.wake()
+            await self._pause()
+
+    async def _pause(self) -> None:
+        backlog = self._backlog
+        if backlog.problem:
+            await asyncio.sleep(RETRY_DELAY)
+        elif not (self._can_read or backlog.needs_write):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(POLL_SECONDS):
+                    await self._work.wait()
+
+    async def _load(self) -> bool:
+        """Return whether this router holds the spool."""
+        if self._is_loaded and self._spool.held:
+            return True
+        try:
+            async with asyncio.timeout(LOAD_SECONDS):
+                await self._spool.load()
+        except TimeoutError:
+            self._backlog.problem = f"Redis is slow, or another router holds the backlog of {self._backlog.thread.name}"
+            return False
+        self._is_loaded = True
+        self._backlog.forget_read()
+        self._count()
+        return True
+
+    async def _transfer(self) -> None:
+        # Reading comes first, because it works while Redis is full.
+        await self._delete_confirmed()
+        if self._can_read:
+            await self._read()
+        if self._backlog.needs_write:
+            await self._write()
+        self._backlog.problem = ""
+
+    @property
+    def _can_read(self) -> bool:
+        if not self._backlog.wanted_bytes:
+            return False
+        # The next segment opens only when the current one is confirmed.
+        state = self._spool.state
+        return not state.resend.entries or self._spool.unread > state.backlog.entries
+
+    async def _finish(self) -> None:
+        if self._backlog.fate is not Fate.HANDED_OVER:
+            await self._spool.purge()
+            return
+        await self._delete_confirmed()
+        # The next router must get the stored part, even if the rest does not fit.
+        with suppress(SpillFullError):
+            while self._backlog.unwritten:
+                await self._write()
+        await self._spool.release()
+
+    async def _delete_confirmed(self) -> None:
+        if self._backlog.confirmed:
+            self._spool.ack(self._backlog.confirmed)
+            count = len(self._backlog.confirmed)
+            await self._spool.checkpoint()
+            del self._backlog.confirmed[:count]
+
+    async def _read(self) -> None:
+        entries = await read_batch(self._spool, self._backlog.wanted_bytes)
+        for entry in entries:
+            try:
+                self._backlog.add_read(pb.Parcel.FromString(entry.data), entry.id)
+            except DecodeError:
+                log.warning("dropped a damaged message batch from Redis", thread=self._backlog.thread.name)
+                self._backlog.confirmed.append(entry.id)
+        self._count()
+        if not entries:
+            await self._spool.verify()
+
+    async def _write(self) -> None:
+        backlog = self._backlog
+        batch = next_batch(backlog.unwritten)
+        written = 0
+        backlog.is_writing = True
+        try:
+            await self._spool.append(Kind.BACKLOG, batch)
+            written = len(batch)
+        except SpillFullError as error:
+            written = error.appended
+            raise
+        finally:
+            backlog.is_writing = False
+            for _ in range(written):
+                backlog.pop_unwritten()
+            self._count()
+
+    def _count(self) -> None:
+        self._backlog.stored = max(0, self._spool.unread)

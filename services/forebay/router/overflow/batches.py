@@ -1,0 +1,36 @@
+"""Sizes the batches in which parcels go to and from Redis."""
+
+from collections.abc import Iterable
+from itertools import islice
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.spill import Entry, Spool
+
+BATCH_PARCELS = 256
+"""Maximum parcels per read or write."""
+BATCH_BYTES = 4 * 1024 * 1024
+"""Maximum bytes per write."""
+
+
+def next_batch(parcels: Iterable[pb.Parcel]) -> list[bytes]:
+    """Serialize as many of the first parcels as one write takes."""
+    batch: list[bytes] = []
+    nbytes = 0
+    for parcel in islice(parcels, BATCH_PARCELS):
+        nbytes += len(parcel.messages)
+        if batch and nbytes > BATCH_BYTES:
+            break
+        batch.append(parcel.SerializeToString())
+    return batch
+
+
+async def read_batch(spool: Spool, nbytes: int) -> list[Entry]:
+    """Read the next entries, of about `nbytes` in total. Raises `SpillError`."""
+    state = spool.state
+    waiting = state.backlog.entries + state.resend.entries
+    mean = max(1, (state.backlog.bytes + state.resend.bytes) // max(1, waiting))
+    count = max(1, min(BATCH_PARCELS, nbytes // mean))
+    entries = await spool.read(count)
+    if not entries and (await spool.promote(0)).done:
+        entries = await spool.read(count)
+    return entries
