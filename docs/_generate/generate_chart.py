@@ -57,7 +57,8 @@ the CRDs:
 To remove everything, delete the resources while the operator is running, then the release, then the CRDs:
 
     kubectl delete scheduledbackups,compactions --all -A
-    kubectl delete peerfeeds,storequeues,storeexchanges,storeusers,forwarders,routerlinks --all -A
+    kubectl delete storequeues,storeexchanges,storeusers,storepolicies,storeimports --all -A
+    kubectl delete peerfeeds,forwarders,routerlinks --all -A
     kubectl delete shovels,outfeeds,stores,announcers,routers,conduitnodes,spills --all --all-namespaces
     helm uninstall forebay --namespace forebay
     kubectl delete customresourcedefinitions -l app.kubernetes.io/part-of=forebay

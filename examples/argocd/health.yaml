@@ -34,5 +34,7 @@ data:
   resource.customizations.health.forebay.dev_Shovel: *check
   resource.customizations.health.forebay.dev_Spill: *check
   resource.customizations.health.forebay.dev_StoreExchange: *check
+  resource.customizations.health.forebay.dev_StorePolicy: *check
+  resource.customizations.health.forebay.dev_StoreImport: *check
   resource.customizations.health.forebay.dev_StoreQueue: *check
   resource.customizations.health.forebay.dev_StoreUser: *check

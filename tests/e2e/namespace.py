@@ -19,7 +19,7 @@ from support.kube.access import program
 
 KINDS = (
     "spills,outfeeds,peerfeeds,stores,storequeues,announcers,forwarders,routers,routerlinks,conduitnodes,"
-    "storeexchanges,storeusers,shovels,compactions,scheduledbackups"
+    "storeexchanges,storeusers,storepolicies,storeimports,shovels,compactions,scheduledbackups"
 )
 GRPC = 7119
 FEEDER = Path(__file__).with_name("feeder.py")

@@ -4,7 +4,7 @@
   resources: [spills, outfeeds, compactions, stores, announcers, routers, conduitnodes, shovels, scheduledbackups]
   verbs: [get, list, watch]
 - apiGroups: [forebay.dev]
-  resources: [peerfeeds, storequeues, storeexchanges, storeusers, forwarders, routerlinks]
+  resources: [peerfeeds, storequeues, storeexchanges, storeusers, storepolicies, storeimports, forwarders, routerlinks]
   verbs: [list, watch]
 - apiGroups: [""]
   resources: [pods, services]
@@ -39,6 +39,8 @@
     - storequeues/status
     - storeexchanges/status
     - storeusers/status
+    - storepolicies/status
+    - storeimports/status
     - announcers/status
     - forwarders/status
     - routers/status

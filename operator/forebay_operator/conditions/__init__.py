@@ -18,7 +18,7 @@ from forebay_operator.conditions.service import with_warnings
 from forebay_operator.conditions.shovel import shovel_status
 from forebay_operator.conditions.spill import spill_status
 from forebay_operator.conditions.store import RolloutStep, out_of_sync, rollout_step, store_status
-from forebay_operator.conditions.store_definitions import definition_status
+from forebay_operator.conditions.store_definitions import definition_status, policy_status
 from forebay_operator.conditions.storequeue import storequeue_status
 from forebay_operator.conditions.workload import Workload, diagnose_pod
 
@@ -40,6 +40,7 @@ __all__ = [
     "outfeed_status",
     "paused_status",
     "peerfeed_status",
+    "policy_status",
     "rollout_step",
     "router_status",
     "routerlink_status",

@@ -36,6 +36,8 @@ def storequeue_status(
     if found:
         summary["ready"] = rounded(sum(each.ready for each in found))
         summary["unacknowledged"] = rounded(sum(each.unacked for each in found))
+        if settings := found[0].settings:
+            summary["settings"] = [{"name": each.name, "value": each.value, "source": each.source} for each in settings]
     else:
         summary |= previous_fields(queue, SUMMARY_FIELDS)
     states = {"Ready": storequeue_ready(queue, found, views, issue)}

@@ -14,7 +14,7 @@ from forebay_operator.body import Body
 from forebay_operator.valkey_secret import URL, valkey_name
 
 PARTS = ("apiVersion", "kind", "spec")
-WITHOUT_SECRETS = ("StoreQueue", "StoreExchange")
+WITHOUT_SECRETS = ("StoreQueue", "StoreExchange", "StorePolicy", "StoreImport")
 """Kinds that need not be parsed, of which a Store can have thousands."""
 CACHE_SIZE = 16_384
 """Number of resources whose references are cached."""

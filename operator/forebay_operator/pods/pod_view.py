@@ -1,5 +1,6 @@
 """A snapshot of the status that one service pod reported."""
 
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property
@@ -12,6 +13,7 @@ from forebay.pb.router.v1 import router_pb2
 from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import Degradation, FieldViolation, ResourceResult
+from forebay.util.qualified_names import split
 
 
 @dataclass(frozen=True)
@@ -63,6 +65,16 @@ class PodView:
     def queue_of(self, uid: str) -> store_pb2.QueueStatus | None:
         """Return the status of the StoreQueue with this UID, or None."""
         return self._queues.get(uid)
+
+    @cached_property
+    def queues_by_policy(self) -> Counter[tuple[str, bool, str]]:
+        """The number of queues by virtual host, whether the policy is an operator policy, and its name."""
+        return Counter(
+            (split(queue.name)[0], operator, name)
+            for queue in self.queues
+            for operator, name in ((False, queue.policy), (True, queue.operator_policy))
+            if name
+        )
 
     def forwarder_of(self, name: str) -> announcer_pb2.Forwarder | None:
         """Return the status of the named forwarder, or None."""

@@ -1,4 +1,4 @@
-"""Reads the queues, exchanges and users that other namespaces have in a Store."""
+"""Reads the queues, exchanges, users and policies that other namespaces have in a Store."""
 
 import asyncio
 from collections.abc import Sequence
@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from forebay_operator.body import Body, referenced_name
 from forebay_operator.errors import ForbiddenError
-from forebay_operator.kube.kinds import STORE_EXCHANGE, STORE_QUEUE, STORE_USER
+from forebay_operator.kube.kinds import STORE_EXCHANGE, STORE_POLICY, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Key
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.paused import Manifests
@@ -40,7 +40,7 @@ async def list_foreign_children(
             found.current.extend(
                 [
                     child
-                    for kind in (STORE_QUEUE, STORE_EXCHANGE, STORE_USER)
+                    for kind in (STORE_QUEUE, STORE_EXCHANGE, STORE_USER, STORE_POLICY)
                     for child in await context.kube.list_all(kind, namespace)
                     if referenced_name(child, "storeRef") == f"{key.namespace}/{key.name}"
                 ]

@@ -1,4 +1,4 @@
-"""Confines one queue, exchange or user to a grant."""
+"""Confines one queue, exchange, user or policy to a grant."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -6,12 +6,14 @@ from contextlib import suppress
 from forebay.api.manifests import read_object
 from forebay.api.queue_settings import SETTINGS
 from forebay.api.rules import Immutable
-from forebay.api.v1alpha1 import StoreExchange, StoreQueue, StoreQueueSpec, StoreUser
+from forebay.api.v1alpha1 import DeadLetterAddress, StoreExchange, StorePolicy, StoreQueue, StoreQueueSpec, StoreUser
 from forebay.api.v1alpha1.store_grant import Grant
+from forebay.api.v1alpha1.storepolicy import MIN_PRIORITY
 from forebay.api.v1alpha1.storeuser import Permission, TopicPermission
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.errors import NotGrantedError, ReconcileError
+from forebay_operator.team_names import is_foreign
 from forebay_operator.teams.patterns import ALL, covers, describe, narrowed
 
 TOPIC = "amq.topic"
@@ -19,7 +21,13 @@ TOPIC = "amq.topic"
 NOWHERE = "amq.suspended"
 """An exchange that nobody can create. A queue retains the dead letters that are meant for it."""
 ACTIVE_FIELDS = frozenset(
-    {"bindings", "exchangeBindings", "alternateExchange", *(each.field for each in SETTINGS if each.moves_messages)}
+    {
+        "bindings",
+        "exchangeBindings",
+        "alternateExchange",
+        "deadLetterKey",
+        *(each.field for each in SETTINGS if each.moves_messages),
+    }
 )
 """Fields that move or drop messages without a client."""
 
@@ -34,6 +42,10 @@ def confined(child: Body, grant: Grant) -> Body:
         changes = _exchange(resource, grant)
     elif isinstance(resource, StoreUser):
         changes = _user(resource, grant)
+    elif isinstance(resource, StorePolicy):
+        changes = _policy(resource, grant)
+        if is_foreign(child):  # A stored one has its prefix already.
+            changes["policyName"] = f"{grant.namespace}.{resource.policy_name}"
     else:
         raise ReconcileError("Invalid", violations_text(reading.violations))
     # Fields that this version cannot check are left out.
@@ -41,8 +53,10 @@ def confined(child: Body, grant: Grant) -> Body:
 
 
 def suspended(manifest: Body) -> Body:
-    """Return a confined queue or exchange that keeps its messages, and neither fetches nor forwards any."""
+    """Return a confined queue, exchange or policy that keeps all messages, and neither fetches nor forwards any."""
     spec = {name: value for name, value in manifest["spec"].items() if name not in ACTIVE_FIELDS}
+    if manifest["kind"] == "StorePolicy":
+        spec["priority"] = MIN_PRIORITY  # Its names may be another team's now.
     return manifest | {"spec": spec | ({"deadLetter": {"exchange": NOWHERE}} if "deadLetter" in spec else {})}
 
 
@@ -60,6 +74,8 @@ def formerly_served(child: Body) -> Body | None:
 
 def is_suspended(manifest: Body) -> bool:
     """Return whether a stored queue or exchange is suspended. A confined one states its bindings, even if empty."""
+    if manifest["kind"] == "StorePolicy" and manifest["spec"].get("priority") != MIN_PRIORITY:
+        return False
     return ACTIVE_FIELDS.isdisjoint(manifest["spec"])
 
 
@@ -77,13 +93,42 @@ def _queue(queue: StoreQueue, grant: Grant) -> Body:
     _require("spec.queueName" if queue.spec.queue_name else "metadata.name", name, grant.names)
     for binding in queue.topic_bindings:
         _require("spec.bindings", binding, grant.names + grant.read)
-    if target := queue.spec.dead_letter:
-        if target.exchange and target.exchange != TOPIC:
-            _require("spec.deadLetter.exchange", target.exchange, grant.names + grant.write)
-        else:
-            # Without an address, the publisher's routing key would choose any queue.
-            _require("spec.deadLetter.address", target.address or "", grant.names + grant.write)
+    if queue.spec.dead_letter:
+        _check_dead_letters(queue.spec.dead_letter, grant)
     return {"queueName": name, "bindings": list(queue.topic_bindings)}
+
+
+def _check_dead_letters(target: DeadLetterAddress, grant: Grant) -> None:
+    if target.exchange and target.exchange != TOPIC:
+        _require("spec.deadLetter.exchange", target.exchange, grant.names + grant.write)
+    else:
+        # Without an address, the publisher's routing key would choose any queue.
+        _require("spec.deadLetter.address", target.address or "", grant.names + grant.write)
+
+
+def _policy(policy: StorePolicy, grant: Grant) -> Body:
+    spec = policy.spec
+    _require_host("spec.virtualHost", spec.virtual_host, grant)
+    if spec.operator:
+        raise NotGrantedError("spec.operator: is reserved for the Store's namespace; remove it")
+    if spec.dead_letter:
+        _check_dead_letters(spec.dead_letter, grant)
+    # A routing key also applies to queues whose dead-letter exchange, from another source, is a shared one.
+    targets = {
+        "deadLetter.address": spec.dead_letter.address if spec.dead_letter else None,
+        "deadLetterKey": spec.dead_letter_key,
+        "alternateExchange": spec.alternate_exchange,
+    }
+    for field, name in targets.items():
+        if name is not None:
+            _require(f"spec.{field}", name, grant.names + grant.write)
+    try:
+        pattern = narrowed(spec.pattern or ".*", grant.names)
+    except ValueError as error:
+        raise NotGrantedError(f"spec.pattern: {error}") from error
+    if not pattern:
+        raise NotGrantedError("spec.pattern: the grant has no names; ask the Store's owner for some")
+    return {"pattern": pattern}
 
 
 def _exchange(exchange: StoreExchange, grant: Grant) -> Body:

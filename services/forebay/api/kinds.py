@@ -44,7 +44,7 @@ class ResourceKind:
     @property
     def plural(self) -> str:
         """Its name in API paths and roles."""
-        return f"{self.singular}s"
+        return f"{self.singular[:-1]}ies" if self.singular.endswith("y") else f"{self.singular}s"
 
     @property
     def qualified_plural(self) -> str:
@@ -82,6 +82,8 @@ RESOURCE_KINDS = {
         ResourceKind("StoreQueue", "sq", parent="Store"),
         ResourceKind("StoreExchange", "sx", parent="Store"),
         ResourceKind("StoreUser", "su", parent="Store"),
+        ResourceKind("StorePolicy", "spo", parent="Store"),
+        ResourceKind("StoreImport", "sim", parent="Store"),
         ResourceKind("Announcer", "an", is_service=True, uses_spill=True),
         ResourceKind("Forwarder", "fw", parent="Announcer"),
         ResourceKind("Router", "rt", is_service=True, uses_spill=True),

@@ -4,9 +4,9 @@ Each source yields only the `Settings` that it states. Those of several sources 
 `complete` derives the ones that depend on others.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 from forebay.api.rules import get_field
 from forebay.api.setting_values import (
@@ -51,6 +51,13 @@ class QueueSetting:
     immutable: bool = False
     moves_messages: bool = False
     """Whether it forwards or drops messages without a client."""
+    policy: Literal["", "limit", "default"] = ""
+    """If a policy can set it: whether the lowest value applies, or the queue's own before the policy's."""
+
+    @property
+    def policy_key(self) -> str:
+        """Its name in the definition of a RabbitMQ policy."""
+        return self.argument.removeprefix("x-")
 
 
 OVERFLOWS = Choice(
@@ -75,6 +82,7 @@ SETTINGS = (
         Milliseconds(0, MAX_DELAY_MS),
         "Time until a message expires",
         moves_messages=True,
+        policy="limit",
     ),
     QueueSetting(
         "expires_ms",
@@ -84,6 +92,7 @@ SETTINGS = (
         "Time until an unused queue is deleted",
         difference="Empties the queue instead of deleting it",
         moves_messages=True,
+        policy="limit",
     ),
     QueueSetting(
         "max_length",
@@ -92,6 +101,7 @@ SETTINGS = (
         Limit(0, 10**12),
         "Limit on the number of messages",
         moves_messages=True,
+        policy="limit",
     ),
     QueueSetting(
         "max_bytes",
@@ -100,8 +110,9 @@ SETTINGS = (
         ByteLimit(0, 64 << 40),
         "Limit on their total size",
         moves_messages=True,
+        policy="limit",
     ),
-    QueueSetting("overflow", "overflow", "x-overflow", OVERFLOWS, "Action at a limit"),
+    QueueSetting("overflow", "overflow", "x-overflow", OVERFLOWS, "Action at a limit", policy="default"),
     QueueSetting(
         "count_unacked",
         "countUnacknowledged",
@@ -116,6 +127,7 @@ SETTINGS = (
         "x-dead-letter-exchange",
         Name(),
         "Exchange for dead letters, which carry `x-death`",
+        policy="default",
     ),
     QueueSetting(
         "dead_letter_key",
@@ -123,6 +135,7 @@ SETTINGS = (
         "x-dead-letter-routing-key",
         Name(),
         "Their routing key; by default the message's own",
+        policy="default",
     ),
     QueueSetting(
         "delivery_limit",
@@ -132,6 +145,7 @@ SETTINGS = (
         "Number of redeliveries; no limit by default",
         difference="Higher by 1, since it counts the first delivery",
         moves_messages=True,
+        policy="limit",
     ),
     QueueSetting(
         "single_active_consumer",
@@ -146,6 +160,7 @@ SETTINGS = (
         "x-consumer-timeout",
         Milliseconds(1, MAX_DELAY_MS),
         "Time to acknowledge a delivery before the channel is closed; no limit by default",
+        policy="limit",
     ),
     QueueSetting(
         "requeue_delay_ms",
@@ -153,6 +168,7 @@ SETTINGS = (
         "x-requeue-delay",
         Milliseconds(0, MAX_DELAY_MS),
         "[Delay](#delayed-delivery) of a message that a consumer requeues",
+        policy="default",
     ),
     QueueSetting(
         "redelivery_delay_ms",
@@ -160,6 +176,7 @@ SETTINGS = (
         "x-forebay-redelivery-delay",
         Milliseconds(10, DAY_MS),
         "First delay of the [back-off](queues.md#acknowledgement-timeout-and-redelivery-delay) after failed deliveries",
+        policy="default",
     ),
     QueueSetting(
         "max_redelivery_delay_ms",
@@ -167,11 +184,13 @@ SETTINGS = (
         "x-forebay-max-redelivery-delay",
         Milliseconds(10, DAY_MS),
         "Longest delay of that back-off",
+        policy="default",
     ),
     QueueSetting("implementation", "implementation", "", Name(), immutable=True),
 )
 BY_ARGUMENT = {setting.argument: setting for setting in SETTINGS if setting.argument}
 IMMUTABLE = tuple(setting for setting in SETTINGS if setting.immutable)
+POLICY_SETTINGS = tuple(setting for setting in SETTINGS if setting.policy)
 
 
 def from_arguments(arguments: Mapping[str, Any]) -> Settings:
@@ -189,16 +208,18 @@ def from_arguments(arguments: Mapping[str, Any]) -> Settings:
     return settings
 
 
-def from_fields(spec: object) -> Settings:
-    """Read a `StoreQueueSpec`."""
+def from_fields(spec: object, wanted: Iterable[QueueSetting] = SETTINGS) -> Settings:
+    """Read a `StoreQueueSpec`, or the `POLICY_SETTINGS` of a `StorePolicySpec`."""
     settings = {}
-    for setting in SETTINGS:
+    for setting in wanted:
         value = spec
         for name in setting.field.split("."):
             if value is not None:
                 value = get_field(value, name)
         if value is not None:
             settings[setting.attribute] = setting.value.from_field(value)
+    if "dead_letter_key" in settings:
+        settings.setdefault("dead_letter_exchange", TOPIC_EXCHANGE)
     return settings
 
 
@@ -214,13 +235,18 @@ def to_fields(settings: Settings) -> dict[str, Any]:
     return spec
 
 
+def to_definition(settings: Settings) -> dict[str, Any]:
+    """Return settings as the definition of a RabbitMQ policy."""
+    stated = (each for each in POLICY_SETTINGS if each.attribute in settings)
+    return {each.policy_key: each.value.to_argument(settings[each.attribute]) for each in stated}
+
+
 def complete(stated: Settings) -> Settings:
     """Add the defaults that depend on other settings, so that equivalent queues have equal settings."""
     settings = dict(stated)
     if settings.get("dead_letter_exchange") is None:
-        if settings.get("dead_letter_key") is not None:
-            settings["dead_letter_exchange"] = TOPIC_EXCHANGE
-        elif settings.get("overflow") == "reject-publish-dead-letter":
+        settings.pop("dead_letter_key", None)
+        if settings.get("overflow") == "reject-publish-dead-letter":
             settings["overflow"] = "reject-publish"
     first_ms = settings.get("redelivery_delay_ms")
     longest_ms = settings.get("max_redelivery_delay_ms")

@@ -2,14 +2,19 @@
 
 from collections.abc import Iterator, Sequence
 
-from forebay.api.v1alpha1 import Resource, Store, StoreExchange, StoreQueue, StoreUser
+from forebay.api.v1alpha1 import Resource, Store, StoreExchange, StoreImport, StorePolicy, StoreQueue, StoreUser
 from forebay.api.violations import Path, Violation
 from forebay.util.qualified_names import DEFAULT_HOST
 
-Child = StoreQueue | StoreExchange | StoreUser
+Child = StoreQueue | StoreExchange | StoreUser | StorePolicy
 TEAM_SUFFIX = ".forebay-team"
 """Ends the names under which the operator configures the resources of other namespaces."""
-NAME_FIELDS = {"StoreQueue": "queueName", "StoreExchange": "exchangeName", "StoreUser": "username"}
+NAME_FIELDS = {
+    "StoreQueue": "queueName",
+    "StoreExchange": "exchangeName",
+    "StoreUser": "username",
+    "StorePolicy": "policyName",
+}
 
 
 def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str], list[Violation]]:
@@ -21,7 +26,7 @@ def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str],
     }
     owners: dict[object, str] = {}
     found: dict[tuple[str, str, str], list[Violation]] = {}
-    for child in (each for each in resources if isinstance(each, Child)):
+    for child in (each for each in resources if isinstance(each, Child | StoreImport)):
         store = "Store", child.metadata.namespace, child.spec.store_ref.name
         violations = found[child.identity] = [
             Violation(path, f"Store {store[2]} has no virtual host {host!r}; add it to its spec.virtualHosts")
@@ -31,6 +36,8 @@ def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str],
         if other := foreign_namespace(child):
             problem = f"{other} is another namespace, which needs Kubernetes; remove the field"
             violations.append(Violation(("spec", "storeRef", "namespace"), problem))
+        if isinstance(child, StorePolicy | StoreImport):
+            continue
         name = child.username if isinstance(child, StoreUser) else child.qualified_name
         if (owner := owners.setdefault((store, child.kind, name), child.metadata.name)) != child.metadata.name:
             problem = f"{name!r} is already used by {child.kind} {owner}; choose another name"
@@ -45,7 +52,7 @@ def foreign_namespace(resource: Resource | None) -> str:
     return ""
 
 
-def _virtual_hosts(child: Child) -> Iterator[tuple[Path, str]]:
+def _virtual_hosts(child: Child | StoreImport) -> Iterator[tuple[Path, str]]:
     if isinstance(child, StoreUser):
         for position, permission in enumerate(child.spec.permissions):
             yield ("spec", "permissions", position, "virtualHost"), permission.virtual_host

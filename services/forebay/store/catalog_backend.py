@@ -5,7 +5,7 @@ import json
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from forebay.api.batch_cache import BatchCache
 from forebay.api.v1alpha1 import Store, StoreQueue, StoreSpec
@@ -18,16 +18,21 @@ from forebay.store.backing.queue_directory import DATA, queue_path, stored_queue
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings, saved_declaration
 from forebay.store.configuration import Implementations, Selection, queue_spec
+from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.serving import ServingStore
+from forebay.util.turns import in_turns
 
 if TYPE_CHECKING:
+    from forebay.api.v1alpha1 import StoreImportSpec
     from forebay.pb.store.v1 import store_pb2 as pb
     from forebay.store.broker.exchanges import ConfiguredExchange
+    from forebay.store.policies.matching import Policy
     from forebay.store.replication.primary.followers import Followers
 
 KIND = "StoreQueue"
+T = TypeVar("T")
 
 
 def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[QueueSpec]) -> DesiredState:
@@ -55,6 +60,10 @@ class QueueBackend(LifecycleBackend):
         self._serving: ServingStore | None = None
         self.exchange_violations: dict[str, FieldViolation] = {}
         """By resource name, as of the last `serve`."""
+        self.import_violations: dict[str, FieldViolation] = {}
+        self.policies = PolicySet()
+        self._policies: dict[str, Policy] = {}
+        self._imports: dict[str, StoreImportSpec] = {}
         self._directory = directory
         self._open_store = open_store
         self._specs = BatchCache(self._queue)
@@ -66,11 +75,20 @@ class QueueBackend(LifecycleBackend):
         assert self._serving  # noqa: S101 - `serve` is called first
         return self._serving.hub
 
-    def select_exchanges(self, selection: Selection) -> None:
-        """Set the StoreExchanges for the next `serve`. An invalid one keeps its last valid settings."""
-        invalid = selection.rejected("StoreExchange")
-        known = {name: each for name, each in self._exchanges.items() if name in invalid or name in selection.exchanges}
-        self._exchanges = known | selection.exchanges
+    def select(self, store: Store, selection: Selection) -> None:
+        """Set the children other than queues for the next `serve`. An invalid one keeps its last valid settings."""
+        self._exchanges = _updated(self._exchanges, selection.exchanges, selection.rejected("StoreExchange"))
+        self._policies = _updated(self._policies, selection.policies, selection.rejected("StorePolicy"))
+        self._imports = selection.imports
+        policies = PolicySet(self._policies.values(), store.spec)
+        if not policies.is_like(self.policies):
+            self.policies = policies
+
+    async def complete(self) -> None:
+        """Make the declarations of the configuration. They need the catalog, which is locked during `serve`."""
+        assert self._serving  # noqa: S101 - `serve` is called first
+        self.import_violations = await self._serving.imports.apply(self._imports)
+        self._hub.router.loading = False
 
     async def stored(self) -> Mapping[str, Settings]:
         """See `LifecycleBackend`."""
@@ -86,6 +104,7 @@ class QueueBackend(LifecycleBackend):
         """See `LifecycleBackend`."""
         installed = Implementations()
         queues = [queue for queue in self._specs.map(entries) if queue and queue.implementation in installed]
+        queues = [self.policies.apply(queue) async for queue in in_turns(queues)]
         self._serving = self._serving or await self._open_store(self.store.spec, queues)
         broker = self._serving.broker
         broker.set_hosts(host.name for host in self.store.spec.virtual_hosts)
@@ -94,7 +113,7 @@ class QueueBackend(LifecycleBackend):
         served, violations = self._resolve_names(queues, broker.queues)
         async with broker.quorum_queues.configuring(served) as adjusted:
             violations |= await self._hub.apply(self.store.spec, adjusted)
-        self._hub.router.loading = False
+        await broker.set_policies(self.policies)
         return {_resource_name(queue): violations[queue.uid] for queue in queues if queue.uid in violations}
 
     def _resolve_names(
@@ -178,6 +197,10 @@ class QueueBackend(LifecycleBackend):
         return (
             replace(queue_spec(queue), uid=entry.id, resource_uid=entry.uid) if isinstance(queue, StoreQueue) else None
         )
+
+
+def _updated(known: dict[str, T], valid: dict[str, T], invalid: Collection[str]) -> dict[str, T]:
+    return {name: each for name, each in known.items() if name in invalid or name in valid} | valid
 
 
 def _resource_name(queue: QueueSpec) -> str:

@@ -1,6 +1,6 @@
-"""Selects a store's resources from a configuration document: the Store, StoreQueues and StoreExchanges."""
+"""Selects a store's resources from a configuration document: the Store, and its children other than users."""
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 from importlib.metadata import entry_points
@@ -8,7 +8,15 @@ from importlib.metadata import entry_points
 from forebay.api import read_objects
 from forebay.api.batch_cache import BatchCache
 from forebay.api.queue_settings import from_fields
-from forebay.api.v1alpha1 import ExchangeBinding, Store, StoreExchange, StoreQueue
+from forebay.api.v1alpha1 import (
+    ExchangeBinding,
+    Store,
+    StoreExchange,
+    StoreImport,
+    StoreImportSpec,
+    StorePolicy,
+    StoreQueue,
+)
 from forebay.runtime.base_service import BaseSelection, NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
@@ -17,6 +25,7 @@ from forebay.store.backing.registry import GROUP
 from forebay.store.broker import arguments
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.exchanges import ConfiguredExchange
+from forebay.store.policies.matching import Policy
 from forebay.store.queueing.publishing.topology import BUILT_IN_EXCHANGES, Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
@@ -30,11 +39,18 @@ class Selection(BaseSelection[Store]):
 
     queues: list[QueueSpec] = field(default_factory=list)
     exchanges: dict[str, ConfiguredExchange] = field(default_factory=dict)
-    """By resource name."""
+    """By resource name, like the following."""
+    policies: dict[str, Policy] = field(default_factory=dict)
+    imports: dict[str, StoreImportSpec] = field(default_factory=dict)
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a result belongs to one of the selected StoreQueues or StoreExchanges."""
-        return result.uid in self._uids or (result.kind == "StoreExchange" and result.name in self.exchanges)
+        """Return whether a result belongs to one of the selected children."""
+        names = {
+            "StoreExchange": self.exchanges.keys(),
+            "StorePolicy": self.policies.keys(),
+            "StoreImport": self.imports.keys(),
+        }
+        return result.uid in self._uids or result.name in names.get(result.kind, ())
 
     @cached_property
     def _uids(self) -> set[str]:
@@ -48,19 +64,22 @@ def select(document: ConfigDocument, identity: NamespacedName) -> Selection:
     accepted: list[StoreQueue] = []
 
     def accept(child: object) -> None:
-        if not isinstance(child, StoreQueue | StoreExchange):
+        if not isinstance(child, StoreQueue | StoreExchange | StorePolicy | StoreImport):
             return
-        if (child.metadata.namespace, child.spec.store_ref.name) == identity:
-            _check_host(child.spec.virtual_host, selection.resource)
-            if split(child.qualified_name)[1] in (
-                BUILT_IN_EXCHANGES if isinstance(child, StoreExchange) else INTERNAL_NAMES
-            ):
-                raise FieldError("metadata.name", f"{child.metadata.name} belongs to the Store: use another name")
-            if isinstance(child, StoreExchange):
-                selection.exchanges[child.metadata.name] = _exchange(child)
-            else:
-                implementations.check(child.spec.implementation)
-                accepted.append(child)
+        if (child.metadata.namespace, child.spec.store_ref.name) != identity:
+            return
+        if isinstance(child, StorePolicy):  # The queues of a removed virtual host remain, and keep their policies.
+            selection.policies[child.metadata.name] = Policy.of(child)
+        _check_host(child.spec.virtual_host, selection.resource)
+        if isinstance(child, StoreImport):
+            selection.imports[child.metadata.name] = child.spec
+        elif isinstance(child, StoreExchange):
+            _check_name(child, BUILT_IN_EXCHANGES)
+            selection.exchanges[child.metadata.name] = _exchange(child)
+        elif isinstance(child, StoreQueue):
+            _check_name(child, INTERNAL_NAMES)
+            implementations.check(child.spec.implementation)
+            accepted.append(child)
 
     selection.read(read_objects(document.manifests), Store, identity, accept)
     selection.queues = _SPECS.map(accepted)
@@ -89,13 +108,17 @@ class Implementations:
 def queue_spec(queue: StoreQueue) -> QueueSpec:
     """Convert a StoreQueue resource to the settings of a queue process."""
     name = queue.qualified_name
+    settings = from_fields(queue.spec)
+    # Kubernetes fills in defaults, so a field that has its default leaves the choice to a policy.
+    stated = {attribute: value for attribute, value in settings.items() if value != getattr(QueueSpec, attribute)}
     return QueueSpec(
         name=name,
         resource_name="" if name == queue.metadata.name else queue.metadata.name,
         uid=queue.metadata.uid,
         bindings=queue.topic_bindings,
         exchange_bindings=_bindings(name, queue.spec.exchange_bindings, to_exchange=False),
-        **arguments.effective_settings(name, from_fields(queue.spec)),
+        stated=stated,
+        **arguments.effective_settings(name, settings),
     )
 
 
@@ -123,3 +146,8 @@ def _bindings(destination: str, wanted: Iterable[ExchangeBinding], *, to_exchang
 def _check_host(name: str, store: Store | None) -> None:
     if store and name != DEFAULT_HOST and all(host.name != name for host in store.spec.virtual_hosts):
         raise FieldError("spec.virtualHost", f"{name} does not exist: add it to spec.virtualHosts of the Store")
+
+
+def _check_name(child: StoreQueue | StoreExchange, reserved: Container[str]) -> None:
+    if split(child.qualified_name)[1] in reserved:
+        raise FieldError("metadata.name", f"{child.metadata.name} belongs to the Store: use another name")

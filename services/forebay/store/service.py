@@ -171,9 +171,10 @@ class StoreService(BaseService[Store, Selection]):
     async def _configure(self, resource: Store, selection: Selection) -> Sequence[ResourceResult]:
         if failed := self._listeners.configure(resource, selection.document, self._tasks):
             selection.results = selection.results_with({(self.kind, self._identity[1]): failed})
-        self._backend.select_exchanges(selection)
+        self._backend.select(resource, selection)
         violations = await self._apply_queues(resource, desired_queues(selection.document, resource, selection.queues))
         results = with_violations(selection.results, KIND, self._identity[0], violations)
+        results = with_violations(results, "StoreImport", self._identity[0], self._backend.import_violations)
         return with_violations(results, "StoreExchange", self._identity[0], self._backend.exchange_violations)
 
     async def plan(self, document: ConfigDocument) -> Plan:
@@ -214,6 +215,7 @@ class StoreService(BaseService[Store, Selection]):
     async def _apply_data(self) -> dict[str, FieldViolation]:
         violations = await self._lifecycle.apply(self._desired)
         if self._serving:
+            await self._backend.complete()
             self._serving.serve(self._backend.store.spec)
             self._listeners.protocols = self._serving.protocols()
         return violations
@@ -246,6 +248,7 @@ class StoreService(BaseService[Store, Selection]):
         self._serving = ServingStore(
             self._identity[1], hub, self._lifecycle, self._connections, self._tasks, self._clock
         )
+        await self._serving.broker.set_policies(self._backend.policies)
         await self._serving.load()
         self._serving.review_bindings(spec)
         return self._serving
@@ -258,7 +261,7 @@ class StoreService(BaseService[Store, Selection]):
         self._backend.followers = primary.followers
         violations = await finished(self._apply_data())
         pod.forwarder.serve_locally()
-        if violations or self._backend.exchange_violations:
+        if violations or self._backend.exchange_violations or self._backend.import_violations:
             await self.data_changed()
 
     def ready(self) -> bool:

@@ -17,6 +17,7 @@ from forebay.store.amqp.routes import Routes
 from forebay.store.broker.binding_owners import describe_suspended
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.exchanges import RECORD_BYTES
+from forebay.store.broker.imports import Imports
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import Connections
 from forebay.store.management.api import management_api
@@ -48,6 +49,7 @@ class ServingStore:
         self.broker = Broker(hub, lifecycle, clock, connections.quotas)
         self.mqtt = MqttServer(self.broker, clock, connections.authenticator.principal, connections.refusals.record)
         self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
+        self.imports = Imports(self.broker)
         self.started = False
         """Whether clients may use it."""
         self._management = management_api(name, self.broker, connections)
@@ -66,6 +68,7 @@ class ServingStore:
     async def load(self) -> None:
         """Recover what clients have declared and subscribed to."""
         await self.broker.load(self._tasks)
+        self.imports.load()
         await self.mqtt.load()
         await self._management.open()
 

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from typing import Any
 from urllib.parse import urlsplit
 
+from forebay.api.kinds import RESOURCE_KINDS
 from support.kube.access import Access
 
 
@@ -21,7 +22,7 @@ class Admission:
 
     def refusal(self, manifest: dict[str, Any]) -> str:
         """Return the rejection message, or an empty string if the resource would be accepted."""
-        plural = f"{manifest['kind'].lower()}s"
+        plural = RESOURCE_KINDS[manifest["kind"]].plural
         path = f"/apis/forebay.dev/v1alpha1/namespaces/{self._namespace}/{plural}?dryRun=All&fieldValidation=Strict"
         self._connection.request("POST", path, json.dumps(manifest), self._headers)
         response = self._connection.getresponse()

@@ -75,6 +75,8 @@ async def test_operator_uses_every_granted_rbac_permission(service_monitors, mak
     )
     await cluster.apply(
         resource("StoreExchange", "events", storeRef={"name": "shop"}),
+        resource("StorePolicy", "limits", storeRef={"name": "shop"}, pattern="^jobs"),
+        resource("StoreImport", "queues", storeRef={"name": "shop"}),
         {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "app"}, "stringData": {"key": "password"}},
         resource(
             "StoreUser", "app", storeRef={"name": "shop"}, passwordFrom={"secretRef": {"name": "app", "key": "key"}}

@@ -39,6 +39,8 @@ PATHS = {
     "StoreQueue": "apis/forebay.dev/v1alpha1/storequeues",
     "StoreExchange": "apis/forebay.dev/v1alpha1/storeexchanges",
     "StoreUser": "apis/forebay.dev/v1alpha1/storeusers",
+    "StorePolicy": "apis/forebay.dev/v1alpha1/storepolicies",
+    "StoreImport": "apis/forebay.dev/v1alpha1/storeimports",
     "Announcer": "apis/forebay.dev/v1alpha1/announcers",
     "Forwarder": "apis/forebay.dev/v1alpha1/forwarders",
     "Router": "apis/forebay.dev/v1alpha1/routers",

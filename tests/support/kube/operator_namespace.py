@@ -40,6 +40,8 @@ KINDS = (
     "Store",
     "StoreQueue",
     "StoreExchange",
+    "StorePolicy",
+    "StoreImport",
     "StoreUser",
     "Announcer",
     "Forwarder",

@@ -76,6 +76,8 @@ class StoreServer(ServiceHarness):
         self._pods: PodConfig | None = None
         self.users: dict[str, Spec] = {}
         self.exchanges: dict[str, Spec] = {}
+        self.policies: dict[str, Spec] = {}
+        self.imports: dict[str, Spec] = {}
         self.secrets: dict[str, dict[str, str]] = {}
         self.listeners: dict[str, int] = {}
         """The ports of the optional listeners."""
@@ -91,6 +93,8 @@ class StoreServer(ServiceHarness):
             *super().manifests(),
             *(self._manifest("StoreUser", name, spec) for name, spec in self.users.items()),
             *(self._manifest("StoreExchange", name, spec) for name, spec in self.exchanges.items()),
+            *(self._manifest("StorePolicy", name, spec) for name, spec in self.policies.items()),
+            *(self._manifest("StoreImport", name, spec) for name, spec in self.imports.items()),
         ]
 
     def listen(self, name: str) -> int:
@@ -134,6 +138,10 @@ class StoreServer(ServiceHarness):
     def exchange(self, name: str, type: str = "direct", **spec: Any) -> None:
         """Add an exchange to the configuration."""
         self.exchanges[name] = {"storeRef": {"name": IDENTITY[1]}, "type": type, **spec}
+
+    def policy(self, name: str, pattern: str, **spec: Any) -> None:
+        """Add a policy to the configuration."""
+        self.policies[name] = {"storeRef": {"name": IDENTITY[1]}, "pattern": pattern, **spec}
 
     @property
     def queues(self) -> dict[str, Spec]:

@@ -20,7 +20,8 @@ def test_resource_reference_has_a_section_for_every_kind():
     page = (DOCS / "reference/resources.md").read_text()
     assert [part.split("\n")[0] for part in page.split("\n## ")[1:]] == [
         "Conventions", "Common metadata", "Spill", "Outfeed", "Peerfeed", "Store", "StoreQueue", "StoreExchange",
-        "StoreUser", "Announcer", "Forwarder", "Router", "RouterLink", "ConduitNode", "Shovel", "Compaction",
+        "StoreUser", "StorePolicy", "StoreImport",
+        "Announcer", "Forwarder", "Router", "RouterLink", "ConduitNode", "Shovel", "Compaction",
         "ScheduledBackup", "Pod options",
     ]  # fmt: skip
 

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0d27ba7d405ed337e29679ed69e031dc8f9fde23ef9eff0553da8e1ae8c8ba37
+    forebay.dev/checksum: sha256:eaa7173e462a0e0d2924fb46a64743967b692e6eb063754b2b4d21fd9a4d239f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -450,6 +450,31 @@ spec:
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
+              settings:
+                description: The effective values of the settings that policies can change. Absent if the spec alone determines
+                  them.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    name:
+                      description: Name of the field.
+                      type: string
+                      maxLength: 64
+                    value:
+                      description: Its value.
+                      type: string
+                      maxLength: 300
+                    source:
+                      description: '`resource`, `Store default`, `policy NAME` or `operator policy NAME`.'
+                      type: string
+                      maxLength: 600
+                  required:
+                  - name
+                  - value
+                  - source
+                maxItems: 32
+                x-kubernetes-list-type: atomic
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 253 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit, at most 253

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d7d6419edc1edea72ee017d0cb259fb65620220862aeb3f2527702b927973a24
+    forebay.dev/checksum: sha256:45be6e1f0a39ae1e95e196b07453a402bcbcd42a23d0bb82a7b1461a836819c0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1725,12 +1725,47 @@ spec:
                           minimum: 0
                           maximum: 10000000
                       default: {}
+                    defaultQueueType:
+                      description: Type of a new durable queue that is declared without `x-queue-type`, and is neither exclusive
+                        nor auto-delete.
+                      type: string
+                      enum:
+                      - classic
+                      - quorum
+                      default: classic
                   required:
                   - name
                 maxItems: 1000
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - name
+              queueDefaults:
+                description: Settings of the queues that get none from their own definition or from a policy.
+                type: object
+                properties:
+                  ackTimeout:
+                    description: Time that a consumer has to settle its oldest delivery. No timeout if omitted.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 315360000000
+                      message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
+                  quorumDeliveryLimit:
+                    description: Maximum number of deliveries of a message in a quorum queue. No limit if omitted.
+                    type: integer
+                    minimum: 1
+                    maximum: 65535
+                  quorumPriorities:
+                    description: Whether quorum queues that are declared from now on deliver messages with a priority above
+                      4 first.
+                    type: boolean
+                    default: false
+                default:
+                  quorumPriorities: false
               mqtt:
                 description: Logins and limits of MQTT clients.
                 type: object
@@ -2141,7 +2176,7 @@ spec:
                   type: object
                   properties:
                     namespace:
-                      description: Namespace whose StoreQueues, StoreExchanges and StoreUsers are admitted.
+                      description: Namespace whose StoreQueues, StoreExchanges, StorePolicies and StoreUsers are admitted.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:

@@ -23,6 +23,8 @@ from forebay.api.v1alpha1 import (
     Spill,
     Store,
     StoreExchange,
+    StoreImport,
+    StorePolicy,
     StoreQueue,
     StoreUser,
 )
@@ -40,6 +42,8 @@ from forebay.api.v1alpha1.status import (
     SpillStatus,
     Status,
     StoreExchangeStatus,
+    StoreImportStatus,
+    StorePolicyStatus,
     StoreQueueStatus,
     StoreStatus,
     StoreUserStatus,
@@ -128,6 +132,18 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
     ),
     StoreUser: Presentation(
         StoreUserStatus,
+        (spec_column("Store", "storeRef.name", "Name of the Store"),),
+    ),
+    StorePolicy: Presentation(
+        StorePolicyStatus,
+        (
+            spec_column("Store", "storeRef.name", "Name of the Store"),
+            wide(spec_column("Pattern", "pattern", "Names to which it applies")),
+            status_column("Queues", "queues", "Number of queues to which it applies"),
+        ),
+    ),
+    StoreImport: Presentation(
+        StoreImportStatus,
         (spec_column("Store", "storeRef.name", "Name of the Store"),),
     ),
     Announcer: Presentation(

@@ -162,6 +162,8 @@ from forebay.api.v1alpha1.storeexchange import (
     StoreExchange,
     StoreExchangeSpec,
 )
+from forebay.api.v1alpha1.storeimport import StoreImport, StoreImportSpec
+from forebay.api.v1alpha1.storepolicy import PolicyTarget, StorePolicy, StorePolicySpec
 from forebay.api.v1alpha1.storequeue import DeadLetterAddress, Overflow, StoreQueue, StoreQueueSpec
 from forebay.api.v1alpha1.storeuser import (
     AuthoritySource,
@@ -182,6 +184,8 @@ KINDS: dict[str, type[Resource]] = {
     "StoreQueue": StoreQueue,
     "StoreExchange": StoreExchange,
     "StoreUser": StoreUser,
+    "StorePolicy": StorePolicy,
+    "StoreImport": StoreImport,
     "Announcer": Announcer,
     "Forwarder": Forwarder,
     "Router": Router,
@@ -311,6 +315,7 @@ __all__ = [
     "Peerfeed",
     "PeerfeedSpec",
     "Permission",
+    "PolicyTarget",
     "Queue",
     "QueueOverflow",
     "Reconnect",
@@ -344,9 +349,13 @@ __all__ = [
     "Store",
     "StoreExchange",
     "StoreExchangeSpec",
+    "StoreImport",
+    "StoreImportSpec",
     "StoreListenerTls",
     "StoreListeners",
     "StoreMemory",
+    "StorePolicy",
+    "StorePolicySpec",
     "StoreQueue",
     "StoreQueueSpec",
     "StoreSpec",

@@ -130,6 +130,17 @@ class StoreStatus(Status):
     """Revision of the most recently written service configuration."""
 
 
+class EffectiveSetting(Model):
+    """A setting that is in effect, and where it comes from."""
+
+    name: Annotated[str, PlainText(64)]
+    """Name of the field."""
+    value: Annotated[str, PlainText(300)]
+    """Its value."""
+    source: Annotated[str, PlainText(600)]
+    """`resource`, `Store default`, `policy NAME` or `operator policy NAME`."""
+
+
 class StoreQueueStatus(Status):
     """Observed state of a StoreQueue."""
 
@@ -139,6 +150,8 @@ class StoreQueueStatus(Status):
     """Number of messages delivered but not yet acknowledged."""
     consumers: Count | None = None
     """Number of consumers."""
+    settings: Annotated[Items[EffectiveSetting], Field(max_length=32)] = ()
+    """The effective values of the settings that policies can change. Absent if the spec alone determines them."""
 
 
 class StoreExchangeStatus(Status):
@@ -147,6 +160,17 @@ class StoreExchangeStatus(Status):
 
 class StoreUserStatus(Status):
     """Observed state of a StoreUser."""
+
+
+class StorePolicyStatus(Status):
+    """Observed state of a StorePolicy."""
+
+    queues: Count | None = None
+    """Number of queues to which the policy applies, rounded."""
+
+
+class StoreImportStatus(Status):
+    """Observed state of a StoreImport."""
 
 
 class AnnouncerStatus(Status):

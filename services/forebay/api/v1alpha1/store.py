@@ -230,6 +230,24 @@ class VirtualHostLimits(Model):
     """Retained MQTT messages."""
 
 
+class QueueType(StrEnum):
+    """The type of a declared queue."""
+
+    CLASSIC = "classic"
+    QUORUM = "quorum"
+
+
+class QueueDefaults(Model):
+    """Settings of the queues that get none from their own definition or from a policy."""
+
+    ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
+    """Time that a consumer has to settle its oldest delivery. No timeout if omitted."""
+    quorum_delivery_limit: Annotated[int, Integer(1, 65_535, "deliveries")] | None = None
+    """Maximum number of deliveries of a message in a quorum queue. No limit if omitted."""
+    quorum_priorities: Flag = False
+    """Whether quorum queues that are declared from now on deliver messages with a priority above 4 first."""
+
+
 class VirtualHost(Model):
     """A namespace for queues, exchanges and permissions."""
 
@@ -237,6 +255,8 @@ class VirtualHost(Model):
     """Name of the virtual host."""
     limits: VirtualHostLimits = VirtualHostLimits()
     """Limits on what its clients use."""
+    default_queue_type: QueueType = QueueType.CLASSIC
+    """Type of a new durable queue that is declared without `x-queue-type`, and is neither exclusive nor auto-delete."""
 
 
 class MqttSettings(Model):
@@ -375,6 +395,8 @@ class StoreSpec(ServiceSpec):
     """Network listeners."""
     virtual_hosts: Items[VirtualHost] = ()
     """Virtual hosts in addition to `/`, which always exists. List `/` to give it limits."""
+    queue_defaults: QueueDefaults = QueueDefaults()
+    """Settings of the queues that get none from their own definition or from a policy."""
     mqtt: MqttSettings = MqttSettings()
     """Logins and limits of MQTT clients."""
     tls: ServerTls | None = None

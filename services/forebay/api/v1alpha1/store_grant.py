@@ -30,7 +30,7 @@ class Grant(Model):
     """The part of a Store that another namespace may use."""
 
     namespace: NamespaceName
-    """Namespace whose StoreQueues, StoreExchanges and StoreUsers are admitted."""
+    """Namespace whose StoreQueues, StoreExchanges, StorePolicies and StoreUsers are admitted."""
     virtual_host: VirtualHostName = DEFAULT_HOST
     """The only virtual host that they may use."""
     names: NamePatterns = ()

@@ -63,6 +63,11 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
         columns = ("consumer", "peer", ">unacked", ">prefetch", ">credit", ">priority", "active", "exclusive")
         echo()
         print_table("Consumers", columns, map(consumer_row, queue.consumers))
+    if settings := queue.status.settings:
+        echo()
+        print_table(
+            "Settings", ("setting", "value", "source"), ((each.name, each.value, each.source) for each in settings)
+        )
     echo()
     names = [field.name for field in pb.QueueInsides.DESCRIPTOR.fields]
     headings = [f">{name.replace('_', ' ')}" for name in names]
@@ -77,9 +82,10 @@ def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
     """Yield a queue's statistics as name-value rows, omitting zero counters."""
     values = message_to_dict(status)
     counters: dict[str, int] = values.pop("counters")
-    del values["declaration"], values["internal"]
-    if not status.resource:
-        del values["resource"]
+    del values["declaration"], values["internal"], values["settings"]
+    for name in ("resource", "policy", "operator_policy"):
+        if not values[name]:
+            del values[name]
     if not is_resource(status):
         values["defined_by"] = queue_origin(status)
         values |= {"features": features(status.declaration), "arguments": status.declaration.arguments}

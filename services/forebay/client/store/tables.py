@@ -47,7 +47,9 @@ def queue_origin(queue: pb.QueueStatus) -> str:
 def exchange_row(exchange: pb.Exchange) -> Row:
     """Return a row for `EXCHANGE_COLUMNS`."""
     name = exchange.name or DEFAULT_EXCHANGE
-    return name, exchange.type, features(exchange), exchange.arguments, _origin(exchange.configured)
+    inherited = [f"{each.name} {each.value} ({each.source})" for each in exchange.settings if "policy" in each.source]
+    arguments = "; ".join(filter(None, [exchange.arguments, *inherited]))
+    return name, exchange.type, features(exchange), arguments, _origin(exchange.configured)
 
 
 def binding_row(binding: pb.Binding) -> Row:

@@ -25,9 +25,10 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
 
 def plain_kind(kind: ResourceKind) -> Kind:
     """Describe a kind by its entry in the registry."""
-    words = " ".join(re.findall("[A-Z][a-z]*", kind.name))
+    plural = kind.name[:-1] + kind.plural[len(kind.name) - 1 :]
+    words = " ".join(re.findall("[A-Z][a-z]*", plural))
     owners = [kind.parent] if kind.parent else []
-    return Kind(kind.name, f"{words.capitalize()}s", owners=owners, derive=derive, in_topology=False)
+    return Kind(kind.name, words.capitalize(), owners=owners, derive=derive, in_topology=False)
 
 
 def with_plain_kinds(*described: Kind) -> dict[str, Kind]:

@@ -107,6 +107,8 @@ def facts(item: Item) -> dict[str, Cell]:
         "Bindings": Code(" ".join(bindings(item))) if item.resource and bindings(item) else "",
         "Dead-letter exchange": item.spec("deadLetter", "exchange"),
         "Dead-letter address": item.spec("deadLetter", "address"),
+        "Policy": status.policy,
+        "Operator policy": status.operator_policy,
         "Durable": "yes" if status.durable else "no",
         "Claimed by": status.claimed_by,
         "Size": Number(status.ready_bytes + status.unacked_bytes, "bytes"),
@@ -153,6 +155,13 @@ async def consumers(call: Call) -> Table:
     return Table("Consumers", headers, rows, "No consumer is connected.")
 
 
+async def settings(call: Call) -> Table:
+    """List a queue's effective settings, with their sources."""
+    response = await call.session.client(Store).queue(queue_name(call.item))
+    rows: list[list[Cell]] = [[each.name, each.value, each.source] for each in response.status.settings]
+    return Table("Settings", ["Setting", "Value", "Source"], rows, "The queue has no limits and no dead-letter target.")
+
+
 PUBLISH = Action("publish", "Publish", publish, "Publish one message.", PUBLISH_FIELDS)
 
 QUEUE = Kind(
@@ -173,7 +182,7 @@ QUEUE = Kind(
     owners=("Store",),
     diagnose=diagnose,
     facts=facts,
-    queries=(consumers, list_bindings),
+    queries=(consumers, settings, list_bindings),
     actions=(
         Action(
             "browse",

@@ -5,19 +5,22 @@ from collections.abc import Collection
 from typing import Any
 
 from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, Settings, complete, from_arguments
-from forebay.api.setting_values import ArgumentError, Name, SettingValue
+from forebay.api.setting_values import ArgumentError, Count, Name, SettingValue
+from forebay.api.v1alpha1.storeimport import MAX_ARGUMENTS_LENGTH
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, invalid_field
 from forebay.store.queueing.publishing.topology import MATCH_MODES, TYPES, Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
 
-MAX_ARGUMENTS_LENGTH = 8192
 MAX_BRACKETS = 64
 """Bounds the nesting of arguments."""
 MAX_HASHES = 8
 """Bounds the time to match one pattern."""
 DELAYED_TYPE = "x-delayed-message"
+HIGH_PRIORITY = "x-forebay-high-priority"
+QUORUM_HIGH_PRIORITY = 5
+"""The lowest priority that a quorum queue of RabbitMQ 4 treats as high."""
 
 
 def invalid(field: str, value: object, expected: str) -> InvalidArgumentError:
@@ -89,10 +92,26 @@ def _stated_settings(queue: pb.QueueDeclaration) -> Settings:
 
 
 def declared_spec(queue: pb.QueueDeclaration, uid: str) -> QueueSpec:
-    """Return the settings of a declared queue. `x-expires` is not among them, since it deletes the queue."""
+    """Return the settings of a declared queue, without its policies."""
     durable = queue.durable and not queue.exclusive
-    settings = queue_settings(queue) | {"expires_ms": None}
-    return QueueSpec(queue.name, uid, durable=durable, temporary=not durable, **settings)
+    stated = _stated_settings(queue)
+    settings = effective_settings(queue.name, stated)
+    settings["delete_after_ms"] = settings.pop("expires_ms", None)
+    if (high := parse(queue.arguments).get(HIGH_PRIORITY)) is not None:
+        settings |= {"high_priority": checked(HIGH_PRIORITY, high, Count(1, 255)), "max_priority": 1}
+    return QueueSpec(queue.name, uid, durable=durable, temporary=not durable, declared=True, stated=stated, **settings)
+
+
+def add_defaults(queue: pb.QueueDeclaration, *, quorum: bool, priorities: bool) -> None:
+    """Write the defaults that can never change for a queue into its declaration."""
+    stated = parse(queue.arguments)
+    added: dict[str, Any] = {}
+    if quorum and "x-queue-type" not in stated and queue.durable and not (queue.exclusive or queue.auto_delete):
+        added["x-queue-type"] = "quorum"
+    if priorities and (stated | added).get("x-queue-type") == "quorum" and "x-max-priority" not in stated:
+        added[HIGH_PRIORITY] = QUORUM_HIGH_PRIORITY
+    if added:
+        queue.arguments = dump(added | stated)
 
 
 def check_same_queue(new: pb.QueueDeclaration, old: pb.QueueDeclaration) -> None:
@@ -111,7 +130,11 @@ def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
     current = {setting.attribute: getattr(spec, setting.attribute) for setting in SETTINGS}
     if spec.dead_letter_exchange is not None:
         current["dead_letter_exchange"] = split(spec.dead_letter_exchange)[1]
-    wanted = complete(current | _stated_settings(new))
+    stated = _stated_settings(new)
+    # An application may repeat the resource's own value, whatever a policy makes of it.
+    own = {"overflow": QueueSpec.overflow} | spec.stated
+    differing = {name: value for name, value in stated.items() if name not in own or own[name] != value}
+    wanted = current | complete(current | differing)
     wanted["durable"] = new.durable or spec.durable
     wanted["always_persistent"] = spec.always_persistent  # Every durable StoreQueue can provide either type.
     _check_same("StoreQueue", new.name, _as_arguments(wanted), _as_arguments(current))

@@ -29,6 +29,7 @@ from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.subscription import Receiver, Subscription
 from forebay.store.broker.table import Table
 from forebay.store.memory_shares import MemoryShares
+from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
@@ -104,6 +105,19 @@ class Broker:
         await self.queues.load([process.spec for process in configured])
         await self.delayed.recover()
         self._running = [tasks.spawn("definitions", self.table.run), tasks.spawn("requeue delays", self._sweep)]
+
+    @property
+    def policies(self) -> PolicySet:
+        """The policies in effect."""
+        return self.queues.policies
+
+    async def set_policies(self, policies: PolicySet) -> None:
+        """Apply policies to the exchanges and the declared queues. At a start, call it before `load`."""
+        if policies is not self.policies:
+            self.queues.policies = policies
+            self.topology.default_alternate = policies.alternate
+            self.topology.changed()
+            await self.queues.apply_policies()
 
     def set_hosts(self, names: Iterable[str]) -> None:
         """Set the virtual hosts. The queues of a removed one remain."""
@@ -201,7 +215,16 @@ class Broker:
         """Complete the status of a queue."""
         if declared := self.queues.by_name.get(status.name):
             status.declaration.CopyFrom(declared.declaration)
+        elif (process := self._hub.router.queues.get(status.name)) and process.spec.inherits:
+            status.settings.extend(self.policies.describe_queue(process.spec))
         return status
+
+    def describe_queue(self, queue: QueueProcess) -> pb.GetQueueResponse:
+        """Return the details of a queue."""
+        response = queue.describe()
+        if not self.with_declaration(response.status).settings:
+            response.status.settings.extend(self.policies.describe_queue(queue.spec))
+        return response
 
     def list_queues(self, principal: Principal) -> list[pb.QueueStatus]:
         """Return the queues on which a principal has any permission, sorted by name."""
@@ -213,6 +236,8 @@ class Broker:
         for name in sorted(name for name in self.topology.exchanges if principal.may_see(name))[offset:]:
             exchange = arguments.exchange_message(self.topology.exchanges[name])
             exchange.configured = self.exchanges.is_configured(name)
+            settings = self.policies.describe_exchange(self.topology.exchanges[name], configured=exchange.configured)
+            exchange.settings.extend(settings)
             yield exchange
 
     def list_bindings(self, principal: Principal, offset: int, queue: str = "") -> Iterator[pb.Binding]:

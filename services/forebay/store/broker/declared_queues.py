@@ -4,6 +4,7 @@ import asyncio
 import json
 from collections import Counter
 from collections.abc import Coroutine, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Literal
@@ -22,6 +23,7 @@ from forebay.store.broker import arguments
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.table import Table
+from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
@@ -29,6 +31,7 @@ from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
 from forebay.store.quotas import Quota
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
+from forebay.util.turns import in_turns
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -99,6 +102,7 @@ class DeclaredQueues:
         """Messages that were erased with their queues."""
         self.stopping = False
         """Set when consumers leave because the service stops, which must not delete durable queues."""
+        self.policies = PolicySet()
         self._hub = hub
         self._table = table
         self._exchanges = exchanges
@@ -120,13 +124,41 @@ class DeclaredQueues:
             if declaration and record["id"] in taken:  # a handover to a StoreQueue was interrupted
                 self._forget(arguments.declared_spec(declaration, record["id"]))
             elif declaration:
-                found.append((declaration, arguments.declared_spec(declaration, record["id"])))
+                found.append((declaration, self._spec(declaration, record["id"])))
                 if not self._hub.is_stored(record["id"]):
                     self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name))
         processes = await self._hub.add([spec for _, spec in found])
         for (declaration, spec), process in zip(found, processes, strict=True):
             self._charge(spec, 1)
             self._register(DeclaredQueue(declaration, process))
+
+    def _spec(self, declaration: pb.QueueDeclaration, uid: str) -> QueueSpec:
+        return self.policies.apply(arguments.declared_spec(declaration, uid))
+
+    async def apply_policies(self) -> None:
+        """Bring all queues in line with `policies`."""
+        async for name in in_turns(self.by_name):
+            if queue := self.by_name.get(name):
+                self._apply_policies(queue)
+
+    def _apply_policies(self, queue: DeclaredQueue) -> None:
+        spec = self.policies.apply(queue.process.spec)
+        if spec != queue.process.spec:
+            with suppress(UnavailableError):  # It restarts with the new settings.
+                queue.process.change(spec)
+        if spec.delete_after_ms:
+            queue.timer = queue.timer or Timer(self._clock, partial(self._check_expiry, queue))
+            queue.timer.set(spec.delete_after_ms / 1000)
+
+    def add_defaults(self, declaration: pb.QueueDeclaration) -> None:
+        """Complete a client's declaration. A queue that exists, or whose data does, keeps its type and levels."""
+        name = declaration.name
+        existing = self.by_name.get(name)
+        quorum = split(name)[0] in self.policies.quorum_hosts and (
+            not existing or existing.process.spec.always_persistent
+        )
+        priorities = self.policies.defaults.quorum_priorities and not self._adoptable(name)
+        arguments.add_defaults(declaration, quorum=quorum, priorities=priorities)
 
     async def idle(self, name: str) -> None:
         """Wait until no operation on a name is in progress."""
@@ -172,11 +204,11 @@ class DeclaredQueues:
     async def _create(
         self, declaration: pb.QueueDeclaration, owned: set[DeclaredQueue] | None, data: CatalogEntry | None
     ) -> None:
-        spec = arguments.declared_spec(declaration, str(uuid4()))
+        spec = self._spec(declaration, str(uuid4()))
         if spec.durable:
             await self._table.queue.open()
             # A queue that erases itself must not take detached messages with it.
-            if not (data or declaration.auto_delete or "expires_ms" in arguments.queue_settings(declaration)):
+            if not (data or declaration.auto_delete or spec.delete_after_ms):
                 data = self._adoptable(spec.name)
         if data is None:
             await self._open(declaration, spec, owned, adopting=False)
@@ -185,7 +217,7 @@ class DeclaredQueues:
             problem = f"{arguments.describe('queue', spec.name)} has detached data: {' '.join(conflict)}"
             raise FailedPreconditionError(problem, reason="IMMUTABLE_CONFLICT")
         async with self._lifecycle.releasing(data.id):
-            replaced = await self._open(declaration, arguments.declared_spec(declaration, data.id), None, adopting=True)
+            replaced = await self._open(declaration, self._spec(declaration, data.id), None, adopting=True)
         if replaced:
             await self._close(replaced, "deleted")
 
@@ -246,9 +278,7 @@ class DeclaredQueues:
         self._hub.set_name(queue.declaration.name, queue.process)
         if queue.owned is not None:
             queue.owned.add(queue)
-        if expires_ms := arguments.queue_settings(queue.declaration).get("expires_ms"):
-            queue.timer = Timer(self._clock, partial(self._check_expiry, queue, expires_ms / 1000))
-            queue.timer.set(expires_ms / 1000)
+        self._apply_policies(queue)  # They may have changed while it was opened.
 
     def _unregister(self, queue: DeclaredQueue) -> None:
         del self.by_name[queue.declaration.name]
@@ -280,7 +310,10 @@ class DeclaredQueues:
         ):
             self.delete(queue, "auto-delete")
 
-    def _check_expiry(self, queue: DeclaredQueue, seconds: float) -> None:
+    def _check_expiry(self, queue: DeclaredQueue) -> None:
+        if not queue.process.spec.delete_after_ms:
+            return
+        seconds = queue.process.spec.delete_after_ms / 1000
         idle = queue.process.live.idle_seconds if queue.process.live else 0.0
         if idle >= seconds and not queue.handing_over:
             self.delete(queue, "expired")

@@ -123,6 +123,7 @@ class Session:
         else:
             _check_not_reserved("queue", local)
             self._check_dead_letters(declaration)
+            queues.add_defaults(declaration)
             await queues.create(declaration, self._owned if declaration.exclusive else None)
         process = self.queue(name, None)
         if process.live:
@@ -140,6 +141,7 @@ class Session:
         if declaration.exclusive != bool(declared and declared.declaration.exclusive):
             raise _locked(declaration.name, "was declared with another value of exclusive: declare the same")
         if declared:
+            self.broker.queues.add_defaults(declaration)
             arguments.check_same_queue(declaration, declared.declaration)
         else:
             arguments.check_fits_resource(declaration, process.spec)
@@ -227,8 +229,8 @@ class Session:
         await self.broker.table.flush()
 
     # Bindings
-    async def bind(self, request: pb.Binding) -> None:
-        """Create a binding. It is durable if both of its ends are."""
+    async def bind(self, request: pb.Binding, *, owned: bool = True) -> None:
+        """Create a binding. It is durable if both of its ends are. If `owned`, it depends on this client's access."""
         binding = self._checked_binding(request)
         exchanges = self.broker.exchanges
         source = exchanges.get(binding.source)
@@ -243,7 +245,8 @@ class Session:
             if queue.live and binding not in exchanges.bindings:
                 queue.live.sequences.interrupt()
         exchanges.bind(binding, durable=durable and source.durable)
-        self.broker.binding_owners.add(binding, self.principal)
+        if owned:
+            self.broker.binding_owners.add(binding, self.principal)
         if durable and source.durable:
             await self.broker.table.flush()
 

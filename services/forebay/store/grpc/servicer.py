@@ -147,9 +147,7 @@ class StoreServicer(GeneratedServicer):
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
         """Return the details of a queue."""
         session = self._session(context)
-        response = session.inspect(request.queue).describe()
-        session.broker.with_declaration(response.status)
-        return response
+        return session.broker.describe_queue(session.inspect(request.queue))
 
     async def GetStore(self, request: pb.GetStoreRequest, context: Context) -> pb.GetStoreResponse:
         """Return the status of the store."""

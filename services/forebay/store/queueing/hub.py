@@ -46,6 +46,7 @@ from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.storage import Storage, StoredQueue
 from forebay.util.qualified_names import qualify, split
+from forebay.util.turns import in_turns
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -294,7 +295,7 @@ class QueueHub:
                 self._bind()
                 await asyncio.gather(*(process.detach() for process in removed))
             violations: dict[str, FieldViolation] = {}
-            for uid, known in self._configured().items():
+            async for uid, known in in_turns(self._configured().items()):
                 if wanted[uid] is not known.spec:
                     violations.update(_change(known, wanted[uid]))
             self._start([queue for uid, queue in wanted.items() if uid not in self._queues])

@@ -243,6 +243,11 @@ class QueueProcess:
         self.spec = spec
         if self.live:
             with self.running() as live:
+                if (spec.expires_ms, spec.delete_after_ms) != (
+                    live.core.spec.expires_ms,
+                    live.core.spec.delete_after_ms,
+                ):
+                    live.use()
                 live.change(spec)
 
     # Publishing
@@ -518,6 +523,8 @@ class QueueProcess:
             resource=spec.resource_name,
             internal=spec.internal,
             always_persistent=spec.always_persistent,
+            policy=spec.policy,
+            operator_policy=spec.operator_policy,
             counters=self.counters.to_proto(),
         )
         damage = QueueDamage() if self.backing is None else get_damage(self.backing)

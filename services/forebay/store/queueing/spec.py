@@ -1,7 +1,7 @@
 """The settings of a queue, in the form that its process uses."""
 
-from dataclasses import dataclass
-from typing import Literal
+from dataclasses import dataclass, field
+from typing import Any, Literal
 
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 
@@ -57,6 +57,18 @@ class QueueSpec:
     """Whether the Store itself owns it."""
     delays: bool = False
     """Whether it holds each message for its `delay_ms`, and then routes it."""
+    stated: dict[str, Any] = field(default_factory=dict, hash=False)
+    """What its own arguments or fields state, by attribute. The attributes include policies and defaults."""
+    declared: bool = False
+    """Whether a client has created it."""
+    delete_after_ms: int | None = None
+    """Idle time after which a declared queue is deleted; None for never."""
+    policy: str = ""
+    operator_policy: str = ""
+    inherits: bool = False
+    """Whether a policy or a default of the Store applies to it."""
+    high_priority: int = 0
+    """If not 0, the queue has two levels, and this is the lowest message priority of the upper one."""
 
     @property
     def has_dead_letter_address(self) -> bool:

@@ -293,3 +293,26 @@ async def test_suspended_queue_outlives_the_configuration_and_no_other_enters(en
     await env.verify()
     assert (env.specs("StoreQueue"), list(before)) == (before, [JOBS])
     assert env.condition(STORE, "shop", "Degraded") == ("True", "GrantRevoked")
+
+
+async def test_policy_covers_only_granted_names_and_drops_nothing_once_revoked(env):
+    await env.applied(child("StorePolicy", "all", pattern="", ttl="1h", deadLetter={"address": "red.dead"}))
+    (spec,) = env.specs("StorePolicy").values()
+    assert (spec["policyName"], spec["pattern"], env.reason("StorePolicy", "all")) == ("red.all", r"^red\.", "Applied")
+    await env.applied(store(grants=[]))
+    (spec,) = env.specs("StorePolicy").values()
+    assert (spec.get("ttl"), spec["deadLetter"]) == (None, {"exchange": "amq.suspended"})
+
+
+async def test_statuses_show_the_effect_of_a_policy(env):
+    settings = [{"name": "ttl", "value": "1s", "source": "policy red.all"}]
+    queue = QueueStatus(
+        name="red.jobs",
+        uid=env.kube.objects["StoreQueue", "red", "red.jobs"]["metadata"]["uid"],
+        policy="red.all",
+        settings=settings,
+    )
+    env.service("shop", "store").queues = [queue]
+    await env.applied(child("StorePolicy", "all", pattern="", ttl="1s"))
+    assert env.kube.objects["StorePolicy", "red", "all"]["status"]["queues"] == 1
+    assert env.kube.objects["StoreQueue", "red", "red.jobs"]["status"]["settings"] == settings

@@ -64,3 +64,21 @@ def test_narrowed_expression_matches_exactly_the_names_that_both_allow(expressio
     result = narrowed(expression, granted)
     for name in ("".join(letters) for length in range(5) for letters in product("ab.", repeat=length)):
         assert bool(re.search(result, name)) == (bool(re.search(expression, name)) and covers(granted, name)), name
+
+
+@pytest.mark.parametrize(
+    ("field", "value"),
+    [
+        ("pattern", "^events"),
+        ("pattern", "red"),
+        ("operator", True),
+        ("virtualHost", "other"),
+        ("deadLetter", {"exchange": ""}),
+        ("deadLetter", {"exchange": "red.dead", "address": "events"}),
+        ("deadLetterKey", "events"),
+        ("alternateExchange", ""),
+    ],
+)
+def test_policy_beyond_the_grant_is_refused(field, value):
+    with pytest.raises(NotGrantedError, match=f"^spec.{field}"):
+        confine("StorePolicy", {"pattern": ".*", field: value})

@@ -66,7 +66,10 @@ def test_import_has_the_settings_of_the_declaration_and_accepts_it(arguments, ho
     check_fits_resource(declared, imported)
     # The one exception: an unused declared queue is deleted by the broker, and not emptied by its process.
     assert imported.expires_ms == arguments.get("x-expires")
-    assert replace(imported, expires_ms=None, resource_name="") == declared_spec(declared, imported.uid)
+    as_declared = replace(
+        imported, expires_ms=None, delete_after_ms=imported.expires_ms, resource_name="", declared=True
+    )
+    assert as_declared == replace(declared_spec(declared, imported.uid), stated=imported.stated)
 
 
 def test_table_has_every_field_of_the_model():

@@ -181,6 +181,8 @@ class Topology:
         """Each binding with the number of its owners: a resource and a client can both define it."""
         self.subscribers: Callable[[str, str], list[str]] | None = None
         """Returns further queues for a virtual host and an address on its `amq.topic`."""
+        self.default_alternate: Callable[[str], str | None] = lambda _: None
+        """Returns the alternate exchange of one that names none itself."""
         self.version = 0
         """Increases whenever a route may have changed."""
         self._queues = queues
@@ -299,8 +301,9 @@ class Topology:
             queues.update({each.destination: None for each in bindings if not each.to_exchange})
             if local == TOPIC_EXCHANGE and self.subscribers:
                 queues.update(dict.fromkeys(self.subscribers(host, key)))
-            if not bindings and spec.alternate is not None:
-                pending.append(spec.alternate)
+            if not bindings:
+                alternate = self.default_alternate(name) if spec.alternate is None else spec.alternate
+                pending += [] if alternate is None else [alternate]
         return tuple(queues), cacheable
 
 

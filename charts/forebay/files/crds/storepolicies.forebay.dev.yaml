@@ -1,0 +1,445 @@
+# Generated from services/forebay/api by charts/forebay/generate_crds.py. Do not edit; run `make crds`.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: storepolicies.forebay.dev
+  labels:
+    app.kubernetes.io/part-of: forebay
+  annotations:
+    forebay.dev/checksum: sha256:1fea857341205b2a9f905a4fdc2b97b99ef86e59b52ec0c2f8f7c3a02d920c5a
+    helm.sh/resource-policy: keep
+spec:
+  group: forebay.dev
+  scope: Namespaced
+  names:
+    kind: StorePolicy
+    listKind: StorePolicyList
+    plural: storepolicies
+    singular: storepolicy
+    shortNames:
+    - spo
+    categories:
+    - forebay
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    subresources:
+      status: {}
+    additionalPrinterColumns:
+    - name: Ready
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+    - name: Reason
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+    - name: Store
+      type: string
+      description: Name of the Store
+      jsonPath: .spec.storeRef.name
+    - name: Pattern
+      type: string
+      description: Names to which it applies
+      jsonPath: .spec.pattern
+      priority: 1
+    - name: Queues
+      type: integer
+      description: Number of queues to which it applies
+      jsonPath: .status.queues
+    - name: Age
+      type: date
+      jsonPath: .metadata.creationTimestamp
+    schema:
+      openAPIV3Schema:
+        description: Settings for the present and future queues and exchanges of a Store whose names match a pattern.
+        type: object
+        required:
+        - spec
+        properties:
+          apiVersion:
+            type: string
+          kind:
+            type: string
+          metadata:
+            type: object
+            properties:
+              name:
+                type: string
+          spec:
+            description: Desired state of a StorePolicy.
+            type: object
+            properties:
+              storeRef:
+                description: Store to which the policy applies.
+                type: object
+                properties:
+                  name:
+                    description: Name of the referenced resource.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  namespace:
+                    description: 'Namespace of the Store, whose `spec.grants` must admit this one. Requires Kubernetes. Default:
+                      this namespace.'
+                    type: string
+                    maxLength: 63
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
+                      message: expected an RFC 1123 label, e.g. default
+                required:
+                - name
+              policyName:
+                description: 'Name in statuses and in the management API. Default: `metadata.name`.'
+                type: string
+                maxLength: 255
+                x-kubernetes-validations:
+                - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
+                  message: expected a name without control characters
+              virtualHost:
+                description: 'Virtual host of the queues and exchanges: `/`, or one of the Store''s `virtualHosts`.'
+                type: string
+                maxLength: 255
+                x-kubernetes-validations:
+                - rule: self.matches("^[^\\x00-\\x1f\\x7f:]+$")
+                  message: expected a name without ':', e.g. / or billing
+                default: /
+              pattern:
+                description: Names to which the policy applies. It matches anywhere in a name unless it is anchored with `^`
+                  and `$`.
+                type: string
+                maxLength: 1024
+                x-kubernetes-validations:
+                - rule: '''''.find(self) == '''''
+                  message: expected a regular expression in RE2 syntax (no lookaround or backreferences), e.g. .* or ^orders
+              exclude:
+                description: Names to which it does not apply although they match `pattern`. If empty, none.
+                type: string
+                maxLength: 1024
+                x-kubernetes-validations:
+                - rule: '''''.find(self) == '''''
+                  message: expected a regular expression in RE2 syntax (no lookaround or backreferences), e.g. .* or ^orders
+              applyTo:
+                description: Kinds of objects to which it applies. A StoreQueue with `alwaysPersistent` is a quorum queue.
+                type: string
+                enum:
+                - All
+                - Queues
+                - ClassicQueues
+                - QuorumQueues
+                - Exchanges
+                default: All
+              priority:
+                description: Of the policies that match, only the one with the highest priority applies; then the first by
+                  name.
+                type: integer
+                minimum: -2147483648
+                maximum: 2147483647
+                default: 0
+              operator:
+                description: Whether it is an operator policy. One of those applies beside the ordinary policy, and caps its
+                  limits.
+                type: boolean
+                default: false
+              ttl:
+                description: Time to live of the messages that arrive from now on.
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 315360000000
+                  message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
+              expires:
+                description: Time without use after which a declared queue is deleted, and a StoreQueue is emptied.
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 315360000000
+                  message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
+              maxLength:
+                description: Maximum number of messages in each queue.
+                type: integer
+                minimum: 0
+                maximum: 1000000000000
+              maxLengthBytes:
+                description: Maximum total size of the messages in each queue.
+                anyOf:
+                - type: integer
+                - type: string
+                x-kubernetes-int-or-string: true
+                maxLength: 40
+                pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
+                x-kubernetes-validations:
+                - rule: 'type(self) == int ? self >= 0 && self <= 70368744177664 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
+                    ''''))].all(size, !size.isLessThan(quantity(''0'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
+                  message: expected 0B to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
+              overflow:
+                description: Action when a queue is full, as in a StoreQueue.
+                type: string
+                enum:
+                - DropHead
+                - RejectPublish
+                - RejectPublishDeadLetter
+              deadLetter:
+                description: Destination of messages that expire, are rejected, overflow or exceed the delivery limit.
+                type: object
+                properties:
+                  address:
+                    description: Address to which dead letters are published. Queues of the same Store that are bound to it
+                      receive them. With `exchange` it is optional, and replaces the routing key of the message.
+                    type: string
+                    maxLength: 255
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[^\\x00-\\x1f\\x7f]*$")
+                      message: expected text without control characters
+                  exchange:
+                    description: 'Exchange of the same virtual host for dead letters. `""` is the default exchange. Default:
+                      `amq.topic`.'
+                    type: string
+                    maxLength: 255
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[^\\x00-\\x1f\\x7f]*$")
+                      message: expected text without control characters
+                x-kubernetes-validations:
+                - rule: has(self.address) || has(self.exchange)
+                  message: is required; set one of address or exchange
+                  reason: FieldValueRequired
+                  fieldPath: .address
+                - rule: '!has(self.address) || has(self.exchange) || self.address.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")'
+                  message: must be dot-separated words without '*' or '#', e.g. orders.eu.new; correct it or set exchange
+                  reason: FieldValueForbidden
+                  fieldPath: .address
+              deadLetterKey:
+                description: Routing key of dead letters, only for queues that have a dead-letter exchange from another source.
+                type: string
+                maxLength: 255
+                x-kubernetes-validations:
+                - rule: self.matches("^[^\\x00-\\x1f\\x7f]*$")
+                  message: expected text without control characters
+              deliveryLimit:
+                description: Maximum number of deliveries of a message. 0 lifts the Store's `queueDefaults.quorumDeliveryLimit`.
+                type: integer
+                minimum: 0
+                maximum: 65535
+              ackTimeout:
+                description: Time that a consumer has to settle its oldest delivery.
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 315360000000
+                  message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
+              redelivery:
+                description: Delays a message that was requeued or whose consumer failed.
+                type: object
+                properties:
+                  delay:
+                    description: Delay after the first failed delivery. It doubles with each further failure.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 86400000
+                      message: expected 10ms to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
+                    default: 1s
+                  maxDelay:
+                    description: Maximum delay. Set it to `delay` for a constant delay.
+                    type: string
+                    minLength: 2
+                    maxLength: 40
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                        + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                        >= 10 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                        + '0s').getMilliseconds()) <= 86400000
+                      message: expected 10ms to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
+                    default: 1h
+                x-kubernetes-validations:
+                - rule: '!(has(self.delay) && has(self.maxDelay) && self.delay.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$")
+                    && self.maxDelay.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$"))
+                    || (int(''0'' + self.delay.find(''^[0-9]+d'').replace(''d'', '''')) * 86400000 + duration(self.delay.find(''([0-9]+[hms]+)*$'')
+                    + ''0s'').getMilliseconds()) <= (int(''0'' + self.maxDelay.find(''^[0-9]+d'').replace(''d'', '''')) *
+                    86400000 + duration(self.maxDelay.find(''([0-9]+[hms]+)*$'') + ''0s'').getMilliseconds())'
+                  message: must not exceed maxDelay; lower it or raise maxDelay
+                  fieldPath: .delay
+              requeueDelay:
+                description: Delay of a message that a consumer requeues. It takes the place of `redelivery`.
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 315360000000
+                  message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
+              alternateExchange:
+                description: Exchange that receives the messages that match no binding of an exchange.
+                type: string
+                maxLength: 255
+                x-kubernetes-validations:
+                - rule: self.matches("^[^\\x00-\\x1f\\x7f]*$")
+                  message: expected text without control characters
+            required:
+            - storeRef
+            - pattern
+            x-kubernetes-validations:
+            - rule: '!(has(self.deadLetter) && has(self.deadLetterKey))'
+              message: cannot be set together with deadLetter; remove one of them
+              reason: FieldValueForbidden
+              fieldPath: .deadLetterKey
+            - rule: '!(has(self.alternateExchange)) || self.applyTo in ["All", "Exchanges"]'
+              message: is only allowed when applyTo is All or Exchanges; remove it
+              reason: FieldValueForbidden
+              fieldPath: .alternateExchange
+            - rule: '!(has(self.ttl)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .ttl
+            - rule: '!(has(self.expires)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .expires
+            - rule: '!(has(self.maxLength)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .maxLength
+            - rule: '!(has(self.maxLengthBytes)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .maxLengthBytes
+            - rule: '!(has(self.overflow)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .overflow
+            - rule: '!(has(self.deadLetter)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .deadLetter
+            - rule: '!(has(self.deliveryLimit)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .deliveryLimit
+            - rule: '!(has(self.ackTimeout)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .ackTimeout
+            - rule: '!(has(self.requeueDelay)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .requeueDelay
+            - rule: '!(has(self.redelivery)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .redelivery
+            - rule: '!(has(self.deadLetterKey)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .deadLetterKey
+            - rule: self.storeRef == oldSelf.storeRef
+              message: is immutable because its pattern refers to the names in that Store; revert it or create a new resource
+              reason: FieldValueForbidden
+              fieldPath: .storeRef
+            - rule: '!has(self.pattern) || ''''.find(self.pattern) == '''''
+              message: must be in RE2 syntax
+              fieldPath: .pattern
+            - rule: '!has(self.exclude) || ''''.find(self.exclude) == '''''
+              message: must be in RE2 syntax
+              fieldPath: .exclude
+          status:
+            description: Observed state of a StorePolicy.
+            default:
+              observedGeneration: 0
+            type: object
+            properties:
+              observedGeneration:
+                description: Generation of the resource that this status is based on.
+                type: integer
+                minimum: 0
+                maximum: 9007199254740992
+              conditions:
+                description: 'Current conditions of the resource: Ready, Paused, and others specific to the kind.'
+                type: array
+                items:
+                  type: object
+                  properties:
+                    type:
+                      description: Type of the condition.
+                      type: string
+                      maxLength: 63
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[A-Z][A-Za-z]*$")
+                        message: expected a word that starts with a capital letter
+                    status:
+                      description: 'Status of the condition: True, False or Unknown.'
+                      type: string
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                    observedGeneration:
+                      description: Generation of the resource that the condition is based on.
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740992
+                    lastTransitionTime:
+                      description: Time at which the status last changed.
+                      type: string
+                      maxLength: 253
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
+                        message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
+                    reason:
+                      description: Machine-readable reason for the status, in CamelCase.
+                      type: string
+                      maxLength: 256
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[A-Z][A-Za-z0-9]*$")
+                        message: expected a word that starts with a capital letter
+                    message:
+                      description: Human-readable explanation, with a remedy if there is one.
+                      type: string
+                      maxLength: 4096
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[^\\x00]*$")
+                        message: expected text
+                  required:
+                  - type
+                  - status
+                  - lastTransitionTime
+                  - reason
+                  - message
+                maxItems: 16
+                x-kubernetes-list-type: map
+                x-kubernetes-list-map-keys:
+                - type
+              queues:
+                description: Number of queues to which the policy applies, rounded.
+                type: integer
+                minimum: 0
+                maximum: 9007199254740992
+        x-kubernetes-validations:
+        - rule: self.metadata.name.size() <= 253 && self.metadata.name.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit, at most 253
+            characters
+          fieldPath: .metadata.name
+        - rule: oldSelf.hasValue() || !self.metadata.name.endsWith(".forebay-team")
+          message: must not end in .forebay-team, which is reserved
+          fieldPath: .metadata.name
+          optionalOldSelf: true
+    selectableFields:
+    - jsonPath: .spec.storeRef.name

@@ -1,0 +1,97 @@
+"""The StoreImport resource: queues, exchanges and bindings that a Store declares once, on behalf of applications."""
+
+from enum import StrEnum
+from typing import Annotated, ClassVar, Literal
+
+from forebay.api.model import Items, Model
+from forebay.api.rules import Immutable, Transition
+from forebay.api.v1alpha1.metadata import Reference, Resource
+from forebay.api.v1alpha1.storeexchange import AmqpName, ShortText, UnreservedName, VirtualHostName
+from forebay.api.values import Flag, Text
+from forebay.util.qualified_names import DEFAULT_HOST
+
+MAX_ARGUMENTS_LENGTH = 8192
+# Text, because kubectl removes the null values of an object, and a headers binding gives them a meaning.
+Arguments = Annotated[
+    str, Text(r"^\{[^\x00]*\}\s*$", """a JSON object as text, e.g. '{"x-max-length": 10}'""", MAX_ARGUMENTS_LENGTH)
+]
+
+
+class ImportedQueue(Model):
+    """The declaration of a queue."""
+
+    name: UnreservedName
+    """Name that clients use."""
+    durable: Flag = True
+    """Whether it survives a restart."""
+    auto_delete: Flag = False
+    """Whether it is deleted when its last consumer leaves."""
+    arguments: Arguments = "{}"
+    """Arguments of the declaration."""
+
+
+class ImportedExchange(Model):
+    """The declaration of an exchange."""
+
+    name: UnreservedName
+    """Name that clients use."""
+    type: AmqpName = "direct"
+    """`direct`, `fanout`, `topic`, `headers`, `x-consistent-hash` or `x-delayed-message`."""
+    durable: Flag = True
+    """Whether it survives a restart."""
+    auto_delete: Flag = False
+    """Whether it is deleted with its last binding."""
+    internal: Flag = False
+    """Whether it receives messages only from other exchanges."""
+    arguments: Arguments = "{}"
+    """Arguments of the declaration."""
+
+
+class DestinationType(StrEnum):
+    """The kind of object to which a binding leads."""
+
+    QUEUE = "queue"
+    EXCHANGE = "exchange"
+
+
+class ImportedBinding(Model):
+    """The declaration of a binding."""
+
+    source: AmqpName
+    """Name of the exchange."""
+    destination: AmqpName
+    """Name of the queue or exchange that receives its messages."""
+    destination_type: DestinationType = DestinationType.QUEUE
+    """Kind of the destination."""
+    routing_key: ShortText = ""
+    """Routing key, pattern or weight, according to the type of the exchange."""
+    arguments: Arguments = "{}"
+    """Arguments of the declaration."""
+
+
+class StoreImportSpec(Model):
+    """Desired state of a StoreImport."""
+
+    transitions: ClassVar[tuple[Transition, ...]] = (Immutable("storeRef", "its objects are declared in that Store"),)
+
+    store_ref: Reference
+    """Store in which to declare the objects."""
+    virtual_host: VirtualHostName = DEFAULT_HOST
+    """Virtual host of the objects: `/`, or one of the Store's `virtualHosts`."""
+    exchanges: Items[ImportedExchange] = ()
+    """Exchanges to declare."""
+    queues: Items[ImportedQueue] = ()
+    """Queues to declare."""
+    bindings: Items[ImportedBinding] = ()
+    """Bindings to declare, once both of their ends exist."""
+
+
+class StoreImport(Resource):
+    """Queues, exchanges and bindings that a Store declares once. From then on they belong to its clients."""
+
+    parents: ClassVar[dict[str, str]] = {"storeRef": "Store"}
+
+    kind: Literal["StoreImport"] = "StoreImport"
+    """Kind of the resource."""
+    spec: StoreImportSpec
+    """Desired state of the resource."""

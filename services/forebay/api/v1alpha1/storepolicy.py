@@ -1,0 +1,111 @@
+"""The StorePolicy resource: settings for all queues and exchanges of a Store whose names match a pattern."""
+
+from datetime import timedelta
+from enum import StrEnum
+from typing import Annotated, ClassVar, Literal
+
+from forebay.api.model import Model
+from forebay.api.queue_settings import POLICY_SETTINGS
+from forebay.api.rules import AllowedWhen, AtMostOne, ClusterRule, Immutable, Rule, Transition
+from forebay.api.v1alpha1.metadata import Resource, StoreReference
+from forebay.api.v1alpha1.storeexchange import AmqpName, ShortText, VirtualHostName
+from forebay.api.v1alpha1.storequeue import DeadLetterAddress, Overflow, Redelivery
+from forebay.api.values import Duration, Flag, Integer, RegularExpression, Size
+from forebay.util.qualified_names import DEFAULT_HOST
+
+MIN_PRIORITY = -(2**31)
+
+
+class PolicyTarget(StrEnum):
+    """The objects to which a policy applies."""
+
+    ALL = "All"
+    QUEUES = "Queues"
+    CLASSIC_QUEUES = "ClassicQueues"
+    QUORUM_QUEUES = "QuorumQueues"
+    EXCHANGES = "Exchanges"
+
+    def includes(self, other: "PolicyTarget") -> bool:
+        """Return whether this covers all objects of another target."""
+        if self is PolicyTarget.QUEUES:
+            return other not in (PolicyTarget.ALL, PolicyTarget.EXCHANGES)
+        return self in (other, PolicyTarget.ALL)
+
+
+_WITH_QUEUES = tuple(each for each in PolicyTarget if each is not PolicyTarget.EXCHANGES)
+_QUEUE_FIELDS = (*dict.fromkeys(each.field.partition(".")[0] for each in POLICY_SETTINGS), "deadLetterKey")
+
+
+class StorePolicySpec(Model):
+    """Desired state of a StorePolicy."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        AtMostOne(("deadLetter", "deadLetterKey")),
+        AllowedWhen("alternateExchange", "applyTo", (PolicyTarget.ALL, PolicyTarget.EXCHANGES)),
+        *(AllowedWhen(field, "applyTo", _WITH_QUEUES) for field in _QUEUE_FIELDS),
+    )
+    transitions: ClassVar[tuple[Transition, ...]] = (
+        Immutable("storeRef", "its pattern refers to the names in that Store"),
+        # A Store that restarted with an invalid pattern would run its queues without the policy.
+        *(
+            ClusterRule(f"!has(self.{field}) || ''.find(self.{field}) == ''", field, "must be in RE2 syntax")
+            for field in ("pattern", "exclude")
+        ),
+    )
+
+    store_ref: StoreReference
+    """Store to which the policy applies."""
+    policy_name: AmqpName | None = None
+    """Name in statuses and in the management API. Default: `metadata.name`."""
+    virtual_host: VirtualHostName = DEFAULT_HOST
+    """Virtual host of the queues and exchanges: `/`, or one of the Store's `virtualHosts`."""
+    pattern: Annotated[str, RegularExpression()]
+    """Names to which the policy applies. It matches anywhere in a name unless it is anchored with `^` and `$`."""
+    exclude: Annotated[str, RegularExpression()] | None = None
+    """Names to which it does not apply although they match `pattern`. If empty, none."""
+    apply_to: PolicyTarget = PolicyTarget.ALL
+    """Kinds of objects to which it applies. A StoreQueue with `alwaysPersistent` is a quorum queue."""
+    priority: Annotated[int, Integer(MIN_PRIORITY, 2**31 - 1, "")] = 0
+    """Of the policies that match, only the one with the highest priority applies; then the first by name."""
+    operator: Flag = False
+    """Whether it is an operator policy. One of those applies beside the ordinary policy, and caps its limits."""
+    ttl: Annotated[timedelta, Duration("0s", "3650d")] | None = None
+    """Time to live of the messages that arrive from now on."""
+    expires: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
+    """Time without use after which a declared queue is deleted, and a StoreQueue is emptied."""
+    max_length: Annotated[int, Integer(0, 10**12, "messages")] | None = None
+    """Maximum number of messages in each queue."""
+    max_length_bytes: Annotated[int, Size("0B", "64TiB")] | None = None
+    """Maximum total size of the messages in each queue."""
+    overflow: Overflow | None = None
+    """Action when a queue is full, as in a StoreQueue."""
+    dead_letter: DeadLetterAddress | None = None
+    """Destination of messages that expire, are rejected, overflow or exceed the delivery limit."""
+    dead_letter_key: ShortText | None = None
+    """Routing key of dead letters, only for queues that have a dead-letter exchange from another source."""
+    delivery_limit: Annotated[int, Integer(0, 65_535, "deliveries")] | None = None
+    """Maximum number of deliveries of a message. 0 lifts the Store's `queueDefaults.quorumDeliveryLimit`."""
+    ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
+    """Time that a consumer has to settle its oldest delivery."""
+    redelivery: Redelivery | None = None
+    """Delays a message that was requeued or whose consumer failed."""
+    requeue_delay: Annotated[timedelta, Duration("0s", "3650d")] | None = None
+    """Delay of a message that a consumer requeues. It takes the place of `redelivery`."""
+    alternate_exchange: ShortText | None = None
+    """Exchange that receives the messages that match no binding of an exchange."""
+
+
+class StorePolicy(Resource):
+    """Settings for the present and future queues and exchanges of a Store whose names match a pattern."""
+
+    parents: ClassVar[dict[str, str]] = {"storeRef": "Store"}
+
+    kind: Literal["StorePolicy"] = "StorePolicy"
+    """Kind of the resource."""
+    spec: StorePolicySpec
+    """Desired state of the resource."""
+
+    @property
+    def policy_name(self) -> str:
+        """Name in statuses."""
+        return self.spec.policy_name or self.metadata.name

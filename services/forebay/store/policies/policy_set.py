@@ -1,0 +1,141 @@
+"""Applies all policies and defaults of a Store to single queues and exchanges."""
+
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import replace
+from datetime import timedelta
+
+from forebay.api.queue_settings import POLICY_SETTINGS, Settings, complete, to_definition
+from forebay.api.v1alpha1 import PolicyTarget, StoreSpec
+from forebay.api.v1alpha1.store import QueueDefaults, QueueType
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.policies.matching import Policy, PolicyMatcher
+from forebay.store.policies.precedence import Source, is_unlimited, resolve
+from forebay.store.queueing.publishing.topology import ExchangeSpec
+from forebay.store.queueing.spec import QueueSpec
+from forebay.util.qualified_names import qualify, split
+
+ARGUMENT = "argument"
+RESOURCE = "resource"
+DEFAULT = "Store default"
+_UNSET = {each.attribute: getattr(QueueSpec, each.attribute) for each in POLICY_SETTINGS}
+
+
+class PolicySet:
+    """Immutable: a change of the configuration creates another."""
+
+    def __init__(self, policies: Iterable[Policy] = (), store: StoreSpec | None = None) -> None:
+        self.policies = list(policies)
+        self.defaults = store.queue_defaults if store else QueueDefaults()
+        hosts = store.virtual_hosts if store else ()
+        self.quorum_hosts = {each.name for each in hosts if each.default_queue_type is QueueType.QUORUM}
+        by_host = defaultdict(list)
+        for policy in self.policies:
+            by_host[policy.spec.virtual_host].append(policy)
+        self._matchers = {host: PolicyMatcher(each) for host, each in by_host.items()}
+        self._defaults = {quorum: _defaults(self.defaults, quorum=quorum) for quorum in (False, True)}
+        self._has_alternates = any(each.spec.alternate_exchange is not None for each in self.policies)
+
+    def is_like(self, other: "PolicySet") -> bool:
+        """Return whether both have the same effect."""
+        return (self.policies, self.defaults, self.quorum_hosts) == (other.policies, other.defaults, other.quorum_hosts)
+
+    # Queues
+    def of_queue(self, queue: QueueSpec) -> list[Policy]:
+        """Return the ordinary policy of a queue and then its operator policy, as far as it has them."""
+        kind = PolicyTarget.QUORUM_QUEUES if _is_quorum(queue) else PolicyTarget.CLASSIC_QUEUES
+        return [] if _serves_protocol(queue) else self._find(queue.name, kind)
+
+    def apply(self, queue: QueueSpec) -> QueueSpec:
+        """Return a queue with its effective settings, whichever policies it had before."""
+        policies = self.of_queue(queue)
+        if not (policies or queue.inherits or self._defaults[_is_quorum(queue)].settings):
+            return queue
+        settings = _UNSET | _values(self._resolve(queue, policies))
+        if (exchange := settings["dead_letter_exchange"]) is not None:
+            settings["dead_letter_exchange"] = qualify(split(queue.name)[0], exchange)
+        if queue.declared:
+            settings["delete_after_ms"] = settings.pop("expires_ms")
+        names = {each.spec.operator: each.name for each in policies}
+        inherits = bool(policies or self._defaults[_is_quorum(queue)].settings)
+        return replace(
+            queue, policy=names.get(False, ""), operator_policy=names.get(True, ""), inherits=inherits, **settings
+        )
+
+    def describe_queue(self, queue: QueueSpec) -> list[pb.EffectiveSetting]:
+        """Return the effective settings of a queue, with their sources."""
+        sources = self._resolve(queue, self.of_queue(queue))
+        values = _values(sources)
+        found = []
+        for setting in POLICY_SETTINGS:
+            if setting.attribute in sources and setting.attribute in values:
+                value = values[setting.attribute]
+                text = "no limit" if is_unlimited(setting.attribute, value) else str(setting.value.to_field(value))
+                found.append(_setting(setting.field, text, sources[setting.attribute].name))
+        return found
+
+    def effective_definition(self, queue: QueueSpec) -> dict[str, object]:
+        """Return what the two policies of a queue state together, under RabbitMQ's keys."""
+        nothing = Source("", {})
+        policies = [Source(each.source, each.settings) for each in self.of_queue(queue)]
+        sources = resolve(nothing, policies, nothing, quorum=False)
+        return to_definition({attribute: source.settings[attribute] for attribute, source in sources.items()})
+
+    def _resolve(self, queue: QueueSpec, policies: list[Policy]) -> dict[str, Source]:
+        own = Source(ARGUMENT if queue.declared else RESOURCE, queue.stated)
+        quorum = _is_quorum(queue)
+        defaults = Source(DEFAULT, {}) if _serves_protocol(queue) else self._defaults[quorum]
+        sources = [Source(each.source, each.settings) for each in policies]
+        return resolve(own, sources, defaults, quorum=quorum and queue.declared)
+
+    # Exchanges
+    def of_exchange(self, name: str) -> list[Policy]:
+        """Like `of_queue`. The default exchange has none."""
+        return self._find(name, PolicyTarget.EXCHANGES) if split(name)[1] else []
+
+    def alternate(self, exchange: str) -> str | None:
+        """Return the alternate exchange that the policies give an exchange. Both names are qualified."""
+        policy = self._with_alternate(exchange)
+        return qualify(policy.spec.virtual_host, policy.spec.alternate_exchange or "") if policy else None
+
+    def describe_exchange(self, exchange: ExchangeSpec, *, configured: bool) -> list[pb.EffectiveSetting]:
+        """Like `describe_queue`."""
+        if exchange.alternate is not None:
+            return [_setting("alternateExchange", split(exchange.alternate)[1], RESOURCE if configured else ARGUMENT)]
+        policy = self._with_alternate(exchange.name)
+        return [_setting("alternateExchange", policy.spec.alternate_exchange, policy.source)] if policy else []
+
+    def _with_alternate(self, exchange: str) -> Policy | None:
+        policies = self.of_exchange(exchange) if self._has_alternates else []
+        return next((each for each in reversed(policies) if each.spec.alternate_exchange is not None), None)
+
+    def _find(self, qualified_name: str, kind: PolicyTarget) -> list[Policy]:
+        host, name = split(qualified_name)
+        return self._matchers[host].find(name, kind) if host in self._matchers else []
+
+
+def _is_quorum(queue: QueueSpec) -> bool:
+    return bool(queue.stated.get("always_persistent"))
+
+
+def _serves_protocol(queue: QueueSpec) -> bool:
+    """Return whether the Store has created a queue for itself, for direct reply-to or for a shared subscription."""
+    name = split(queue.name)[1]
+    return queue.internal or (queue.declared and name.startswith("amq.") and not name.startswith("amq.gen-"))
+
+
+def _defaults(defaults: QueueDefaults, *, quorum: bool) -> Source:
+    settings = {}
+    if defaults.ack_timeout:
+        settings["ack_timeout_ms"] = defaults.ack_timeout // timedelta(milliseconds=1)
+    if quorum and defaults.quorum_delivery_limit:
+        settings["delivery_limit"] = defaults.quorum_delivery_limit
+    return Source(DEFAULT, settings)
+
+
+def _values(sources: dict[str, Source]) -> Settings:
+    return complete({attribute: source.settings[attribute] for attribute, source in sources.items()})
+
+
+def _setting(name: str, value: str | None, source: str) -> pb.EffectiveSetting:
+    return pb.EffectiveSetting(name=name, value=value or '""', source=source)

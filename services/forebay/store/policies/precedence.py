@@ -1,0 +1,41 @@
+"""Merges the settings of a queue, its policies and the Store's defaults, with RabbitMQ's precedence."""
+
+from collections.abc import Sequence
+from math import inf
+from typing import Any, NamedTuple
+
+from forebay.api.queue_settings import POLICY_SETTINGS, QueueSetting, Settings
+
+
+class Source(NamedTuple):
+    """The settings that one definition states."""
+
+    name: str
+    settings: Settings
+
+
+def resolve(own: Source, policies: Sequence[Source], defaults: Source, *, quorum: bool) -> dict[str, Source]:
+    """Return the source that decides each stated setting. An operator policy is the last of `policies`."""
+    ranked = [own, *reversed(policies)]
+    decided = {}
+    for setting in POLICY_SETTINGS:
+        if candidates := [each for each in ranked if setting.attribute in each.settings]:
+            if quorum and setting.attribute == "overflow":  # RabbitMQ's one exception
+                candidates.sort(key=lambda each: each is own)
+            decided[setting.attribute] = _strictest(setting, candidates) if setting.policy == "limit" else candidates[0]
+        elif setting.attribute in defaults.settings:
+            decided[setting.attribute] = defaults
+    return decided
+
+
+def is_unlimited(attribute: str, value: Any) -> bool:
+    """Return whether the value of a limit lifts it."""
+    return value is None or (attribute == "delivery_limit" and not value)
+
+
+def _strictest(setting: QueueSetting, candidates: Sequence[Source]) -> Source:
+    def limit(source: Source) -> float:
+        value = source.settings[setting.attribute]
+        return inf if is_unlimited(setting.attribute, value) else float(value)
+
+    return min(candidates, key=limit)
