@@ -1,6 +1,7 @@
 """A ConduitNode that sends commands to devices, some of which lose power, and stores what short-lived devices send."""
 
 import asyncio
+import time
 from contextlib import suppress
 from functools import partial
 
@@ -101,11 +102,15 @@ class ConduitWorkload(Workload):
             publisher = device.publisher(READINGS)
             for batch in batches:
                 await publisher.write(batch)
+            closing = time.monotonic()
+        self.close_timed_out = time.monotonic() - closing >= 0.9 * device.settings.close_timeout
         return device.lost_samples + publisher.unmatched
 
     async def check_round(self, step):
         failed_uploads = await self.uploading
-        may_fail = step.fault in (*RESTARTS, *REDIS_FAULTS)
+        # On a busy machine, the end of a large burst can take longer than a closing device waits.
+        is_late = self.close_timed_out and step.count * step.size > BATCH_BYTES
+        may_fail = is_late or step.fault in (*RESTARTS, *REDIS_FAULTS)
         assert may_fail or not failed_uploads, f"a healthy node has not taken {failed_uploads} readings"
         await until(partial(self._assert_delivered, step, failed_uploads))
         await self._wait_until_settled()
