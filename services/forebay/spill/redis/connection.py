@@ -125,7 +125,11 @@ class PipelinedConnection:
         while True:
             for command in await self._to_send.get():
                 # Packed one by one, so that a large batch does not block the event loop.
-                await self._connection.send_packed_command(self._connection.pack_command(*command), check_health=False)
+                packed = self._connection.pack_command(*command)
+                try:
+                    await self._connection.send_packed_command(packed, check_health=False)
+                except RuntimeError as error:  # uvloop's error for a socket that has just closed
+                    raise RedisConnectionError("the socket is closed") from error
 
     async def _receive(self) -> None:
         while True:
