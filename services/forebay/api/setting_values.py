@@ -166,11 +166,12 @@ class Redeliveries(Count):
 
     def describe(self) -> str:
         """See `SettingValue`."""
-        return f"0 to {self.high - 1:,}; -1 means no limit"
+        return f"0 to {self.high - 1:,}; -1 or more than that means no limit"
 
     def from_argument(self, name: str, value: Any) -> int:
         """See `SettingValue`."""
-        return _integer(name, value, -1, self.high - 1) + 1
+        limit = _integer(name, value, -1, MAX_INTEGER) + 1
+        return limit if limit <= self.high else 0
 
     def to_argument(self, value: int) -> int:
         """See `SettingValue`."""

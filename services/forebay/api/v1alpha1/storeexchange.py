@@ -6,7 +6,7 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Immutable, Transition
+from forebay.api.rules import AllowedWhen, AtMostOne, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Resource, StoreReference
 from forebay.api.values import Flag, Text, TextMap, UnreservedText
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
@@ -34,6 +34,15 @@ class ExchangeType(StrEnum):
     FANOUT = "fanout"
     TOPIC = "topic"
     HEADERS = "headers"
+    CONSISTENT_HASH = "x-consistent-hash"
+
+
+class HashProperty(StrEnum):
+    """A property by which a consistent-hash exchange can route."""
+
+    CORRELATION_ID = "correlation_id"
+    MESSAGE_ID = "message_id"
+    TIMESTAMP = "timestamp"
 
 
 class HeaderMatch(StrEnum):
@@ -49,7 +58,7 @@ class ExchangeBinding(Model):
     exchange: AmqpName
     """Name of the source exchange, e.g. `amq.direct`."""
     routing_key: ShortText = ""
-    """Routing key for a `direct` exchange, or a pattern for a `topic` exchange."""
+    """Routing key for a `direct` exchange, a pattern for `topic`, or a weight (default 1) for `x-consistent-hash`."""
     headers: Annotated[dict[str, str], TextMap()] = Field(default_factory=dict)
     """Header values for a `headers` exchange."""
     match: HeaderMatch = HeaderMatch.ALL
@@ -59,6 +68,10 @@ class ExchangeBinding(Model):
 class StoreExchangeSpec(Model):
     """Desired state of a StoreExchange."""
 
+    rules: ClassVar[tuple[Rule, ...]] = (
+        AtMostOne(("hashHeader", "hashProperty")),
+        *(AllowedWhen(field, "type", (ExchangeType.CONSISTENT_HASH,)) for field in ("hashHeader", "hashProperty")),
+    )
     transitions: ClassVar[tuple[Transition, ...]] = (Immutable("storeRef", "its bindings are stored in that Store"),)
 
     store_ref: StoreReference
@@ -68,7 +81,14 @@ class StoreExchangeSpec(Model):
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host of the exchange: `/`, or one of the Store's `virtualHosts`."""
     type: ExchangeType = ExchangeType.DIRECT
-    """`direct` routes by routing key, `topic` by pattern, `headers` by headers, and `fanout` to all bindings."""
+    """`direct` routes by routing key, `topic` by pattern, `headers` by headers, and `fanout` to all bindings.
+
+    `x-consistent-hash` selects one binding by a hash of the routing key.
+    """
+    hash_header: AmqpName | None = None
+    """Header to hash instead of the routing key."""
+    hash_property: HashProperty | None = None
+    """Property to hash instead of the routing key."""
     delayed: Flag = False
     """Whether the header `x-delay` delays a message by that many milliseconds, as with `x-delayed-message`."""
     internal: Flag = False

@@ -87,6 +87,14 @@ def import_(
         ),
     ] = "",
     output: OutputOption = Output.TABLE,
+    protect: Annotated[
+        bool,
+        typer.Option(
+            "--protect",
+            help="Write RabbitMQ's durable queues and exchanges as StoreQueues and StoreExchanges, which "
+            "applications cannot delete or unbind.",
+        ),
+    ] = False,
 ) -> None:
     """Convert RabbitMQ definitions, INN configuration or tracker lists to manifests, and list what was skipped.
 
@@ -94,4 +102,4 @@ def import_(
     """
     from forebay.cli.manifests.importers import import_files
 
-    import_files(files, to, name, output)
+    import_files(files, to, name, output, protect=protect)

@@ -5,6 +5,7 @@ import os
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -71,14 +72,17 @@ class Importer:
     """Converts all the files together, given the service's name. Raises `InputError`."""
 
 
-def import_files(paths: Sequence[Path], to: Path, name: str, output: Output) -> None:
+def import_files(paths: Sequence[Path], to: Path, name: str, output: Output, *, protect: bool = False) -> None:
     """Convert files to manifests in the directory `to`, and print the settings that were not converted.
 
     Raises `InputError` if a file's format is unknown, the result would be invalid, or an output file already exists.
     """
     sources = [(path, read_text(path)) for path in paths]
     importer = _one_importer(sources)
-    imported = importer.convert(sources, name or importer.name)
+    if protect and importer.convert is not _convert_rabbitmq:
+        raise InputError("--protect applies only to RabbitMQ's definitions", "Omit it.")
+    convert = partial(_convert_rabbitmq, protect=True) if protect else importer.convert
+    imported = convert(sources, name or importer.name)
     _validate(imported)
     written = _write(imported, to)
     if output is Output.JSON:
@@ -195,14 +199,23 @@ def _convert_forwarders(sources: Sequence[Source], name: str) -> ImportResult:
     )
 
 
-def _convert_rabbitmq(sources: Sequence[Source], name: str) -> ImportResult:
+def _convert_rabbitmq(sources: Sequence[Source], name: str, *, protect: bool = False) -> ImportResult:
     if len(sources) > 1:
         raise InputError(f"{len(sources)} RabbitMQ exports were given", "Import one export of the whole broker.")
-    found = convert_definitions(sources[0][1], name)
+    found = convert_definitions(sources[0][1], name, protect=protect)
     files = _manifest_files("secrets", found.secrets)
     secret = frozenset(files)
-    for stem, kind in (("store", "store"), ("users", "user"), ("exchanges", "exchange"), ("queues", "queue")):
-        files |= _manifest_files(stem, [each for subject, each in found.manifests.items() if subject.kind == kind])
+    for stem, kind in (
+        ("store", "store"),
+        ("users", "user"),
+        ("exchanges", "exchange"),
+        ("queues", "queue"),
+        ("bindings", "binding"),
+        ("policies", "policy"),
+    ):
+        files |= _manifest_files(
+            stem, [each for subject, each in found.manifests.items() if subject.kind.endswith(kind)]
+        )
     resources = [(each["kind"], each["metadata"]["name"]) for each in found.manifests.values()]
     return ImportResult(files, secret, resources, found.notes)
 

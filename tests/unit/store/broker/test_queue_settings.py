@@ -60,7 +60,7 @@ def resource(**spec):
 @example({"x-overflow": "reject-publish-dlx"}, "/")
 def test_import_has_the_settings_of_the_declaration_and_accepts_it(arguments, host):
     export = json.dumps({"queues": [{"name": "orders", "vhost": host, "arguments": arguments}]})
-    manifest = convert_definitions(export, "main").manifests[Subject("queue", "orders", host)]
+    manifest = convert_definitions(export, "main", protect=True).manifests[Subject("queue", "orders", host)]
     imported = queue_spec(read_object(manifest).resource)
     declared = declaration(arguments, qualify(host, "orders"))
     check_fits_resource(declared, imported)

@@ -2,21 +2,36 @@
 
 from forebay.cli.errors import InputError
 from forebay.cli.manifests.rabbitmq.definitions import Definitions, read_definitions
-from forebay.cli.manifests.rabbitmq.resources import Resources, Subject, make_manifest
-from forebay.cli.manifests.rabbitmq.topology import convert_topology
+from forebay.cli.manifests.rabbitmq.policies import convert_policies
+from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subject, make_manifest
+from forebay.cli.manifests.rabbitmq.topology import TopologyConverter
 from forebay.cli.manifests.rabbitmq.users import convert_users
 from forebay.util.qualified_names import DEFAULT_HOST
 
+HOST_LIMITS = {"max-connections": "maxConnections", "max-queues": "maxQueues"}
+QUORUM_DEFAULTS = {"quorumDeliveryLimit": 21, "quorumPriorities": True}
+"""Those of RabbitMQ 4, which allows 20 redeliveries."""
 
-def convert_definitions(text: str, store: str) -> Resources:
+
+def convert_definitions(text: str, store: str, *, protect: bool = False) -> Resources:
     """Return the resources for an export. Raises `InputError`."""
     definitions, resources = read_definitions(text), Resources(store)
     if problem := resources.problem("Store", {}):
         raise InputError(f"invalid --name {store!r}: {problem}")
-    spec = {"listeners": {"amqp": {}}, "virtualHosts": _virtual_hosts(definitions, resources)}
+    spec = {
+        "listeners": {"amqp": {}, "management": {}},
+        "virtualHosts": _virtual_hosts(definitions, resources),
+        "queueDefaults": {"ackTimeout": "30m"} | (QUORUM_DEFAULTS if definitions.is_version_4 else {}),
+    }
+    resources.note(
+        f"store {store}", "queueDefaults.ackTimeout", "30m by default: copy any consumer_timeout of rabbitmq.conf"
+    )
+    if any("quorum" in (each.type, each.arguments.get("x-queue-type")) for each in definitions.queues):
+        resources.note(f"store {store}", "mirrors", "set it to replicate the quorum queues")
     resources.manifests[Subject("store", store)] = make_manifest("Store", store, spec)
     convert_users(definitions, resources)
-    convert_topology(definitions, resources)
+    convert_policies(definitions, resources)
+    TopologyConverter(definitions, resources, protect=protect).convert()
     for each in (*definitions.parameters, *definitions.global_parameters):
         if each.value:
             resources.skip(Subject(each.component, each.name, each.vhost), "the Store has no runtime parameters")
@@ -26,17 +41,31 @@ def convert_definitions(text: str, store: str) -> Resources:
     return resources
 
 
-def _virtual_hosts(definitions: Definitions, resources: Resources) -> list[dict[str, str]]:
-    entries = (*definitions.queues, *definitions.exchanges, *definitions.permissions)
+def _virtual_hosts(definitions: Definitions, resources: Resources) -> list[Manifest]:
+    entries = (
+        *definitions.queues,
+        *definitions.exchanges,
+        *definitions.bindings,
+        *definitions.permissions,
+        *definitions.policies,
+        *definitions.operator_policies,
+    )
     if any("vhost" not in each.model_fields_set for each in entries):
         resources.note("file", "vhost", "objects without one are imported into /; export the whole broker to keep it")
+    settings: dict[str, Manifest] = {each.vhost: {} for each in entries}
     for host in definitions.vhosts:
-        if host.limits:
-            resources.note(f"virtual host {host.name}", "limits", "dropped: limits apply to the whole Store")
+        subject = f"virtual host {host.name}"
+        fields = settings.setdefault(host.name, {})
+        if limits := resources.limits(subject, host.limits, HOST_LIMITS):
+            fields["limits"] = limits
+        if host.queue_type == "quorum":
+            fields["defaultQueueType"] = "quorum"
+        elif host.queue_type != "classic":
+            resources.note(subject, "default_queue_type", f"dropped: the Store has no {host.queue_type} queues")
     hosts = []
-    for name in sorted({*(each.name for each in definitions.vhosts), *(each.vhost for each in entries)}):
+    for name, fields in sorted(settings.items()):
         if problem := resources.problem("Store", {"virtualHosts": [{"name": name}]}):
             resources.skip(f"virtual host {name}", problem)
-        elif name != DEFAULT_HOST:
-            hosts.append({"name": name})
+        elif fields or name != DEFAULT_HOST:
+            hosts.append({"name": name, **fields})
     return hosts

@@ -15,7 +15,7 @@ def _as_table(value: object) -> object:
     """RabbitMQ writes some tables as lists of pairs."""
     if isinstance(value, list) and all(isinstance(each, list) and len(each) == 2 for each in value):
         return {str(key): each for key, each in value}
-    return {} if value is None else value
+    return {} if value in (None, "undefined") else value
 
 
 Table = Annotated[dict[str, Any], BeforeValidator(_as_table), Field(default_factory=dict)]
@@ -31,7 +31,15 @@ class VirtualHost(BaseModel):
     """An entry of `vhosts`."""
 
     name: str
-    limits: Any = None
+    limits: Table
+    metadata: Table
+    default_queue_type: str | None = None
+
+    @property
+    def queue_type(self) -> object:
+        """The type of the queues that are declared without one."""
+        stated = (self.default_queue_type, self.metadata.get("default_queue_type"))
+        return next((each for each in stated if each not in (None, "undefined")), "classic")
 
 
 class User(BaseModel):
@@ -42,7 +50,7 @@ class User(BaseModel):
     password_hash: str | None = None
     hashing_algorithm: str | None = None
     tags: Any = None
-    limits: Any = None
+    limits: Table
 
 
 class Permission(Entry):
@@ -64,6 +72,16 @@ class Declaration(Entry):
     auto_delete: bool = False
     internal: bool = False
     arguments: Table
+
+    @property
+    def is_permanent(self) -> bool:
+        """Whether it is durable and not auto-delete."""
+        return self.durable and not self.auto_delete
+
+    @property
+    def routing_type(self) -> object:
+        """The type by which an exchange routes."""
+        return self.arguments.get("x-delayed-type") if self.type == "x-delayed-message" else self.type
 
 
 class Binding(Entry):
@@ -113,6 +131,20 @@ class Definitions(BaseModel):
     parameters: list[Parameter] = []
     global_parameters: list[Parameter] = []
 
+    @property
+    def is_version_4(self) -> bool:
+        """Whether RabbitMQ 4.0 or later has written it."""
+        return (self.rabbitmq_version or self.rabbit_version)[:2] not in ("", "0.", "2.", "3.")
+
+
+def whole_numbers(table: dict[str, Any]) -> dict[str, Any]:
+    """Return settings without nulls, and with an integer for a number such as 5.0."""
+    return {
+        name: int(value) if isinstance(value, float) and value.is_integer() else value
+        for name, value in table.items()
+        if value is not None
+    }
+
 
 def is_definitions(text: str) -> bool:
     """Return whether a text is meant to be an export, even if it is malformed."""
@@ -120,7 +152,7 @@ def is_definitions(text: str) -> bool:
 
 
 def read_definitions(text: str) -> Definitions:
-    """Parse an export, and move its operator policies out of the parameters. Raises `InputError`."""
+    """Parse an export, and move its operator policies and limits out of the parameters. Raises `InputError`."""
     section: tuple[object, ...] = ()
     try:
         found = Definitions.model_validate_json(text)
@@ -129,6 +161,9 @@ def read_definitions(text: str) -> Definitions:
                 section, value = ("parameters", index, "value"), _as_table(each.value)
                 value = value | {"vhost": each.vhost, "name": each.name} if isinstance(value, dict) else value
                 found.operator_policies.append(Policy.model_validate(value))
+            elif each.component == "vhost-limits":
+                section = ("parameters", index, "value")
+                found.vhosts.append(VirtualHost.model_validate({"name": each.vhost, "limits": each.value}))
     except ValidationError as error:
         first = error.errors()[0]
         # Without the value, which may be a password.
@@ -136,5 +171,5 @@ def read_definitions(text: str) -> Definitions:
         raise InputError(f"invalid RabbitMQ definitions: {field}: {first['msg']}", REMEDY) from None
     if found.model_fields_set <= set(found.model_extra or ()):
         raise InputError("the file has no RabbitMQ definitions, such as queues or users, at its top level", REMEDY)
-    found.parameters = [each for each in found.parameters if each.component != "operator_policy"]
+    found.parameters = [each for each in found.parameters if each.component not in ("operator_policy", "vhost-limits")]
     return found

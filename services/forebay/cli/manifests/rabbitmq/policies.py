@@ -1,62 +1,80 @@
-"""Finds the settings that RabbitMQ's policies give a queue or exchange."""
+"""Converts RabbitMQ's policies and operator policies to StorePolicies."""
 
-from collections import defaultdict
-from typing import Any
+from forebay.api.queue_settings import POLICY_SETTINGS, to_fields
+from forebay.api.v1alpha1 import PolicyTarget
+from forebay.cli.manifests.rabbitmq.definitions import Definitions, Policy, whole_numbers
+from forebay.cli.manifests.rabbitmq.patterns import split_lookahead
+from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subject
 
-import re2
-
-from forebay.cli.manifests.rabbitmq.definitions import Declaration, Definitions, Policy
-from forebay.cli.manifests.rabbitmq.resources import Resources, Subject
-
-
-class Policies:
-    """Of the policies that match, only the one with the highest priority applies; likewise of the operator policies."""
-
-    def __init__(self, definitions: Definitions, resources: Resources) -> None:
-        self._resources = resources
-        self._tiers = [
-            self._compile("policy", definitions.policies),
-            self._compile("operator policy", definitions.operator_policies),
-        ]
-
-    def settings(self, subject: Subject, declared: Declaration, *groups: str) -> dict[str, Any]:
-        """Return an object's arguments, completed by the policies that apply to one of `groups`."""
-        found: dict[str, Any] = {}
-        for tier in self._tiers:
-            applicable = (each for each in tier[declared.vhost] if each[0].apply_to in ("all", *groups))
-            definition = next(
-                (policy.definition for policy, pattern in applicable if pattern.search(declared.name)), {}
-            )
-            for key, value in definition.items():
-                name = key if key == "alternate-exchange" else f"x-{key}"
-                found[name] = _stricter(value, found.get(name))
-        for name, value in declared.arguments.items():
-            if name in found and _stricter(value, found[name]) != value:
-                reason = f"keeps the declared {value}, not the policy's {found[name]}, so that redeclaring it succeeds"
-                self._resources.note(subject, name, reason)
-        return found | declared.arguments
-
-    def _compile(self, kind: str, policies: list[Policy]) -> dict[str, list[tuple[Policy, Any]]]:
-        options = re2.Options()
-        options.log_errors = False
-        by_host = defaultdict(list)
-        for policy in sorted(policies, key=lambda each: -each.priority):
-            subject = Subject(kind, policy.name, policy.vhost)
-            # A common idiom that RE2 lacks. No imported name starts with `amq.`.
-            pattern = policy.pattern.replace(r"^(?!amq\.)", "^")
-            try:
-                by_host[policy.vhost].append((policy, re2.compile(pattern, options)))
-            except re2.error:
-                remedy = f"rewrite {policy.pattern!r} in RE2 syntax, which has no lookaround"
-                self._resources.skip(subject, f"{remedy}; until then, its queues get any policy of a lower priority")
-            else:
-                self._resources.note(
-                    subject, "pattern", "applied to imported objects only, not to those declared later"
-                )
-        return by_host
+TARGETS = {
+    "all": PolicyTarget.ALL,
+    "queues": PolicyTarget.QUEUES,
+    "classic_queues": PolicyTarget.CLASSIC_QUEUES,
+    "quorum_queues": PolicyTarget.QUORUM_QUEUES,
+    "exchanges": PolicyTarget.EXCHANGES,
+}
+ALTERNATE = "alternate-exchange"
+KNOWN_KEYS = {ALTERNATE, *(each.policy_key for each in POLICY_SETTINGS)}
+STREAM_KEYS = ("max-age", "stream-", "initial-cluster-size")
+"""Like the following, these are prefixes."""
+QUORUM_KEYS = ("delivery-limit", "dead-letter-strategy", "target-group-size")
+CLASSIC_KEYS = ("ha-", "queue-mode", "queue-master-locator", "max-priority")
 
 
-def _stricter(value: Any, other: Any) -> Any:
-    """Return the lower of two limits, where a negative one means none. Of other settings, return the first."""
-    are_limits = isinstance(value, int) and isinstance(other, int) and other >= 0
-    return other if are_limits and not 0 <= value <= other else value
+def convert_policies(definitions: Definitions, resources: Resources) -> None:
+    """Add the policies. One without any known key is kept too, because it hides those of a lower priority."""
+    for operator, policies in ((False, definitions.policies), (True, definitions.operator_policies)):
+        for policy in policies:
+            subject = Subject("operator policy" if operator else "policy", policy.name, policy.vhost)
+            targets = _targets(policy, version_4=definitions.is_version_4)
+            if not targets:
+                resources.skip(subject, "it applies to no classic queue, quorum queue or exchange")
+            for number, target in enumerate(targets):
+                part = subject._replace(kind=f"exchange {subject.kind}") if number else subject
+                try:
+                    resources.add(part, "StorePolicy", _spec(policy, target) | {"operator": operator or None})
+                except ValueError as error:
+                    resources.skip(part, str(error))
+            for key in sorted(policy.definition.keys() - KNOWN_KEYS) if targets else ():
+                resources.note(subject, key, "dropped: a StorePolicy has no such setting")
+
+
+def _targets(policy: Policy, *, version_4: bool) -> list[PolicyTarget]:
+    """RabbitMQ passes over a whole policy for a queue whose type lacks one of its keys."""
+    stated = TARGETS.get(policy.apply_to)
+    if stated is None:
+        return []
+    quorum_keys = (*QUORUM_KEYS, "max-in-memory-" if version_4 else "queue-leader-locator")
+    lacking = {
+        PolicyTarget.CLASSIC_QUEUES: (*STREAM_KEYS, *quorum_keys),
+        PolicyTarget.QUORUM_QUEUES: (*STREAM_KEYS, *CLASSIC_KEYS),
+        PolicyTarget.EXCHANGES: (),
+    }
+    covered = [each for each in lacking if stated.includes(each)]
+    remaining = [each for each in covered if not any(key.startswith(lacking[each]) for key in policy.definition)]
+    return [stated] if remaining == covered else remaining
+
+
+def _spec(policy: Policy, target: PolicyTarget) -> Manifest:
+    pattern, excluded = split_lookahead(policy.pattern)
+    return {
+        "policyName": policy.name,
+        "virtualHost": policy.vhost,
+        "pattern": pattern,
+        "exclude": f"^(?:{'|'.join(excluded)})" if excluded else None,
+        "applyTo": target.value,
+        "priority": policy.priority,
+        **({} if target is PolicyTarget.EXCHANGES else _queue_fields(policy)),
+        "alternateExchange": policy.definition.get(ALTERNATE) if target.includes(PolicyTarget.EXCHANGES) else None,
+    }
+
+
+def _queue_fields(policy: Policy) -> Manifest:
+    definition = whole_numbers(policy.definition)
+    settings = {
+        each.attribute: each.value.from_argument(each.policy_key, definition[each.policy_key])
+        for each in POLICY_SETTINGS
+        if each.policy_key in definition
+    }
+    key = None if "dead_letter_exchange" in settings else settings.pop("dead_letter_key", None)
+    return to_fields(settings) | {"deadLetterKey": key, "deliveryLimit": settings.get("delivery_limit")}

@@ -11,6 +11,8 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify
 Manifest = dict[str, Any]
 DEFAULT_STORE = "main"
 MAX_STEM_LENGTH = 50
+MAX_LIMIT = 10_000_000
+"""No Store reaches a higher limit."""
 
 
 class Subject(NamedTuple):
@@ -26,6 +28,8 @@ class Subject(NamedTuple):
     def resource_name(self, store: str = DEFAULT_STORE) -> str:
         """Return a Kubernetes name that differs between Stores, and stays the same in a later import."""
         qualified = ("" if store == DEFAULT_STORE else f"{store}\0") + qualify(self.vhost, self.name)
+        if self.kind.endswith(" policy"):  # Policies of different kinds can have the same name.
+            qualified += f"\0{self.kind}"
         stem = re.sub(r"[^a-z0-9]+", "-", qualified.lower())[:MAX_STEM_LENGTH].strip("-") or self.kind
         return stem if stem == qualified else f"{stem}-{hashlib.sha256(qualified.encode()).hexdigest()[:10]}"
 
@@ -53,6 +57,16 @@ class Resources:
     def skip(self, subject: object, reason: str) -> None:
         """Record that a whole object was left out."""
         self.note(subject, "(skipped)", reason)
+
+    def limits(self, subject: object, stated: dict[str, Any], fields: dict[str, str]) -> Manifest:
+        """Convert the limits of a user or virtual host, given the field for each key. A negative one means none."""
+        found = {}
+        for key, value in stated.items():
+            if key not in fields or type(value) is not int:
+                self.note(subject, key, f"dropped: the limits are {' and '.join(fields)}, each an integer")
+            elif 0 <= value <= MAX_LIMIT:
+                found[fields[key]] = value
+        return found
 
     def problem(self, kind: str, spec: Manifest) -> str:
         """Return why the Store, or a resource of it, cannot have a spec; empty if it can."""

@@ -3,7 +3,9 @@
 import base64
 from collections import defaultdict
 
+from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.cli.manifests.rabbitmq.definitions import Definitions, Permission, User
+from forebay.cli.manifests.rabbitmq.patterns import without_lookahead
 from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subject
 
 HASH_BYTES = {
@@ -12,6 +14,7 @@ HASH_BYTES = {
     "rabbit_password_hashing_sha512": 68,
 }
 """Size of a hash with its salt."""
+LIMITS = {"max-connections": "maxConnections", "max-channels": "maxChannels"}
 
 
 def convert_users(definitions: Definitions, resources: Resources) -> None:
@@ -29,6 +32,8 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
             f"{key}From": {"secretRef": {"name": secret, "key": key}},
             "loopbackOnly": user.name == "guest" or None,
             "permissions": permissions.pop(user.name, []),
+            "tags": _tags(user, resources),
+            "limits": resources.limits(subject, user.limits, LIMITS) or None,
         }
         if not resources.add(subject, "StoreUser", spec):
             continue
@@ -37,11 +42,20 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
         )
         if spec["loopbackOnly"]:
             resources.note(subject, "loopbackOnly", "set, as in RabbitMQ's default configuration")
-        for setting in ("tags", "limits"):
-            if getattr(user, setting):
-                resources.note(subject, setting, f"dropped: a StoreUser has no {setting}")
     for name in permissions:
         resources.skip(f"permissions of {name}", "the user was not imported")
+
+
+def _tags(user: User, resources: Resources) -> list[str]:
+    stated = user.tags if isinstance(user.tags, list) else str(user.tags or "").split(",")
+    tags = {str(each).strip() for each in stated} - {"", "management"}  # Every user may use the management API.
+    for tag in sorted(tags - set(UserTag)):
+        resources.note(Subject("user", user.name), "tags", f"dropped: a StoreUser has no tag {tag}")
+    return [each.value for each in UserTag if each in tags]
+
+
+def _patterns(permission: Permission, *names: str) -> Manifest:
+    return {name: without_lookahead(getattr(permission, name)) for name in names}
 
 
 def _has_usable_hash(user: User) -> bool:
@@ -55,12 +69,15 @@ def _has_usable_hash(user: User) -> bool:
 def _permissions(definitions: Definitions, resources: Resources) -> dict[str, list[Manifest]]:
     topics: dict[tuple[str, str], list[Permission]] = defaultdict(list)
     for each in definitions.topic_permissions:
-        topics[each.user, each.vhost].append(each)
+        if each.exchange:  # The default exchange has no topics, so RabbitMQ never consults that entry.
+            topics[each.user, each.vhost].append(each)
     by_user = defaultdict(list)
     for each in definitions.permissions:
-        permission: Manifest = {"virtualHost": each.vhost, **each.model_dump(include={"configure", "write", "read"})}
+        permission: Manifest = {"virtualHost": each.vhost, **_patterns(each, "configure", "write", "read")}
         if restrictions := topics.pop((each.user, each.vhost), []):
-            permission["topics"] = [topic.model_dump(include={"exchange", "write", "read"}) for topic in restrictions]
+            permission["topics"] = [
+                {"exchange": topic.exchange, **_patterns(topic, "write", "read")} for topic in restrictions
+            ]
         # Without an invalid topic restriction, the rest would allow too much.
         if problem := resources.problem("StoreUser", {"certificateName": "any", "permissions": [permission]}):
             resources.skip(f"permissions of {each.user} in {each.vhost}", problem)
