@@ -33,6 +33,10 @@ bench-store: venv ## Measure store against RabbitMQ, NATS JetStream and Mosquitt
 bench-queues: venv ## Measure a Store with 1,000 queues against one with 10
 	$(BENCH) bench.queues_bench $(ARGS)
 
+.PHONY: bench-policies
+bench-policies: venv ## Measure the pauses while 100 policies are applied to 10,000 queues
+	$(BENCH) bench.policies_bench $(ARGS)
+
 .PHONY: bench-consumers
 bench-consumers: venv ## Measure a Store with 10,000 idle consumers against one with 10
 	$(BENCH) bench.consumers_bench $(ARGS)

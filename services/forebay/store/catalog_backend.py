@@ -84,9 +84,18 @@ class QueueBackend(LifecycleBackend):
         if not policies.is_like(self.policies):
             self.policies = policies
 
+    async def prepare(self) -> None:
+        """Create the queue of delayed messages before an exchange needs it. Like `complete`, it needs the catalog."""
+        if self._serving:
+            broker = self._serving.broker
+            exchanges = (*broker.exchanges.declared.values(), *(each.spec for each in self._exchanges.values()))
+            if any(each.delayed for each in exchanges):
+                await asyncio.shield(broker.delayed.open())
+
     async def complete(self) -> None:
         """Make the declarations of the configuration. They need the catalog, which is locked during `serve`."""
         assert self._serving  # noqa: S101 - `serve` is called first
+        await self.prepare()
         self.import_violations = await self._serving.imports.apply(self._imports)
         self._hub.router.loading = False
 

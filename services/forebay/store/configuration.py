@@ -128,7 +128,15 @@ _SPECS = BatchCache(queue_spec)
 def _exchange(resource: StoreExchange) -> ConfiguredExchange:
     wanted, name = resource.spec, resource.qualified_name
     alternate = wanted.alternate_exchange and qualify(wanted.virtual_host, wanted.alternate_exchange)
-    spec = ExchangeSpec(name, wanted.type.value, internal=wanted.internal, alternate=alternate, delayed=wanted.delayed)
+    spec = ExchangeSpec(
+        name,
+        wanted.type.value,
+        internal=wanted.internal,
+        alternate=alternate,
+        delayed=wanted.delayed,
+        hash_header=wanted.hash_header,
+        hash_property=wanted.hash_property.value if wanted.hash_property else None,
+    )
     return ConfiguredExchange(spec, _bindings(name, wanted.exchange_bindings, to_exchange=True))
 
 

@@ -213,6 +213,7 @@ class StoreService(BaseService[Store, Selection]):
         return await self._apply_data()
 
     async def _apply_data(self) -> dict[str, FieldViolation]:
+        await self._backend.prepare()
         violations = await self._lifecycle.apply(self._desired)
         if self._serving:
             await self._backend.complete()
@@ -431,7 +432,7 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     if counters.dead_letters_dropped:
         yield Degradation(
             "DeadLettersDropped",
-            "dead letters were dropped: check that spec.deadLetter is set and forms no cycle",
+            "dead letters were dropped: check that they have a target and form no cycle",
             *subject,
         )
 

@@ -14,3 +14,9 @@ def split(qualified: str) -> tuple[str, str]:
     """Return the virtual host, and the name within it."""
     virtual_host, separator, name = qualified.partition(SEPARATOR)
     return (virtual_host, name) if separator else (DEFAULT_HOST, qualified)
+
+
+def describe(kind: str, name: str) -> str:
+    """Name a queue or exchange in an error."""
+    host, local = split(name)
+    return f"{kind} '{local}' in vhost '{host}'"

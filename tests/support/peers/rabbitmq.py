@@ -2,7 +2,7 @@
 
 import os
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -51,6 +51,8 @@ class RabbitMq:
     port: int
     pids: Sequence[int]
     """The process of each node."""
+    restart: Callable[[], None]
+    """Stops the last node in order, and starts it again with its data."""
 
     @property
     def uri(self) -> str:
@@ -100,7 +102,18 @@ def run_rabbitmq(
             stack.callback(node.kill)
             pids.append(node.process.pid)
             _wait_until_ready(node)
-        yield RabbitMq(next(iter(ports.values())), pids)
+
+        def restart() -> None:
+            nonlocal node
+            node.process.terminate()
+            node.process.wait(START_TIMEOUT)
+            node.log.unlink()
+            node = Running([installation.server], node.log, environment)
+            stack.callback(node.kill)
+            pids[-1] = node.process.pid
+            _wait_until_ready(node)
+
+        yield RabbitMq(next(iter(ports.values())), pids, restart)
 
 
 def _configure(directory: Path, name: str, port: int, cluster: Sequence[str], extra: Sequence[str]) -> dict[str, str]:

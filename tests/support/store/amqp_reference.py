@@ -50,7 +50,7 @@ def check_translation(data):
     ttl_ms = expected.ttl_ms if expected.HasField("ttl_ms") else None
     assert attributes == pb.Message(transient=expected.transient, priority=expected.priority, ttl_ms=ttl_ms)
     assert found == Properties.decode(data)
-    assert has_routing_headers == any(name in expected.headers for name in ("CC", "BCC", "x-delay", "x-forebay-delay"))
+    assert has_routing_headers == any(name in expected.headers for name in ("CC", "BCC", "x-forebay-delay"))
     return expected
 
 

@@ -18,9 +18,10 @@ def message():
     return message
 
 
-def test_a_dead_letter_has_no_copies(message):
+def test_a_dead_letter_keeps_its_copies_only_with_its_routing_key(message):
     assert copies_of(message) == ["audit"]
-    assert not copies_of(make_dead_letter(message.SerializeToString(), "q", EXPIRED, None, 0, "shop"))
+    assert copies_of(make_dead_letter(message.SerializeToString(), "q", EXPIRED, None, 0, "dead")) == ["audit"]
+    assert not copies_of(make_dead_letter(message.SerializeToString(), "q", EXPIRED, "orders", 0, "shop"))
 
 
 @pytest.mark.parametrize(

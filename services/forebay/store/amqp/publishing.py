@@ -20,7 +20,6 @@ from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, translate
 from forebay.store.broker.arguments import short_text
 from forebay.store.broker.broker import Broker
 from forebay.store.copy_keys import MAX_COPIES, record_copies
-from forebay.store.queueing.publishing.topology import ExchangeSpec
 
 DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"
 MAX_METHOD_BYTES = 519
@@ -171,9 +170,7 @@ class Publishing:
             fields = translate(properties.encode())[0]
         message = pb.Message.FromString(route.fields + fields)
         record_copies(message, copies)
-        message.delay_ms = _delay(headers, route.exchange)
-        if copies and message.delay_ms:
-            raise AmqpError(Code.PRECONDITION_FAILED, "a delayed message cannot have CC or BCC: publish each copy")
+        message.delay_ms = _delay(headers)
         return Envelope(route, message.SerializeToString(), message, copies, delayed=message.delay_ms > 0)
 
     def publish(self, envelope: Envelope, bodies: Sequence[bytes]) -> None:
@@ -240,7 +237,6 @@ def _keys(headers: dict[str, Any], name: str) -> list[str]:
     return [short_text(name, key) for key in keys if isinstance(key, str)]
 
 
-def _delay(headers: dict[str, Any], exchange: ExchangeSpec) -> int:
-    name = "x-delay" if exchange.delayed and "x-delay" in headers else DELAY_HEADER
-    value = headers.get(name)
-    return 0 if value is None or str(value).startswith("-") else milliseconds(name, value)
+def _delay(headers: dict[str, Any]) -> int:
+    value = headers.get(DELAY_HEADER)
+    return 0 if value is None or str(value).startswith("-") else milliseconds(DELAY_HEADER, value)

@@ -3,7 +3,7 @@
 from enum import IntEnum
 
 from forebay.runtime.errors import NotFoundError, PermissionDeniedError, ServiceError, UnavailableError
-from forebay.store.broker.arguments import describe
+from forebay.util.qualified_names import describe
 
 
 class Code(IntEnum):

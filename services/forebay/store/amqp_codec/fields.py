@@ -14,6 +14,7 @@ BYTE, SHORT, LONG, LONG_LONG = (Struct(f">{kind}") for kind in "BHIQ")
 _NUMBERS = {ord(kind): Struct(f">{form}") for kind, form in zip("tbBsuIilLfdT", "?bBhHiIqqfdQ", strict=True)}
 VALUE_SIZES = {kind: form.size for kind, form in _NUMBERS.items()} | {ord("V"): 0, ord("D"): 5}
 """By type. The values of the other types start with their length."""
+_COMPACT_JSON = json.JSONEncoder(separators=(",", ":"))
 
 
 class Timestamp(int):
@@ -139,3 +140,8 @@ def _encode(value: Any) -> bytes:
 def as_json(arguments: Mapping[str, Any]) -> str:
     """Return the arguments of a declaration in the broker's form."""
     return json.dumps(arguments) if arguments else ""
+
+
+def header_text(value: Any) -> str:
+    """Return a JSON value as it appears in `Message.headers`."""
+    return str(value) if type(value) in (str, int) else _COMPACT_JSON.encode(value)

@@ -3,13 +3,12 @@
 from collections.abc import Collection
 from typing import Any
 
-from forebay.api.queue_settings import MAX_DELAY_MS
+from forebay.api.queue_settings import MAX_DELAY_MS, TOPIC_EXCHANGE
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import AmqpOctets
 from forebay.store.amqp_codec import fields
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import BYTE, SHORT, Reader, Timestamp, short_string
-from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.util.qualified_names import split
 
 NAMES = (

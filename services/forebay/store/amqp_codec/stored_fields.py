@@ -11,13 +11,12 @@ from functools import lru_cache
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.proto_wire import LENGTH_DELIMITED, field_header, tag, varint
 from forebay.store.amqp_codec.errors import AmqpError, Code
-from forebay.store.amqp_codec.fields import LONG, VALUE_SIZES, Reader
+from forebay.store.amqp_codec.fields import LONG, VALUE_SIZES, Reader, header_text
 from forebay.store.amqp_codec.properties import FLAGS, PERSISTENT, SIZES, milliseconds
 from forebay.store.copy_keys import COPIES_HEADER
-from forebay.store.queueing.publishing.topology import header_text
 
 DELAY_HEADER = "x-forebay-delay"
-ROUTING_HEADERS = frozenset({b"CC", b"BCC", b"x-delay", DELAY_HEADER.encode(), COPIES_HEADER.encode()})
+ROUTING_HEADERS = frozenset({b"CC", b"BCC", DELAY_HEADER.encode(), COPIES_HEADER.encode()})
 SHORT_NAME_BYTES = 32
 SHORT_VALUE_BYTES = 89
 """A header within both has lengths of one byte in protobuf, and is cached, because most repeat in the next message."""

@@ -19,8 +19,11 @@ async def browse(
     """Return messages from `seq` on, within the limits but at least one. `next` is a sequence number."""
     candidates = [*stages.q4, *stages.q3, *pending, *stages.q2, *stages.q1]
     delta = stages.delta
+    parked = _leading(pending.parked.within(range(seq, 1 << 64)), count + 1)
     if delta.count and total(_first((run for run in candidates if run.first < delta.start), seq, count + 1)) <= count:
         candidates += await _read_delta(delta.seqs, loader, seq, count + 1)
+    if parked:
+        candidates += [run for runs in await loader.read_ranges(parked) for run in runs]
     found = _first(candidates, seq, count + 1)
     page: list[Run] = []
     for run in found:
@@ -32,6 +35,16 @@ async def browse(
         if part < len(run):
             return Browsed(await loader.contents(page), run.first + part)
     return Browsed(await loader.contents(page), 0)
+
+
+def _leading(ranges: Iterable[range], count: int) -> list[range]:
+    found = []
+    for seqs in ranges:
+        if count <= 0:
+            break
+        found.append(seqs[:count])
+        count -= len(seqs)
+    return found
 
 
 async def _read_delta(seqs: range, loader: MessageLoader, seq: int, count: int) -> list[Run]:

@@ -2,7 +2,9 @@
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
+from heapq import merge
 
+from forebay.store.backing.range_set import RangeSet
 from forebay.store.backing.run import Run, Span
 from forebay.store.errors import UnknownSpanError
 
@@ -18,6 +20,8 @@ class HeldMessages:
         self.ram_count = 0
         """Number of messages whose contents are in memory."""
         self.ram_bytes = 0
+        self.parked = RangeSet()
+        """Messages that are only in the index. They are part of `count` and `size_bytes`, but have no run."""
 
     def __iter__(self) -> Iterator[Run]:
         return iter(self._runs)
@@ -73,8 +77,28 @@ class HeldMessages:
             self._count(run, -1)
         return taken
 
+    def park(self, span: Span) -> list[Run]:
+        """Keep only the sequence numbers of a span, and return its runs. Raises like `find`."""
+        runs = self.take(span)
+        self.parked.toggle(range(span.first, span.first + span.count))
+        self.count += span.count
+        self.size_bytes += sum(run.size_bytes for run in runs)
+        return runs
+
+    def unpark(self, seqs: range, size_bytes: int, runs: Iterable[Run]) -> None:
+        """Replace parked messages of a total size with those of their runs that could be read."""
+        self.parked.toggle(seqs)
+        self.count -= len(seqs)
+        self.size_bytes -= size_bytes
+        for run in runs:
+            self.add(run)
+
     def overlapping(self, seqs: range) -> Iterator[range]:
         """Yield the held ranges within a range."""
+        found = self._overlapping_runs(seqs)
+        return iter(merge(found, self.parked.within(seqs), key=lambda each: each.start)) if self.parked else found
+
+    def _overlapping_runs(self, seqs: range) -> Iterator[range]:
         at = max(0, bisect_right(self._firsts, seqs.start) - 1)
         for run in self._runs[at:]:
             if run.first >= seqs.stop:

@@ -26,10 +26,14 @@ class IndexPager:
             run = run.in_index()
         return run.with_contents(None)
 
-    def ensure_indexed(self, run: Run) -> None:
-        """See `Pager`."""
+    def file(self, run: Run) -> None:
+        """Make sure that the index has these messages."""
         if not run.filed:
             self._publish(run)
+
+    def ensure_indexed(self, run: Run) -> None:
+        """See `Pager`."""
+        self.file(run)
         if run.expiries:
             self._index.set_expiries(run.first, run.expiries)
             if run.soonest:

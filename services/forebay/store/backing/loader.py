@@ -20,6 +20,11 @@ class MessageLoader:
         """Return the indexed messages in a range, in order. A run has contents only if all of them are embedded."""
         return [batch_to_run(batch) for batch in await in_thread(lambda: self._index.read_batches(seqs))]
 
+    async def read_ranges(self, wanted: Sequence[range]) -> list[list[Run]]:
+        """Like `read_range`, for several."""
+        read = await in_thread(lambda: [self._index.read_batches(seqs) for seqs in wanted])
+        return [list(map(batch_to_run, batches)) for batches in read]
+
     async def contents(self, runs: Sequence[Run]) -> list[Run]:
         """Return the same messages with their contents loaded, omitting any that are unreadable."""
         embedded = [run for run in runs if run.contents is None and not _all_stored(run)]

@@ -221,6 +221,21 @@ class VariableQueue:
         """See `BackingQueue`."""
         return [run for span in spans for run in self._pending.find(span)]
 
+    def park(self, span: Span) -> None:
+        """Free the memory of held messages. They cannot be settled before `unpark`."""
+        for run in self._pending.park(span):
+            self._pager.file(run)
+        self._after_operation()
+
+    async def read_parked(self, wanted: Sequence[range]) -> list[list[Run]]:
+        """Return the readable messages of each parked range, for `unpark`."""
+        return await self._loader.read_ranges(wanted)
+
+    def unpark(self, seqs: range, size_bytes: int, runs: Sequence[Run]) -> None:
+        """See `HeldMessages.unpark`."""
+        self._pending.unpark(seqs, size_bytes, runs)
+        self._after_operation()
+
     # Overflow, expiry and purge
     def drop(self, count: int) -> list[Run]:
         """See `BackingQueue`."""
@@ -308,7 +323,8 @@ class VariableQueue:
             return [range(head.first, end)]
         in_memory = (run.seqs for runs in (stages.q4, stages.q3, self._pending, stages.q2, stages.q1) for run in runs)
         on_disk = range(max(stages.delta.start, within.start), min(stages.delta.stop, within.stop))
-        return merged([*in_memory, *(self._index.holding(on_disk) if stages.delta.count and on_disk else ())])
+        parked = self._pending.parked.within(within)
+        return merged([*in_memory, *parked, *(self._index.holding(on_disk) if stages.delta.count and on_disk else ())])
 
     @property
     def runs(self) -> int:
@@ -476,10 +492,11 @@ def _queue_stats(stages: QueueStages, rates: QueueRates, next_seq: int, ram_coun
 def _check_invariants(stages: QueueStages, pending: HeldMessages, reader: QueueReader) -> None:
     """Raise `BrokenQueueError` when an invariant does not hold."""
     stages.check()
+    parked = sum(map(len, pending.parked.within(range(_ALL))))
     sums = {
         "ready messages in memory": 0 <= stages.ram_count <= len(stages),
         "bytes in memory": 0 <= stages.ram_bytes + pending.ram_bytes <= stages.size_bytes + pending.size_bytes,
-        "held messages": pending.count == total(list(pending)) and pending.size_bytes >= 0,
+        "held messages": pending.count == total(list(pending)) + parked and pending.size_bytes >= 0,
         "messages on disk": stages.delta.count == reader.count(stages.delta.seqs),
     }
     if wrong := [name for name, right in sums.items() if not right]:

@@ -6,11 +6,15 @@ from typing import Any
 
 from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, Settings, complete, from_arguments
 from forebay.api.setting_values import ArgumentError, Count, Name, SettingValue
+from forebay.api.v1alpha1.storeexchange import HashProperty
 from forebay.api.v1alpha1.storeimport import MAX_ARGUMENTS_LENGTH
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, invalid_field
-from forebay.store.queueing.publishing.topology import MATCH_MODES, TYPES, Binding, ExchangeSpec
+from forebay.store.queueing.publishing.consistent_hash import MAX_WEIGHT_DIGITS, weight_of
+from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH, MATCH_MODES, TYPES
+from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
+from forebay.util.qualified_names import describe as describe
 from forebay.util.qualified_names import qualify, split
 
 MAX_BRACKETS = 64
@@ -152,7 +156,19 @@ def exchange_spec(exchange: pb.Exchange) -> ExchangeSpec:
     if (alternate := stated.get("alternate-exchange")) is not None:
         alternate = qualify(split(exchange.name)[0], short_text("alternate-exchange", alternate))
     flags = exchange.durable, exchange.auto_delete, exchange.internal
-    return ExchangeSpec(exchange.name, kind, *flags, alternate, delayed)
+    hashed = _hashed(stated) if kind == CONSISTENT_HASH else (None, None)
+    return ExchangeSpec(exchange.name, kind, *flags, alternate, delayed, *hashed)
+
+
+def _hashed(stated: dict[str, Any]) -> tuple[str | None, str | None]:
+    """Return the header and the property by which a consistent-hash exchange routes."""
+    header = stated.get("hash-header")
+    name = stated.get("hash-property")
+    if name is None:
+        return None if header is None else short_text("hash-header", header), None
+    if header is not None:
+        raise invalid("hash-property", name, "either it or hash-header")
+    return None, _choice("hash-property", name, tuple(HashProperty))
 
 
 def exchange_message(spec: ExchangeSpec) -> pb.Exchange:
@@ -160,6 +176,10 @@ def exchange_message(spec: ExchangeSpec) -> pb.Exchange:
     stated = {"x-delayed-type": spec.type} if spec.delayed else {}
     if spec.alternate is not None:
         stated["alternate-exchange"] = split(spec.alternate)[1]
+    if spec.hash_header is not None:
+        stated["hash-header"] = spec.hash_header
+    if spec.hash_property:
+        stated["hash-property"] = spec.hash_property
     return pb.Exchange(
         name=spec.name,
         type=DELAYED_TYPE if spec.delayed else spec.type,
@@ -187,15 +207,12 @@ def binding_of(binding: pb.Binding) -> Binding:
     return Binding(binding.exchange, binding.destination, key, binding.to_exchange, dump(stated))
 
 
-def check_match_mode(binding: Binding) -> None:
-    """Validate a binding of a headers exchange."""
-    _choice("x-match", parse(binding.arguments).get("x-match", "all"), MATCH_MODES)
-
-
-def describe(kind: str, name: str) -> str:
-    """Name a queue or exchange in an error."""
-    host, local = split(name)
-    return f"{kind} '{local}' in vhost '{host}'"
+def check_binding(binding: Binding, source: ExchangeSpec) -> None:
+    """Validate a binding for the type of its exchange."""
+    if source.type == "headers":
+        _choice("x-match", parse(binding.arguments).get("x-match", "all"), MATCH_MODES)
+    elif source.type == CONSISTENT_HASH and not weight_of(binding.key):
+        raise invalid("routing_key", binding.key, f"a weight: a positive integer of at most {MAX_WEIGHT_DIGITS} digits")
 
 
 def _check_same(kind: str, name: str, new: dict[str, Any], old: dict[str, Any]) -> None:

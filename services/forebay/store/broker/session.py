@@ -199,6 +199,8 @@ class Session:
         spec = arguments.exchange_spec(exchange)
         _check_not_default(spec.name)
         self.check(CONFIGURE, "exchange", spec.name)
+        if spec.delayed:
+            await self.prepare_delay()
         if existing := self.broker.topology.exchanges.get(spec.name):
             if spec.alternate is None and self.broker.exchanges.is_configured(spec.name):
                 spec = replace(spec, alternate=existing.alternate)
@@ -234,8 +236,7 @@ class Session:
         binding = self._checked_binding(request)
         exchanges = self.broker.exchanges
         source = exchanges.get(binding.source)
-        if source.type == "headers":
-            arguments.check_match_mode(binding)
+        arguments.check_binding(binding, source)
         if binding.to_exchange:
             self._check_forwarding(binding.destination)
             durable = exchanges.get(binding.destination).durable

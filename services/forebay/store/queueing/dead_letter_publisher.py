@@ -1,34 +1,45 @@
 """Forwards a queue's dead letters. A message leaves the queue only after its dead letter is durable."""
 
+import asyncio
 from collections import deque
 from collections.abc import Callable, Sequence, Set
-from dataclasses import dataclass
-from typing import NamedTuple, Protocol
+from math import inf
+from typing import TYPE_CHECKING, NamedTuple
 
 import structlog
 
-from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Run, Span, spans_of, total
 from forebay.store.backing.run_queue import count_fitting
 from forebay.store.queueing import dead_letters
 from forebay.store.queueing.dead_letters import Reason
-from forebay.store.queueing.group_committer import CommitWaiter
+from forebay.store.queueing.parked_letters import (
+    BATCH_BYTES,
+    BATCH_MESSAGES,
+    Cause,
+    LetterBatch,
+    ParkedLetters,
+    Rejection,
+)
 from forebay.store.queueing.queue_core import QueueCore
+from forebay.store.queueing.route_watch import RouteWatch
 from forebay.store.queueing.spec import QueueSpec
+
+if TYPE_CHECKING:
+    from forebay.store.queueing.publishing.topology import Topology
 
 log = structlog.stdlib.get_logger(__name__)
 
-BATCH_MESSAGES = 200
-BATCH_BYTES = 1 << 20
-"""Messages, and bytes of them, that are forwarded together."""
 MAX_IN_FLIGHT = 16
 """Batches in flight at once; more could fill the memory."""
 MIN_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.02, 1.0
-MAX_PARKED_SECONDS = 30.0
-"""Maximum interval between attempts for parked letters, each of which reads all of them."""
-MAX_PARKED = 10_000
-"""Waiting letters above which no more are read from disk while some are parked."""
+MAX_REFUSED_SECONDS = 30.0
+"""Maximum interval between attempts for all letters whose targets have refused them."""
+RETRIED_TOGETHER = 1000
+"""More refused letters than this take turns."""
+MAX_PER_TURN = 2000
+"""Letters that are handled before the queue's other work continues."""
+WARNING_SECONDS = 60.0
 
 
 class Accepted(NamedTuple):
@@ -37,6 +48,8 @@ class Accepted(NamedTuple):
     letters: int
     problem: str
     """Reason why the others must wait; empty during a configuration change."""
+    unrouted: Set[int] = frozenset()
+    """Positions of those among `letters` that have no target, to which `problem` then refers."""
 
 
 class Forwarded(NamedTuple):
@@ -49,64 +62,52 @@ class Forwarded(NamedTuple):
     """Number dropped to break a cycle."""
     problem: str
     parked: Set[int] = frozenset()
-    """Positions of those whose own targets are missing or full. They do not hold up the others."""
+    """Positions of those whose own targets are full or down."""
+    unrouted: Set[int] = frozenset()
+    """See `Accepted`."""
+    unwanted: int = 0
+    """Number of delayed messages that are dropped because they have never had a target."""
 
 
 Forward = Callable[[QueueSpec, Sequence[pb.Message], Callable[[Forwarded], None]], Accepted]
 """Publishes dead letters. If any are accepted, the callback gets their outcome, possibly before the call returns."""
 
 
-class Rejection(CommitWaiter, Protocol):
-    """A consumer's wait for its rejected messages to leave the queue."""
-
-    def defer(self) -> None:
-        """Report that their target does not accept them for now."""
-        ...
-
-
-@dataclass(slots=True)
-class _Cause:
-    """Shared by the messages of one call of `discard`."""
-
-    reason: Reason
-    remaining: int
-    rejection: Rejection | None
-
-
-class _PendingBatch(NamedTuple):
-    """Held messages that await dead-lettering. It has no bodies, so the queue can page them out meanwhile."""
-
-    span: Span
-    cause: _Cause
-
-    def select(self, seqs: Sequence[int]) -> list["_PendingBatch"]:
-        """Return batches that cover these ascending sequence numbers."""
-        return [_PendingBatch(Span(self.span.level, part.start, len(part)), self.cause) for part in ranges(seqs)]
-
-
 class DeadLetterPublisher:
-    """Publishes one queue's dead letters. `guarded` runs callbacks so that an error crashes only that queue."""
+    """Publishes one queue's dead letters. `guarded` runs callbacks so that an error crashes only that queue.
+
+    Letters are sent in the order of `_front`, `_backlog` and `_batches`. Whatever has to wait is parked on disk.
+    """
 
     def __init__(self, core: QueueCore, forward: Forward, guarded: Callable[[Callable[[], None]], None]) -> None:
         self.problem = ""
         """Reason why dead letters are blocked; empty if they are not."""
+        self.topology: Topology
+        """Set before the queue serves."""
+        self.unrouted = ParkedLetters(core)
+        """Letters without a target, which count towards the queue's length limits."""
         self._core = core
         self._forward = forward
         self._guarded = guarded
-        self._batches: deque[_PendingBatch] = deque()
+        self._front: list[LetterBatch] = []
+        self._backlog = ParkedLetters(core)
+        self._batches: deque[LetterBatch] = deque()
+        self._refused = ParkedLetters(core)
+        """Letters whose own targets are full or down. They do not hold up the others."""
+        self._watch: RouteWatch | None = None
+        self._target = core.spec.dead_letter_target
         self._in_flight = self._in_flight_bytes = 0
-        self._retry_at = 0.0
-        self._retry_seconds = self._parked_seconds = MIN_RETRY_SECONDS
-        self._parked: list[_PendingBatch] = []
-        self._parked_until = 0.0
+        self._retry_at = self._refused_until = 0.0
+        self._retry_seconds = self._refused_seconds = MIN_RETRY_SECONDS
+        self._warned_at: dict[str, float] = {}
 
     def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
         """Dead-letter held messages, or remove them if the queue has no dead-letter address."""
         core = self._core
         if runs and core.spec.has_dead_letter_target:
             core.begin_dead_lettering(runs)
-            cause = _Cause(reason, total(runs), rejection)
-            self._batches += [_PendingBatch(span, cause) for run in runs for span in _parts(run)]
+            cause = Cause(reason, total(runs), rejection)
+            self._batches += [LetterBatch(span, cause) for run in runs for span in _parts(run)]
             if rejection and self.problem and not core.spec.routes_letters:
                 rejection.defer()
             core.wake()
@@ -121,7 +122,7 @@ class DeadLetterPublisher:
 
         def forwarded(outcome: Forwarded) -> None:
             self._count(outcome)
-            done({*outcome.failed, *outcome.parked, *range(outcome.letters, len(contents))})
+            done({*outcome.failed, *outcome.parked, *outcome.unrouted, *range(outcome.letters, len(contents))})
 
         spec = self._core.spec
         letters = self._letters(contents, dead_letters.MAXLEN) if spec.has_dead_letter_target else []
@@ -131,50 +132,138 @@ class DeadLetterPublisher:
     @property
     def busy(self) -> bool:
         """Whether so many dead letters are waiting that no more should be read from disk."""
-        return len(self._batches) >= MAX_IN_FLIGHT or (bool(self._parked) and self._core.dead_lettering > MAX_PARKED)
+        return len(self._batches) >= MAX_IN_FLIGHT
 
     @property
-    def crowded(self) -> bool:
-        """Whether parking more letters could make it `busy` for as long as their targets are missing."""
-        return bool(self._parked) and self._core.dead_lettering > MAX_PARKED // 2
+    def memory_bytes(self) -> int:
+        """Estimated memory of the parked letters."""
+        return sum(each.memory_bytes for each in self._parked) if self._core.parked else 0
+
+    @property
+    def _parked(self) -> tuple[ParkedLetters, ...]:
+        return self._backlog, self._refused, self.unrouted
 
     def retry_in(self) -> float | None:
         """Return the seconds until the next attempt, or None if none is scheduled."""
-        due = self._retry_at or (self._parked_until if self._parked else None)
+        if not self._core.dead_lettering:
+            return None
+        times = (
+            self._retry_at or None,
+            self._refused_until if self._refused.count else None,
+            self._watch.due_at if self._watch and self.unrouted.count else None,
+        )
+        due = min((time for time in times if time is not None), default=None)
         return None if due is None else max(0.0, due - self._core.clock.monotonic())
 
     def retry_now(self) -> None:
         """Skip the rest of the back-off."""
-        self._retry_at = self._parked_until = 0.0
+        self._retry_at = self._refused_until = 0.0
+        if self._watch:
+            self._watch.hurry()
         self._core.wake()
 
-    def purge(self) -> int:
+    async def purge(self) -> int:
         """Remove the waiting dead letters and return their number."""
-        batches, self._batches, self._parked = [*self._batches, *self._parked], deque(), []
+        batches = [*self._front, *self._batches]
+        self._front.clear()
+        self._batches.clear()
+        parked = ParkedLetters(self._core)
+        for each in self._parked:
+            parked.prepend(each)
+        count = parked.count + sum(batch.span.count for batch in batches)
         self._release(batches)
-        return sum(batch.span.count for batch in batches)
+        try:
+            while parked.count:
+                self._release(await parked.load(MAX_PER_TURN))
+        finally:
+            self._backlog.prepend(parked)
+        return count
+
+    async def drop_unrouted(self, count: int, size_bytes: int) -> None:
+        """Drop the oldest letters without a target, until both amounts are freed or one turn is over."""
+        if self._resume_unrouted(urgent=True):
+            return
+        kept = ParkedLetters(self._core)
+        estimate = max(count, 1 + size_bytes * self.unrouted.count // max(self.unrouted.size_bytes, 1))
+        for batch in await self.unrouted.load(min(estimate, 2 * MAX_PER_TURN)):
+            dropped = 0
+            for size in (size for run in self._core.backing.held([batch.span]) for size in run.sizes):
+                if count <= 0 and size_bytes <= 0:
+                    break
+                dropped += 1
+                count -= 1
+                size_bytes -= size - round(self._core.overhead or 0)
+            seqs = range(batch.span.first, batch.span.first + batch.span.count)
+            kept.extend(batch.select(seqs[dropped:]))
+            if dropped:
+                self._count_dropped(dropped, "they have no target, and the queue is full")
+                self._release(batch.select(seqs[:dropped]))
+        self.unrouted.prepend(kept)
 
     async def send(self) -> None:
-        """Forward the waiting dead letters, in order, until a target refuses."""
-        if not self.retry_in():
+        """Forward the waiting dead letters, in order, until a target refuses or one turn is over."""
+        core = self._core
+        self._end_pauses()
+        sent = 0
+        while self._may_send and (self._front or self._backlog.count or self._batches):
+            if sent >= MAX_PER_TURN:
+                core.wake()
+                await asyncio.sleep(0)
+                break
+            if self._front:
+                sent += self._front[0].span.count
+                await self._send_first()
+            elif self._batches and (core.spec.delays or not self._backlog.count):  # Due messages do not queue up.
+                self._front.append(self._batches.popleft())
+            else:
+                self._front.extend(await self._backlog.load())
+        if self._retry_at or (self._backlog.count and not core.spec.delays):
+            self._backlog.extend(self._batches)
+            self._batches.clear()
+
+    def _end_pauses(self) -> None:
+        now = self._core.clock.monotonic()
+        if now >= self._retry_at:
             self._retry_at = 0.0
-        if self._parked and self._core.clock.monotonic() >= self._parked_until:
-            self._batches += self._parked
-            self._parked = []
-        backing, budget = self._core.backing, self._core.deliveries
-        while self._batches and self._may_send:
-            with budget.holder() as holder:
-                await budget.acquire(holder, sum(run.size_bytes for run in backing.held([self._batches[0].span])))
-                if self._batches:  # A purge may have removed them meanwhile.
-                    batch = self._batches.popleft()
-                    self._send(batch, await backing.contents_of(backing.held([batch.span])))
+        if self._refused.count and now >= self._refused_until:
+            self._backlog.prepend(self._refused.take(RETRIED_TOGETHER, inf))
+            self._refused_until = now + MAX_RETRY_SECONDS
+        self._resume_unrouted(urgent=False)
+
+    def _resume_unrouted(self, *, urgent: bool) -> bool:
+        """Put the letters without a target first in line if they may have one now, and return whether so."""
+        core = self._core
+        redirected = self._target != core.spec.dead_letter_target
+        self._target = core.spec.dead_letter_target
+        if not (self._watch and self.unrouted.count):
+            return False
+        if urgent:
+            self._watch.hurry()
+        if not (self._watch.should_retry(core.clock.monotonic(), self.unrouted.count) or redirected):
+            return False
+        self.unrouted.extend(self._front)
+        self._front.clear()
+        self._backlog.prepend(self.unrouted)
+        return True
+
+    async def _send_first(self) -> None:
+        backing = self._core.backing
+        budget = self._core.deliveries
+        with budget.holder() as holder:
+            await budget.acquire(holder, sum(run.size_bytes for run in backing.held([self._front[0].span])))
+            if self._front:  # A purge may have removed them meanwhile.
+                batch = self._front.pop(0)
+                loaded = await backing.contents_of(backing.held([batch.span]))
+                self._front.insert(0, batch)
+                if not self._resume_unrouted(urgent=True):  # It must not overtake those.
+                    self._send(self._front.pop(0), loaded)
 
     @property
     def _may_send(self) -> bool:
         within_limits = self._in_flight < MAX_IN_FLIGHT and self._in_flight_bytes < self._core.deliveries.limit
         return within_limits and not self._retry_at
 
-    def _send(self, batch: _PendingBatch, loaded: Sequence[Run]) -> None:
+    def _send(self, batch: LetterBatch, loaded: Sequence[Run]) -> None:
         if not self._core.spec.has_dead_letter_target:
             self._count_dropped(batch.span.count, "spec.deadLetter was removed")
             self._release([batch])
@@ -192,6 +281,9 @@ class DeadLetterPublisher:
         if accepted.letters:
             self._in_flight += 1
             self._in_flight_bytes += size
+        if unrouted := sorted(accepted.unrouted):
+            batches = batch.select([seqs[at] for at in unrouted])
+            self._park_unrouted(batches, [letters[at] for at in unrouted], accepted.problem)
         if accepted.letters < len(seqs):
             self._retry_later(batch.select(seqs[accepted.letters :]), accepted.problem)
 
@@ -205,7 +297,7 @@ class DeadLetterPublisher:
             for content in contents
         ]
 
-    def _finish(self, batch: _PendingBatch, seqs: Sequence[int], size: int, outcome: Forwarded) -> None:
+    def _finish(self, batch: LetterBatch, seqs: Sequence[int], size: int, outcome: Forwarded) -> None:
         self._in_flight -= 1
         self._in_flight_bytes -= size
         self._count(outcome)
@@ -214,34 +306,42 @@ class DeadLetterPublisher:
         else:
             self._retry_seconds = MIN_RETRY_SECONDS
         if outcome.parked:
-            self._park(batch.select([seqs[at] for at in sorted(outcome.parked)]), outcome.problem)
-        waiting = outcome.failed | outcome.parked
+            self._park_refused(batch.select([seqs[at] for at in sorted(outcome.parked)]), outcome.problem)
+        waiting = outcome.failed | outcome.parked | outcome.unrouted
         self._release(batch.select([seqs[at] for at in range(outcome.letters) if at not in waiting]))
         self._core.wake()
 
-    def _park(self, batches: Sequence[_PendingBatch], problem: str) -> None:
-        if not self._parked:
-            self._parked_until = self._core.clock.monotonic() + self._parked_seconds
-            self._parked_seconds = min(2 * self._parked_seconds, MAX_PARKED_SECONDS)
-        self._parked += batches
+    def _park_refused(self, batches: Sequence[LetterBatch], problem: str) -> None:
+        if not self._refused.count:
+            self._refused_until = self._core.clock.monotonic() + self._refused_seconds
+            self._refused_seconds = min(2 * self._refused_seconds, MAX_REFUSED_SECONDS)
+        self._refused.extend(batches)
         self._report(batches, problem)
 
-    def _retry_later(self, batches: Sequence[_PendingBatch], problem: str) -> None:
-        self._batches.extendleft(reversed(batches))
+    def _park_unrouted(self, batches: Sequence[LetterBatch], letters: Sequence[pb.Message], problem: str) -> None:
+        self._watch = self._watch or RouteWatch(self.topology, self._core.wake)
+        for letter in letters:
+            self._watch.add(letter)
+        self.unrouted.extend(batches)
+        self._report(batches, problem)
+
+    def _retry_later(self, batches: Sequence[LetterBatch], problem: str) -> None:
+        self._front[:0] = batches
         self._retry_at = self._core.clock.monotonic() + self._retry_seconds
         self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
         if problem:
-            self._report(batches if self.problem else self._batches, problem)
+            self._backlog.defer_rejections()
+            self._report([*self._front, *self._batches], problem)
 
-    def _report(self, batches: Sequence[_PendingBatch], problem: str) -> None:
+    def _report(self, batches: Sequence[LetterBatch], problem: str) -> None:
         if not self.problem:
-            log.warning("dead letters are retained and retried", queue=self._core.spec.name, problem=problem)
+            self._warn("dead letters are retained and retried", problem=problem)
         for batch in batches:
             if batch.cause.rejection:
                 batch.cause.rejection.defer()
         self.problem = problem
 
-    def _release(self, batches: Sequence[_PendingBatch]) -> None:
+    def _release(self, batches: Sequence[LetterBatch]) -> None:
         core = self._core
         for span, cause in batches:
             core.end_dead_lettering(core.backing.held([span]))
@@ -249,8 +349,9 @@ class DeadLetterPublisher:
             cause.remaining -= span.count
             if cause.rejection and not cause.remaining:
                 core.wait(cause.rejection)
-        if not (self._batches or self._parked):
-            self.problem, self._parked_seconds = "", MIN_RETRY_SECONDS
+        if self.problem and batches and not (self._front or core.parked or any(each.count for each in self._parked)):
+            self.problem = ""
+            self._refused_seconds = MIN_RETRY_SECONDS
 
     def _remove(self, spans: Sequence[Span], reason: Reason) -> None:
         core = self._core
@@ -258,20 +359,28 @@ class DeadLetterPublisher:
             core.on_expired(spans)
         core.ack(spans)
 
-    def _release_unreadable(self, batch: _PendingBatch, readable: Sequence[int]) -> None:
+    def _release_unreadable(self, batch: LetterBatch, readable: Sequence[int]) -> None:
         lost = sorted(set(range(batch.span.first, batch.span.first + batch.span.count)).difference(readable))
         log.error("damaged messages cannot be dead-lettered", queue=self._core.spec.name, count=len(lost))
         self._core.counters.lost += len(lost)
         self._release(batch.select(lost))
 
     def _count(self, outcome: Forwarded) -> None:
-        self._core.counters.dead_lettered += outcome.letters - len(outcome.failed) - len(outcome.parked)
+        waiting = len(outcome.failed) + len(outcome.parked) + len(outcome.unrouted)
+        self._core.counters.dead_lettered += outcome.letters - waiting - outcome.unwanted
+        self._core.counters.dropped += outcome.unwanted
         if outcome.cycled:
             self._count_dropped(outcome.cycled, "they would cycle forever")
 
     def _count_dropped(self, count: int, reason: str) -> None:
         self._core.counters.dead_letters_dropped += count
-        log.warning("dead letters are dropped", queue=self._core.spec.name, count=count, reason=reason)
+        self._warn("dead letters are dropped", count=count, reason=reason)
+
+    def _warn(self, event: str, **facts: object) -> None:
+        now = self._core.clock.monotonic()
+        if now >= self._warned_at.get(event, -inf) + WARNING_SECONDS:
+            self._warned_at[event] = now
+            log.warning(event, queue=self._core.spec.name, **facts)
 
 
 def _parts(run: Run) -> list[Span]:

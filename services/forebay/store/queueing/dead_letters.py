@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.copy_keys import record_copies
+from forebay.store.copy_keys import copies_of, record_copies
 
 REJECTED = pb.DEATH_REASON_REJECTED
 EXPIRED = pb.DEATH_REASON_EXPIRED
@@ -23,7 +23,8 @@ def make_dead_letter(
     message = pb.Message.FromString(content)
     message.ClearField("publisher")
     message.ClearField("number")
-    record_copies(message, ())
+    message.ClearField("held")
+    copies = copies_of(message) if address is None else ()
     if message.mqtt.retain:
         message.mqtt.retain = False
     death = _death(message.deaths, queue, reason, now_ms)
@@ -42,6 +43,7 @@ def make_dead_letter(
     message.MergeFrom(pb.Message(exchange=exchange))
     if address is not None:
         message.address = address
+    record_copies(message, copies)
     history = pb.Message(deaths=[death, *others])
     message.ClearField("deaths")
     message.MergeFrom(history)

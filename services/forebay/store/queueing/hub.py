@@ -410,6 +410,7 @@ class QueueHub:
         # A mirrored Store cannot tell how its previous primary has stopped.
         crashed = bool(process.reason or self._followers) or not self._storage.persistent.report.clean
         live.dispatcher.restore(crashed=crashed and not process.spec.internal)
+        live.dead_letters.topology = self.router.topology
         self.on_started(live)
 
     async def _bind_when_ready(self) -> None:

@@ -1,7 +1,8 @@
 """Enforces the length limits of a queue with the `drop-head` overflow policy."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import total
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing import limits
@@ -10,6 +11,9 @@ from forebay.store.queueing.queue_core import QueueCore
 
 MAX_TRIM_PASSES = 500
 """Maximum number of passes before yielding to the event loop."""
+SAMPLE_MESSAGES = 200
+SAMPLE_BYTES = 256 << 10
+"""Stored messages from which `QueueCore.overhead` is estimated after a start."""
 
 
 class LengthLimiter:
@@ -26,6 +30,10 @@ class LengthLimiter:
     def trim(self) -> None:
         """Drop excess messages whose metadata is in memory, and wake the background task if more must go."""
         core = self._core
+        if not limits.has_limit(core.spec):
+            return
+        if max(self._excess_letters()) > 0 or self._needs_sample:
+            core.wake()
         for _ in range(MAX_TRIM_PASSES):
             if not (count := self.excess):
                 return
@@ -39,19 +47,61 @@ class LengthLimiter:
             core.wake()
 
     async def trim_deep(self) -> None:
-        """Like `trim`, but also load messages that are only on disk."""
+        """Like `trim`, but also load messages that are only on disk, and drop dead letters without a target."""
+        core = self._core
+        if self._needs_sample:
+            runs, _ = await core.backing.browse(0, SAMPLE_MESSAGES, SAMPLE_BYTES)
+            self.measure([content for run in runs for content in run.contents or ()] or [b""])
         self.trim()
         if self.excess:
             await self._core.backing.warm_victims()
             self.trim()
+        if max(amounts := self._excess_letters()) > 0:
+            await self._dead_letters.drop_unrouted(*amounts)
+            core.wake()
+
+    def measure(self, contents: Sequence[bytes]) -> None:
+        """Include messages in `QueueCore.overhead`: as in RabbitMQ, a declared queue's limit counts only bodies."""
+        core = self._core
+        if contents:
+            overhead = sum(len(content) - len(pb.Message.FromString(content).body) for content in contents)
+            earlier = 0 if core.overhead is None else len(core.backing) + core.uncommitted
+            core.overhead = (earlier * (core.overhead or 0) + overhead) / (earlier + len(contents))
+
+    @property
+    def depth(self) -> limits.QueueDepth:
+        """All that the limits apply to when a message arrives."""
+        core = self._core
+        letters = self._dead_letters.unrouted
+        if not (letters.count or core.overhead):
+            return core.depth
+        overhead = (core.overhead or 0) if core.spec.declared else 0
+        return core.depth._replace(letters=letters.count, letter_bytes=letters.size_bytes, overhead=overhead)
+
+    @property
+    def _needs_sample(self) -> bool:
+        core = self._core
+        return (
+            core.spec.max_bytes is not None and core.spec.declared and core.overhead is None and len(core.backing) > 0
+        )
+
+    def _excess_letters(self) -> tuple[int, int]:
+        """Return the count and size by which dead letters without a target have to give way to newer messages."""
+        core = self._core
+        if not self._dead_letters.unrouted.count or core.spec.overflow != "drop-head":
+            return 0, 0
+        depth = self.depth._replace(ready=len(core.backing), ready_bytes=core.backing.octets)
+        if max(limits.overshoot(core.spec, depth)) > 0 and depth.ready:
+            depth = limits.without_demand(depth, self._demand(depth.ready, depth.ready_bytes))
+        return limits.overshoot(core.spec, depth)
 
     @property
     def excess(self) -> int:
         """Lower bound on the number of ready messages to drop."""
         core = self._core
-        if core.spec.overflow != "drop-head" or not limits.has_limit(core.spec):
+        if core.spec.overflow != "drop-head" or not limits.has_limit(core.spec) or self._needs_sample:
             return 0
-        ready = core.depth._replace(ready=len(core.backing), ready_bytes=core.backing.octets)
+        ready = self.depth._replace(ready=len(core.backing), ready_bytes=core.backing.octets, letters=0, letter_bytes=0)
         excess = limits.excess(core.spec, ready, self.largest)
         if excess and not core.spec.count_unacked:
             demand = self._demand(ready.ready, ready.ready_bytes)

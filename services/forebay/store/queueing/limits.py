@@ -15,6 +15,11 @@ class QueueDepth(NamedTuple):
     unacked: int
     """Unacknowledged messages."""
     unacked_bytes: int
+    letters: int = 0
+    """Dead letters without a target."""
+    letter_bytes: int = 0
+    overhead: float = 0
+    """Bytes of each message that the size limit does not count."""
 
 
 def has_limit(spec: QueueSpec) -> bool:
@@ -27,7 +32,12 @@ def without_demand(depth: QueueDepth, demand: int) -> QueueDepth:
     if not (taken := min(demand, depth.ready)):
         return depth
     size = depth.ready_bytes * taken // depth.ready
-    return QueueDepth(depth.ready - taken, depth.ready_bytes - size, depth.unacked + taken, depth.unacked_bytes + size)
+    return depth._replace(
+        ready=depth.ready - taken,
+        ready_bytes=depth.ready_bytes - size,
+        unacked=depth.unacked + taken,
+        unacked_bytes=depth.unacked_bytes + size,
+    )
 
 
 def count_fitting(spec: QueueSpec, depth: QueueDepth, sizes: Iterable[int]) -> int:
@@ -36,7 +46,7 @@ def count_fitting(spec: QueueSpec, depth: QueueDepth, sizes: Iterable[int]) -> i
     number = 0
     for size in sizes:
         count += 1
-        size_bytes += size
+        size_bytes += size - round(depth.overhead)
         if _over(spec, count, size_bytes):
             break
         number += 1
@@ -48,22 +58,28 @@ def excess(spec: QueueSpec, depth: QueueDepth, largest: int) -> int:
 
     Call it again after dropping them. `largest` is an upper bound on the size of any message.
     """
-    count, size_bytes = _counted(spec, depth)
-    if not depth.ready or not _over(spec, count, size_bytes):
+    too_many, excess_bytes = overshoot(spec, depth)
+    if too_many <= 0 and excess_bytes <= 0:
         return 0
-    too_many = count - spec.max_length if spec.max_length is not None else 0
-    excess_bytes = size_bytes - spec.max_bytes if spec.max_bytes is not None else 0
     return min(depth.ready, max(too_many, excess_bytes // max(largest, 1), 1))
 
 
-def refusal_reason(spec: QueueSpec) -> str:
+def overshoot(spec: QueueSpec, depth: QueueDepth) -> tuple[int, int]:
+    """Return the messages and the bytes by which a queue exceeds its limits; 0 or less for a limit that it keeps."""
+    count, size_bytes = _counted(spec, depth)
+    too_many = count - spec.max_length if spec.max_length is not None else 0
+    return too_many, size_bytes - spec.max_bytes if spec.max_bytes is not None else 0
+
+
+def refusal_reason(spec: QueueSpec, letters: int = 0) -> str:
     """Return the reason and remedy for refusing a message because the queue is full."""
     limits = [
         f"{limit} {unit}"
         for limit, unit in ((spec.max_length, "messages"), (spec.max_bytes, "bytes"))
         if limit is not None
     ]
-    return f"queue {spec.name} is full ({' and '.join(limits)}): consume from it or raise its limit, then republish"
+    remedy = f"give its {letters} dead letters a target," if letters else "consume from it"
+    return f"queue {spec.name} is full ({' and '.join(limits)}): {remedy} or raise its limit, then republish"
 
 
 def oversize_reason(spec: QueueSpec, size: int) -> str:
@@ -73,9 +89,12 @@ def oversize_reason(spec: QueueSpec, size: int) -> str:
 
 def _counted(spec: QueueSpec, depth: QueueDepth) -> tuple[int, int]:
     """Return the message count and size that the limits apply to."""
+    count = depth.ready + depth.letters
+    size_bytes = depth.ready_bytes + depth.letter_bytes
     if spec.count_unacked:
-        return depth.ready + depth.unacked, depth.ready_bytes + depth.unacked_bytes
-    return depth.ready, depth.ready_bytes
+        count += depth.unacked
+        size_bytes += depth.unacked_bytes
+    return count, size_bytes - round(count * depth.overhead)
 
 
 def _over(spec: QueueSpec, count: int, size_bytes: int) -> bool:

@@ -165,17 +165,19 @@ class LiveQueue:
 
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
-        """Classify messages of a batch without changing anything."""
+        """Classify messages of a batch without enqueueing any."""
         core = self.core
         if incoming.numbers:
             known = self.sequences.known_numbers(name, incoming.numbers, positions)
         else:
             known = self.sequences.known(name, first, positions) if name else frozenset()
         spec = core.spec
+        if spec.max_bytes is not None and spec.declared:
+            self._limiter.measure([incoming.contents[position] for position in positions])
         needs_consumer = spec.ttl_ms == 0 or (incoming.ttls is not None and 0 in incoming.ttls)
         if not (known or needs_consumer or spec.overflow != "drop-head"):
             return Admission(positions)
-        depth = core.depth
+        depth = self._limiter.depth
         size = sum(map(incoming.sizes.__getitem__, positions))
         demand = self.dispatcher.demand(depth.ready + len(positions), depth.ready_bytes + size)
         return admission.admit(spec, incoming, positions, known=known, depth=depth, demand=demand)
@@ -517,7 +519,7 @@ class LiveQueue:
         removed = await self.core.backing.purge()
         delayed = self.dispatcher.redelivery.take_delayed(inf)
         self.core.ack(delayed)
-        removed += sum(span.count for span in delayed) + self.dead_letters.purge()
+        removed += sum(span.count for span in delayed) + await self.dead_letters.purge()
         self.core.counters.purged += removed
         self.core.request_commit()
         return removed

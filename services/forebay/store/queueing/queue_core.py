@@ -55,6 +55,10 @@ class QueueCore:
         self.dead_lettering = 0
         """Number of messages held until their dead letters are durable."""
         self.dead_lettering_bytes = 0
+        self.parked = 0
+        """Those of `dead_lettering` that are only on disk."""
+        self.overhead: float | None = None
+        """The average bytes of a message other than its body, once a limit on the size of bodies has needed it."""
         self.uncommitted = 0
         """Number of published messages that become ready with their commit."""
         self.uncommitted_bytes = 0

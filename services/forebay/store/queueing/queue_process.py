@@ -243,11 +243,9 @@ class QueueProcess:
         self.spec = spec
         if self.live:
             with self.running() as live:
-                if (spec.expires_ms, spec.delete_after_ms) != (
-                    live.core.spec.expires_ms,
-                    live.core.spec.delete_after_ms,
-                ):
-                    live.use()
+                before = live.core.spec.expires_ms or live.core.spec.delete_after_ms
+                if spec.inherits and (spec.expires_ms or spec.delete_after_ms) != before:
+                    live.use()  # As in RabbitMQ, a policy does not count the idle time before it.
                 live.change(spec)
 
     # Publishing

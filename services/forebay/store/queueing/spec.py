@@ -71,6 +71,11 @@ class QueueSpec:
     """If not 0, the queue has two levels, and this is the lowest message priority of the upper one."""
 
     @property
+    def dead_letter_target(self) -> tuple[str | None, str | None]:
+        """The exchange and routing key of its dead letters."""
+        return self.dead_letter_exchange, self.dead_letter_key
+
+    @property
     def has_dead_letter_address(self) -> bool:
         """Whether all dead letters go to one address, so that they name no exchange and keep their order."""
         return self.dead_letter_exchange == TOPIC_EXCHANGE and bool(self.dead_letter_key)

@@ -1,10 +1,14 @@
 """A message stays in its queue until its dead letter is durable at every target."""
 
+from dataclasses import replace
+
 import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
+from forebay.store.queueing import dead_letters
+from forebay.store.queueing.memory.usage import QueueMemory
 from support.common.eventually import eventually
-from support.store.hub import CONFIRMED, REJECT, RecordingConsumer, queue
+from support.store.hub import CONFIRMED, REFUSED, REJECT, RecordingConsumer, queue
 
 BODIES = [b"%d" % number for number in range(12)]
 SOURCE = queue("q", dead_letter_address="dead")
@@ -106,3 +110,84 @@ async def test_purge_removes_pending_dead_letters(timed):
     await tap.until(lambda: tap.deferred)
     assert await timed.hub.queue("q").purge() == len(BODIES)
     assert (await timed.contents("q"), timed.problems()) == ([], set())
+
+
+async def test_oldest_dead_letters_without_a_target_give_way_to_new_messages(queues):
+    source = replace(SOURCE, max_length=len(BODIES))
+    await queues.open(source)
+    tap = await reject_all(queues)
+    await tap.until(lambda: tap.deferred)
+    tap.close()
+    await queues.publish("q", b"a", b"b", b"c")
+    await queues.until(lambda: queues.status("q").counters.dead_letters_dropped == 3)
+    await queues.apply(source, queue("dead"))
+    await queues.until(lambda: not queues.status("q").dead_letters_pending)
+    assert (await queues.contents("dead"), await queues.contents("q")) == (BODIES[3:], [b"a", b"b", b"c"])
+
+
+@pytest.mark.parametrize("limit", [{"max_length": 3}, {"max_bytes": 3500}])
+async def test_overflow_without_a_target_keeps_a_queue_at_its_limit(queues, limit):
+    await queues.open(replace(SOURCE, **limit))
+    await queues.publish("q", *[bytes(1000)] * 300)
+    await queues.until(lambda: queues.status("q").counters.dead_letters_dropped == 297)
+    assert (queues.status("q").ready, queues.status("q").dead_letters_pending) == (3, 0)
+
+
+async def test_dead_letters_without_a_target_fill_a_queue_that_rejects_publishes(queues):
+    await queues.open(replace(SOURCE, max_length=len(BODIES) + 1, overflow="reject-publish"))
+    tap = await reject_all(queues)
+    await tap.until(lambda: tap.deferred)
+    tap.close()
+    assert await queues.publish("q", b"a", b"b") == [CONFIRMED, REFUSED]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("size", "fields"), [(1, {}), (1, {"transient": True, "priority": 1}), (5000, {"transient": True})]
+)
+async def test_waiting_dead_letters_take_no_memory_and_are_not_read_again(timed, monkeypatch, size, fields):
+    source = replace(SOURCE, max_priority=fields.get("priority", 0))
+    bodies = [b"%*d" % (size, number) for number in range(1000)]
+    await timed.open(source)
+    await timed.publish("q", b"live")
+    await timed.publish("q", *bodies, ttl_ms=0, **fields)
+    await timed.pass_time(1)
+    live = timed.hub.queue("q").live
+    await timed.until(lambda: live.dead_letters.unrouted.count == len(bodies))
+    assert QueueMemory.of(live).held < 1000
+    assert live.dead_letters.retry_in() is None
+    with monkeypatch.context() as patch:
+        patch.delattr(dead_letters, "make_dead_letter")
+        await timed.apply(source, queue("unrelated"))
+        await timed.pass_time(60)
+    assert not live.failed
+    assert await RecordingConsumer(timed.hub, "q").bodies(1) == [b"live"]
+    await timed.apply(source, queue("dead"))
+    assert await RecordingConsumer(timed.hub, "dead").bodies(len(bodies)) == bodies
+
+
+@pytest.mark.slow
+async def test_scattered_dead_letters_stay_apart_from_paged_out_messages(timed):
+    await timed.open(SOURCE)
+    for number in range(40):
+        await timed.publish("q", b"live %d" % number)
+        await timed.publish("q", b"dead %d" % number, ttl_ms=1000)
+    live = timed.hub.queue("q").live
+    live.shrink()
+    await timed.pass_time(2)
+    await timed.until(lambda: live.dead_letters.unrouted.count == 40)
+    live.shrink()
+    assert len(await timed.contents("q")) == 80
+    assert await RecordingConsumer(timed.hub, "q").bodies(40) == [b"live %d" % number for number in range(40)]
+    assert await timed.hub.queue("q").purge() == 40
+
+
+@pytest.mark.slow
+async def test_dead_letter_finds_its_new_target_among_many_routing_keys(queues):
+    source = queue("q", bindings=("#",), dead_letter_exchange="", ttl_ms=0)
+    await queues.open(source)
+    for number in range(80):
+        await queues.publish(f"key{number}", b"%d" % number)
+    await queues.until(lambda: queues.hub.queue("q").live.dead_letters.unrouted.count == 80)
+    await queues.apply(source, queue("key79"))
+    assert await RecordingConsumer(queues.hub, "key79").bodies(1) == [b"79"]

@@ -60,7 +60,7 @@ QUEUE_STATE_RUNNING: QueueState
 QUEUE_STATE_CRASHED: QueueState
 
 class Message(_message.Message):
-    __slots__ = ("address", "body", "headers", "ttl_ms", "priority", "transient", "taken_ms", "deaths", "publisher", "number", "exchange", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "delay_ms", "amqp_properties", "mqtt")
+    __slots__ = ("address", "body", "headers", "ttl_ms", "priority", "transient", "taken_ms", "deaths", "publisher", "number", "exchange", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "delay_ms", "amqp_properties", "mqtt", "held")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -87,6 +87,7 @@ class Message(_message.Message):
     DELAY_MS_FIELD_NUMBER: _ClassVar[int]
     AMQP_PROPERTIES_FIELD_NUMBER: _ClassVar[int]
     MQTT_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
     address: str
     body: bytes
     headers: _containers.ScalarMap[str, str]
@@ -106,7 +107,16 @@ class Message(_message.Message):
     delay_ms: int
     amqp_properties: bytes
     mqtt: MqttOrigin
-    def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., ttl_ms: _Optional[int] = ..., priority: _Optional[int] = ..., transient: _Optional[bool] = ..., taken_ms: _Optional[int] = ..., deaths: _Optional[_Iterable[_Union[Death, _Mapping]]] = ..., publisher: _Optional[str] = ..., number: _Optional[int] = ..., exchange: _Optional[str] = ..., content_type: _Optional[str] = ..., content_encoding: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., reply_to: _Optional[str] = ..., message_id: _Optional[str] = ..., delay_ms: _Optional[int] = ..., amqp_properties: _Optional[bytes] = ..., mqtt: _Optional[_Union[MqttOrigin, _Mapping]] = ...) -> None: ...
+    held: DelayedRoute
+    def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., ttl_ms: _Optional[int] = ..., priority: _Optional[int] = ..., transient: _Optional[bool] = ..., taken_ms: _Optional[int] = ..., deaths: _Optional[_Iterable[_Union[Death, _Mapping]]] = ..., publisher: _Optional[str] = ..., number: _Optional[int] = ..., exchange: _Optional[str] = ..., content_type: _Optional[str] = ..., content_encoding: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., reply_to: _Optional[str] = ..., message_id: _Optional[str] = ..., delay_ms: _Optional[int] = ..., amqp_properties: _Optional[bytes] = ..., mqtt: _Optional[_Union[MqttOrigin, _Mapping]] = ..., held: _Optional[_Union[DelayedRoute, _Mapping]] = ...) -> None: ...
+
+class DelayedRoute(_message.Message):
+    __slots__ = ("exchanges", "unrouted")
+    EXCHANGES_FIELD_NUMBER: _ClassVar[int]
+    UNROUTED_FIELD_NUMBER: _ClassVar[int]
+    exchanges: _containers.RepeatedScalarFieldContainer[str]
+    unrouted: bool
+    def __init__(self, exchanges: _Optional[_Iterable[str]] = ..., unrouted: _Optional[bool] = ...) -> None: ...
 
 class MqttOrigin(_message.Message):
     __slots__ = ("client_id", "user", "device", "qos", "retain", "properties")

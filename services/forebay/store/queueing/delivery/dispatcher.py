@@ -14,7 +14,6 @@ from forebay.runtime.grpc.response_size import exceeds_receive_limit
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import dead_letters as dead_letters_module
-from forebay.store.queueing import limits
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.consumers import SENDING_SECONDS, Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.delivery.redelivery import Redelivery
@@ -153,8 +152,8 @@ class DeliveryDispatcher:
             return ""
         remedy = "or raise spec.memory.limit of the Store"
         if self._mostly_waiting:
-            waiting = "messages wait for their redelivery delay or their dead-letter target, so no others are delivered"
-            return f"{self.redelivery.delayed + self._core.dead_lettering} {waiting}: fix their cause, {remedy}"
+            waiting = "messages wait for their redelivery delay, so no others are delivered"
+            return f"{self.redelivery.delayed} {waiting}: fix their cause, {remedy}"
         unacked = "messages are held, so each consumer gets one at a time"
         return f"{self._core.backing.unacked} {unacked}: lower the consumers' prefetch, {remedy}"
 
@@ -162,9 +161,7 @@ class DeliveryDispatcher:
     def _mostly_waiting(self) -> bool:
         """Whether most held messages are with no consumer, so that even one delivery at a time would add to them."""
         core = self._core
-        # A queue that refuses messages may be what the dead letters of another wait for, and the reverse.
-        refuses = core.spec.overflow != "drop-head" and limits.has_limit(core.spec)
-        return 2 * (self.redelivery.delayed + (0 if refuses else core.dead_lettering)) > core.backing.unacked
+        return 2 * self.redelivery.delayed > core.backing.unacked - core.dead_lettering
 
     def serve(self, *, has_turn: bool = False) -> int:
         """Dispatch ready messages to the waiting consumers, and return how many are left at most.

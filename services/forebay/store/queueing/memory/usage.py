@@ -44,10 +44,11 @@ class QueueMemory(NamedTuple):
         levels = get_levels(backing)
         in_memory = len(backing) - sum(level.delta for level in backing.insides())
         held_runs = sum(level.held_runs for level in levels)
-        held = backing.unacked if held_runs or not levels else 0  # Messages on a `Shelf` have no metadata here.
+        # Parked messages, and those on a `Shelf`, have no metadata here.
+        held = backing.unacked - queue.core.parked if held_runs or not levels else 0
         return cls(
             backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels),
-            MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs,
+            MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs + queue.dead_letters.memory_bytes,
             queue.sequences.memory_bytes,
             queue.core.uncommitted_bytes,
         )

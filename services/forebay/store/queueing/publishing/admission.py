@@ -71,11 +71,12 @@ def _expire(admission: Admission, late: Sequence[int]) -> None:
 def _refuse(admission: Admission, spec: QueueSpec, incoming: IncomingBatch, depth: QueueDepth, demand: int) -> None:
     kept, sizes = admission.kept, incoming.sizes
     if spec.max_bytes is not None and incoming.largest > spec.max_bytes:
-        admission.oversized = [position for position in kept if sizes[position] > spec.max_bytes]
-        kept = [position for position in kept if sizes[position] <= spec.max_bytes]
+        largest = spec.max_bytes + round(depth.overhead)
+        admission.oversized = [position for position in kept if sizes[position] > largest]
+        kept = [position for position in kept if sizes[position] <= largest]
     passing = min(len(kept), max(0, demand - depth.ready))
     waiting = (sizes[position] for position in kept[passing:])
     fits = passing + limits.count_fitting(spec, limits.without_demand(depth, demand), waiting)
     if fits < len(admission.kept):
         admission.kept, admission.refused = kept[:fits], sorted([*admission.oversized, *kept[fits:]])
-        admission.reason = limits.refusal_reason(spec)
+        admission.reason = limits.refusal_reason(spec, depth.letters)

@@ -2,6 +2,7 @@
 
 from array import array
 from collections.abc import Sequence, Set
+from copy import copy
 from functools import lru_cache
 from operator import add, attrgetter, methodcaller
 
@@ -69,6 +70,16 @@ class IncomingBatch:
 
     def __len__(self) -> int:
         return len(self.contents)
+
+    def with_messages(self, messages: Messages) -> "IncomingBatch":
+        """Return a batch with edited copies of `contents`."""
+        batch = copy(self)
+        batch.messages = messages
+        batch.contents = messages.contents
+        batch.sizes = array("I", map(len, batch.contents))
+        batch.size_bytes = sum(batch.sizes)
+        batch.largest = max(batch.sizes)
+        return batch
 
     def embedded(self, queues: Sequence[int]) -> list[bool]:
         """Return whether each message is embedded in the queue index, given its number of target queues."""

@@ -12,19 +12,19 @@ from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.copy_keys import copies_of
 from forebay.store.queueing import dead_letters
-from forebay.store.queueing.dead_letter_publisher import MAX_PARKED_SECONDS, Accepted, Forwarded
+from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.group_committer import GroupCommitter
+from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import TOO_LARGE, UNROUTED, PendingConfirm
 from forebay.store.queueing.publishing.resends import withdraw_refused
+from forebay.store.queueing.publishing.topology import DELAYED as DELAYED
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 
-DELAYED = "amq.delayed"
-"""Name of the queue in which delayed messages wait."""
 MQTT_LOG = "amq.mqtt.messages"
 """Name of the queue that holds the messages of MQTT subscribers, and the retained ones."""
 _ID = Struct(">8sQ")
@@ -119,16 +119,11 @@ class MessageRouter:
         """Publish the leading dead letters that all queues at their address accept; see `dead_letters.Forward`."""
         if self.reconfiguring or self.loading:
             return Accepted(0, "")
-        if source.routes_letters:
-            # Too many parked messages would keep the queue from reading the others that are due.
-            live = self.internal[DELAYED].live if source.delays else None
-            crowded = bool(live and live.dead_letters.crowded)
-            self._forward_each(IncomingBatch(Messages.of(letters), taken_ms, letters=True), done, delay_again=crowded)
-            return Accepted(len(letters), "")
-        address = letters[0].address
-        targets = [self.queues.get(name) or self.internal[name] for name in self.route(letters[0])]
-        if not targets:
-            return Accepted(0, f"no queue is bound to the dead-letter address {address}: create or reattach one")
+        is_uniform = source.has_dead_letter_address and self.topology.fixed_route(TOPIC_EXCHANGE, letters[0].address)
+        names = self.route(letters[0]) if is_uniform else ()
+        if not names:
+            return self._forward_each(source, letters, taken_ms, done)
+        targets = [self.queues.get(name) or self.internal[name] for name in names]
         incoming = IncomingBatch(Messages.of(letters), taken_ms, letters=True)
         allowed = ((queue, _without_cycles(queue, incoming, incoming.positions)) for queue in targets)
         shares = [(queue, positions) for queue, positions in allowed if positions]
@@ -144,12 +139,19 @@ class MessageRouter:
         return Accepted(len(letters), "")
 
     def _forward_each(
-        self, incoming: IncomingBatch, done: Callable[[Forwarded], None], *, delay_again: bool = False
-    ) -> None:
-        """Publish the letters whose own targets all accept them. Report the others as parked, or delay them again."""
-        letters, shares = incoming.messages.read, self._shares(incoming)
-        parked = {at for at, count in enumerate(fanouts(shares, len(incoming.contents))) if not count}
-        problem = _no_route(letters[min(parked)]) if parked else ""
+        self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Callable[[Forwarded], None]
+    ) -> Accepted:
+        """Publish the letters whose own targets all accept them, and report the others."""
+        targets = list(map(self._route_due if source.delays else self.route, letters))
+        messages = Messages.of(letters)
+        messages.targets = targets
+        incoming = IncomingBatch(messages, taken_ms, letters=True)
+        shares = self._shares(incoming)
+        missing = {at for at, count in enumerate(fanouts(shares, len(letters))) if not count}
+        unwanted = {at for at in missing if source.delays and letters[at].held.unrouted}
+        unrouted = missing - unwanted
+        parked: set[int] = set()
+        problem = ""
         shares = [(queue, _without_cycles(queue, incoming, positions)) for queue, positions in shares]
         while True:
             shares = [(queue, [at for at in positions if at not in parked]) for queue, positions in shares]
@@ -158,23 +160,26 @@ class MessageRouter:
                 break
             parked.update(*(admission.refused for _, admission in admitted))
             problem = refusal.problem
-        if parked and delay_again:
-            for at in parked:
-                letters[at].delay_ms = int(MAX_PARKED_SECONDS * 1000)
-            messages = Messages.of(letters)
-            messages.targets = [(DELAYED,) if at in parked else self.route(each) for at, each in enumerate(letters)]
-            self._forward_each(IncomingBatch(messages, incoming.taken_ms, letters=True), done)
-            return
 
         def finish(confirm: PendingConfirm) -> None:
             outcome = _forwarded(confirm)
-            cycled, waiting = outcome.cycled - len(parked), outcome.failed | parked
-            done(Forwarded(outcome.letters, frozenset(), cycled, outcome.problem or problem, waiting))
+            cycled = outcome.cycled - len(parked) - len(missing)
+            refused = outcome.failed | parked
+            done(
+                Forwarded(
+                    outcome.letters, frozenset(), cycled, outcome.problem or problem, refused, unrouted, len(unwanted)
+                )
+            )
 
         incoming.ids = self._new_ids(len(incoming.contents))
         confirm = PendingConfirm(0, len(incoming.contents), 0, finish)
         self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming.contents)))
         confirm.close()
+        return Accepted(len(letters), _no_route(letters[min(unrouted)]) if unrouted else "", unrouted)
+
+    def _route_due(self, message: pb.Message) -> tuple[str, ...]:
+        targets = delayed_routes.release(self.topology, message)
+        return self.route(message) if targets is None else targets
 
     def _shares(self, incoming: IncomingBatch) -> list[tuple[QueueProcess, Sequence[int]]]:
         """Return each target queue with the positions of its messages, in order."""
@@ -182,7 +187,7 @@ class MessageRouter:
         if messages.targets:
             targets = messages.targets
         elif messages.plain_address is not None:
-            targets = [self.topology.route(None, messages.plain_address, {})]
+            targets = [self.topology.route(None, messages.plain_address)]
         else:
             targets = list(map(self.route, messages.read))
         shares: Mapping[str, Sequence[int]]
@@ -204,9 +209,9 @@ class MessageRouter:
     def route(self, message: pb.Message) -> tuple[str, ...]:
         """Return the names of the queues that take a message now."""
         exchange = message.exchange if message.HasField("exchange") else None
-        targets = self.topology.route(exchange, message.address, message.headers)
+        targets = self.topology.route(exchange, message.address, message)
         if exchange is not None and (copies := copies_of(message)):
-            further = (name for key in copies for name in self.topology.route(exchange, key, message.headers))
+            further = (name for key in copies for name in self.topology.route(exchange, key, message))
             targets = tuple(dict.fromkeys((*targets, *further)))
         if targets == (MQTT_LOG,) and message.deaths:
             return ()  # A dead letter waits for a queue, whoever is watching its topic.
@@ -219,6 +224,8 @@ class MessageRouter:
 
         `queues` gives the number of target queues of each message.
         """
+        if DELAYED in self.internal:
+            admitted = self._enter_delayed(incoming, confirm, admitted)
         if embeds(incoming.largest, max(queues)):
             self._enter_together(incoming, confirm, admitted, ())
             return
@@ -230,6 +237,19 @@ class MessageRouter:
             self._enter_together(incoming, confirm, others, incoming.embedded(queues))
             incoming.ids = self._new_ids(len(incoming.contents))
         self._enter_together(incoming, confirm, temporary, incoming.embedded([1] * len(incoming.contents)))
+
+    def _enter_delayed(self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted) -> Admitted:
+        """Give the queue of delayed messages its own copies, and return the other queues."""
+        for queue, admission in admitted:
+            if queue.spec.delays:
+                messages = list(map(pb.Message.FromString, incoming.contents))
+                for position in admission.kept:
+                    delayed_routes.hold(self.topology, messages[position])
+                copies = incoming.with_messages(Messages.of(messages))
+                copies.ids = self._new_ids(len(messages))
+                self._enter_together(copies, confirm, [(queue, admission)], copies.embedded([1] * len(messages)))
+                return [each for each in admitted if each[0] is not queue]
+        return admitted
 
     def _enter_together(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, embedded: Sequence[bool]
@@ -250,6 +270,8 @@ class MessageRouter:
                 delays=spec.delays,
                 expires=not spec.internal,
             )
+            if spec.high_priority and arrivals.priorities:
+                arrivals.priorities = [int(priority >= spec.high_priority) for priority in arrivals.priorities]
             queue.enter(arrivals, admission, incoming, confirm)
 
     def _put(self, incoming: IncomingBatch, admitted: Admitted, embedded: Sequence[bool]) -> None:
@@ -317,6 +339,8 @@ def _without_cycles(queue: QueueProcess, incoming: IncomingBatch, positions: Seq
 
 
 def _no_route(letter: pb.Message) -> str:
+    if letter.deaths and not letter.HasField("exchange"):
+        return f"no queue is bound to the dead-letter address {letter.address}: create or reattach one"
     exchange = letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
     return (
         f"exchange {exchange!r} is missing or has no queue for the routing key {letter.address!r}: bind one, or purge"

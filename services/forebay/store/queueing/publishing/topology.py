@@ -1,14 +1,15 @@
 """Exchanges and bindings, and the queues that they select for a message. No I/O."""
 
-import json
-from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Container, Iterable, Mapping
-from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE as TOPIC_EXCHANGE
-from forebay.store.queueing.publishing.routing import RoutingTable
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.queueing.publishing import delays
+from forebay.store.queueing.publishing.exchange_types import TYPES, Matcher, discard
+from forebay.store.queueing.publishing.exchange_types import Binding as Binding
+from forebay.store.queueing.publishing.exchange_types import ExchangeSpec as ExchangeSpec
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 BUILT_IN_EXCHANGES = {
@@ -22,153 +23,18 @@ BUILT_IN_EXCHANGES = {
 """The exchanges of every virtual host, with their types."""
 MAX_CACHED_ADDRESSES = 10_000
 """The cache of routes is cleared when it reaches this size."""
-MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
-_COMPACT_JSON = json.JSONEncoder(separators=(",", ":"))
+DELAYED = "amq.delayed"
+"""Name of the queue in which delayed messages wait."""
 
 
-@dataclass(frozen=True, slots=True)
-class ExchangeSpec:
-    """Settings of one exchange. Names are qualified."""
+class Trace(NamedTuple):
+    """Where a message goes."""
 
-    name: str
-    type: str
-    durable: bool = True
-    auto_delete: bool = False
-    internal: bool = False
-    alternate: str | None = None
-    """The exchange for messages that match no binding."""
-    delayed: bool = False
-    """Whether the header `x-delay` applies."""
-
-
-class Binding(NamedTuple):
-    """A route from an exchange to a queue or exchange. Names are qualified."""
-
-    source: str
-    destination: str
-    key: str = ""
-    to_exchange: bool = False
-    arguments: str = ""
-    """A JSON object with sorted keys, or empty."""
-
-
-def header_text(value: Any) -> str:
-    """Return a JSON value as it appears in `Message.headers`."""
-    return str(value) if type(value) in (str, int) else _COMPACT_JSON.encode(value)
-
-
-class _HeaderTest(NamedTuple):
-    any_suffices: bool
-    wanted: dict[str, str | None]
-    """None matches every value."""
-
-    @classmethod
-    def of(cls, binding: Binding) -> "_HeaderTest":
-        arguments = json.loads(binding.arguments or "{}")
-        mode = str(arguments.pop("x-match", "all"))
-        wanted = {
-            name: None if value is None else header_text(value)
-            for name, value in arguments.items()
-            if mode.endswith("with-x") or not name.startswith("x-")
-        }
-        return cls(mode.startswith("any"), wanted)
-
-    def passes(self, headers: Mapping[str, str]) -> bool:
-        results = (name in headers and value in (None, headers[name]) for name, value in self.wanted.items())
-        return any(results) if self.any_suffices else all(results)
-
-
-class Matcher(ABC):
-    """The bindings of one exchange, indexed for its type."""
-
-    reads_headers = False
-
-    @abstractmethod
-    def add(self, binding: Binding) -> None:
-        """Index a new binding."""
-
-    def load(self, bindings: Iterable[Binding]) -> None:
-        """Index the bindings that a new exchange already has."""
-        for binding in bindings:
-            self.add(binding)
-
-    @abstractmethod
-    def remove(self, binding: Binding) -> None:
-        """Undo `add`."""
-
-    @abstractmethod
-    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
-        """Return the bindings that select a message."""
-
-
-class _DirectMatcher(Matcher):
-    def __init__(self) -> None:
-        self._by_key: dict[str, dict[Binding, None]] = {}
-
-    def add(self, binding: Binding) -> None:
-        self._by_key.setdefault(binding.key, {})[binding] = None
-
-    def remove(self, binding: Binding) -> None:
-        _discard(self._by_key, binding.key, binding)
-
-    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
-        return self._by_key.get(key, ())
-
-
-class _FanoutMatcher(Matcher):
-    def __init__(self) -> None:
-        self._bindings: dict[Binding, None] = {}
-
-    def add(self, binding: Binding) -> None:
-        self._bindings[binding] = None
-
-    def remove(self, binding: Binding) -> None:
-        del self._bindings[binding]
-
-    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
-        return self._bindings
-
-
-class _TopicMatcher(Matcher):
-    def __init__(self) -> None:
-        self._patterns: RoutingTable[Binding] = RoutingTable()
-
-    def add(self, binding: Binding) -> None:
-        self._patterns.add(binding, binding.key)
-
-    def load(self, bindings: Iterable[Binding]) -> None:
-        self._patterns.bind({binding: [binding.key] for binding in bindings})
-
-    def remove(self, binding: Binding) -> None:
-        self._patterns.remove(binding, binding.key)
-
-    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
-        return [each for each in self._patterns.queues(key) if key or empty_is_word or "*" not in each.key]
-
-
-class _HeadersMatcher(Matcher):
-    reads_headers = True
-
-    def __init__(self) -> None:
-        self._tests: dict[Binding, _HeaderTest] = {}
-
-    def add(self, binding: Binding) -> None:
-        self._tests[binding] = _HeaderTest.of(binding)
-
-    def remove(self, binding: Binding) -> None:
-        del self._tests[binding]
-
-    def match(self, key: str, headers: Mapping[str, str], *, empty_is_word: bool) -> Iterable[Binding]:
-        return [binding for binding, test in self._tests.items() if test.passes(headers)]
-
-
-TYPES: dict[str, Callable[[], Matcher]] = {
-    "direct": _DirectMatcher,
-    "fanout": _FanoutMatcher,
-    "topic": _TopicMatcher,
-    "headers": _HeadersMatcher,
-}
-"""The exchange types."""
+    queues: tuple[str, ...]
+    delayed_by: list[str]
+    """The exchanges that hold it back, for which `queues` has `DELAYED`."""
+    is_fixed: bool
+    """Whether that depends on nothing but the exchange and the routing key."""
 
 
 class Topology:
@@ -186,6 +52,9 @@ class Topology:
         self.version = 0
         """Increases whenever a route may have changed."""
         self._queues = queues
+        self._configured: Counter[Binding] = Counter()
+        """The part of `bindings` that resources own."""
+        self._watchers: list[Callable[[], None]] = []
         self._suspended: set[Binding] = set()
         self._from: dict[str, dict[Binding, None]] = {}
         self._to: dict[tuple[str, bool], dict[Binding, None]] = {}
@@ -194,9 +63,15 @@ class Topology:
         self.add_host(DEFAULT_HOST)
 
     def changed(self) -> None:
-        """Forget the cached routes."""
+        """Forget the cached routes, and notify the watchers."""
         self._cache = {}
         self.version += 1
+        while self._watchers:
+            self._watchers.pop()()
+
+    def watch(self, on_change: Callable[[], None]) -> None:
+        """Call a function once, when a route may have changed."""
+        self._watchers.append(on_change)
 
     def add_host(self, virtual_host: str) -> None:
         """Create the built-in exchanges of a virtual host, unless they exist."""
@@ -208,7 +83,7 @@ class Topology:
         """Create or change an exchange."""
         if self.exchanges.get(spec.name) != spec:
             self.exchanges[spec.name] = spec
-            self._matchers[spec.name] = TYPES[spec.type]()
+            self._matchers[spec.name] = TYPES[spec.type](spec, self._configured)
             self._matchers[spec.name].load(self.bindings_from(spec.name))
             self.changed()
 
@@ -232,8 +107,8 @@ class Topology:
         self.bindings[binding] -= 1
         if not self.bindings[binding]:
             del self.bindings[binding]
-            _discard(self._from, binding.source, binding)
-            _discard(self._to, (binding.destination, binding.to_exchange), binding)
+            discard(self._from, binding.source, binding)
+            discard(self._to, (binding.destination, binding.to_exchange), binding)
             if matcher := self._matchers.get(binding.source):
                 matcher.remove(binding)
             self.changed()
@@ -249,10 +124,14 @@ class Topology:
         return binding in self._suspended and self.bindings[binding] == 1
 
     def rebind(self, old: Iterable[Binding], new: Iterable[Binding]) -> None:
-        """Replace the bindings of one owner."""
+        """Replace the bindings of some resources."""
         for binding in new:
+            self._configured[binding] += 1
             self.bind(binding)
         for binding in old:
+            self._configured[binding] -= 1
+            if not self._configured[binding]:
+                del self._configured[binding]
             self.unbind(binding)
 
     def bindings_from(self, exchange: str) -> Mapping[Binding, None]:
@@ -263,11 +142,11 @@ class Topology:
         """Return the bindings that lead to a queue or exchange."""
         return self._to.get((destination, exchange), {})
 
-    def route(self, exchange: str | None, key: str, headers: Mapping[str, str]) -> tuple[str, ...]:
+    def route(self, exchange: str | None, key: str, message: pb.Message | None = None) -> tuple[str, ...]:
         """Return the names of the queues that receive a message, once each."""
         found = self._cache.get((exchange, key))
         if found is None:
-            found, cacheable = self._find(exchange, key, headers)
+            found, _, cacheable = self.trace(exchange, key, message or pb.Message(address=key))
             if len(self._cache) >= MAX_CACHED_ADDRESSES:
                 self._cache = {}
             if cacheable:
@@ -275,11 +154,23 @@ class Topology:
         return found
 
     def fixed_route(self, exchange: str, key: str) -> tuple[str, ...] | None:
-        """Like `route`, but return None if that depends on the headers."""
-        self.route(exchange, key, {})
+        """Like `route`, but return None if that depends on the rest of the message."""
+        self.route(exchange, key)
         return self._cache.get((exchange, key))
 
-    def _find(self, exchange: str | None, key: str, headers: Mapping[str, str]) -> tuple[tuple[str, ...], bool]:
+    def may_route(self, exchange: str) -> bool:
+        """Return False if no message at all can get from an exchange to a queue."""
+        if spec := self.exchanges.get(exchange):
+            has_implicit_routes = split(exchange)[1] in ("", TOPIC_EXCHANGE)
+            return has_implicit_routes or exchange in self._from or self._alternate(spec) is not None
+        return False
+
+    def _alternate(self, spec: ExchangeSpec) -> str | None:
+        return self.default_alternate(spec.name) if spec.alternate is None else spec.alternate
+
+    def trace(self, exchange: str | None, key: str, message: pb.Message, *, delay: bool = True) -> Trace:
+        """Like `route`, with details and without the cache. Without `delay`, no exchange holds the message back."""
+        delayed_by = []
         queues: dict[str, None] = {}
         pending, seen = [TOPIC_EXCHANGE if exchange is None else exchange], set()
         cacheable = True
@@ -287,10 +178,14 @@ class Topology:
             if (name := pending.pop()) in seen or not (spec := self.exchanges.get(name)):
                 continue
             seen.add(name)
-            cacheable &= not self._matchers[name].reads_headers
+            cacheable &= not (spec.delayed or self._matchers[name].reads_message)
+            if spec.delayed and delay and delays.requested_ms(message):
+                delayed_by.append(name)
+                queues[DELAYED] = None
+                continue
             host, local = split(name)
             # An empty address has always matched `*`; an empty routing key of AMQP does not.
-            matches = self._matchers[name].match(key, headers, empty_is_word=exchange is None)
+            matches = self._matchers[name].match(key, message, empty_is_word=exchange is None)
             bindings = [
                 each
                 for each in (matches if local else [Binding(name, qualify(host, key))])
@@ -301,13 +196,6 @@ class Topology:
             queues.update({each.destination: None for each in bindings if not each.to_exchange})
             if local == TOPIC_EXCHANGE and self.subscribers:
                 queues.update(dict.fromkeys(self.subscribers(host, key)))
-            if not bindings:
-                alternate = self.default_alternate(name) if spec.alternate is None else spec.alternate
-                pending += [] if alternate is None else [alternate]
-        return tuple(queues), cacheable
-
-
-def _discard(index: dict[Any, dict[Binding, Any]], key: object, binding: Binding) -> None:
-    del index[key][binding]
-    if not index[key]:
-        del index[key]
+            if not bindings and (alternate := self._alternate(spec)) is not None:
+                pending.append(alternate)
+        return Trace(tuple(queues), delayed_by, cacheable)

@@ -1,0 +1,178 @@
+"""Lists of dead letters that wait in their queue's index, with a few bytes of memory for each run of them."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from struct import Struct
+from typing import NamedTuple, Protocol
+
+from forebay.msgstore.queue_index.records import ranges
+from forebay.store.backing.positions import get_levels
+from forebay.store.backing.run import Run, Span, total
+from forebay.store.backing.variable_queue import VariableQueue
+from forebay.store.queueing.dead_letters import Reason
+from forebay.store.queueing.group_committer import CommitWaiter
+from forebay.store.queueing.queue_core import QueueCore
+
+BATCH_MESSAGES = 200
+BATCH_BYTES = 1 << 20
+"""Messages, and bytes of them, that are forwarded together."""
+MAX_REJECTIONS = 1000
+"""Beyond this many in a list, a consumer learns only that its rejection is deferred, and not when it is settled."""
+_RECORD = Struct("=BBHIQ")
+
+
+class Rejection(CommitWaiter, Protocol):
+    """A consumer's wait for its rejected messages to leave the queue."""
+
+    def defer(self) -> None:
+        """Report that their target does not accept them for now."""
+        ...
+
+
+@dataclass(slots=True)
+class Cause:
+    """Shared by the messages that were discarded together."""
+
+    reason: Reason
+    remaining: int
+    rejection: Rejection | None
+
+
+class LetterBatch(NamedTuple):
+    """Held messages that await dead-lettering. It has no bodies, so the queue can page them out meanwhile."""
+
+    span: Span
+    cause: Cause
+
+    def select(self, seqs: Sequence[int]) -> list["LetterBatch"]:
+        """Return batches that cover these ascending sequence numbers."""
+        return [LetterBatch(Span(self.span.level, part.start, len(part)), self.cause) for part in ranges(seqs)]
+
+
+class _Record(NamedTuple):
+    level: int
+    reason: Reason
+    messages: int
+    size_bytes: int
+    first: int
+
+    def joined(self, later: "_Record") -> "_Record | None":
+        adjacent = (self.level, self.reason, self.first + self.messages) == (later.level, later.reason, later.first)
+        both = self._replace(messages=self.messages + later.messages, size_bytes=self.size_bytes + later.size_bytes)
+        return both if adjacent and both.messages <= BATCH_MESSAGES and both.size_bytes <= BATCH_BYTES else None
+
+
+class ParkedLetters:
+    """First in, first out. In a plug-in's backing queue the messages stay held as they are."""
+
+    __slots__ = ("_causes", "_core", "_records", "count", "size_bytes")
+
+    def __init__(self, core: QueueCore) -> None:
+        self.count = 0
+        self.size_bytes = 0
+        self._core = core
+        self._records = bytearray()
+        self._causes: dict[tuple[int, int], Cause] = {}
+        """Those with a rejection, by the level and first sequence number of their record."""
+
+    @property
+    def memory_bytes(self) -> int:
+        """Estimated memory, here and in the backing queue."""
+        return 2 * len(self._records) + 400 * len(self._causes)
+
+    def extend(self, batches: Iterable[LetterBatch]) -> None:
+        """Park held messages at the end."""
+        core = self._core
+        for span, cause in batches:
+            size = sum(run.size_bytes for run in core.backing.held([span]))
+            if (level := self._level(span.level)) is not None:
+                level.park(span._replace(level=0))
+                core.parked += span.count
+                core.request_lazy_commit()
+            if cause.rejection and len(self._causes) < MAX_REJECTIONS:
+                self._causes[span.level, span.first] = cause
+            elif cause.rejection:
+                cause.rejection.defer()
+            self._append(_Record(span.level, cause.reason, span.count, size, span.first))
+
+    def defer_rejections(self) -> None:
+        """Tell the consumers that wait for these messages not to."""
+        for cause in self._causes.values():
+            if cause.rejection:
+                cause.rejection.defer()
+
+    def prepend(self, other: "ParkedLetters") -> None:
+        """Move all messages of another list to the front."""
+        self._records[:0] = other._records
+        self._causes |= other._causes
+        self.count += other.count
+        self.size_bytes += other.size_bytes
+        other._records.clear()
+        other._causes.clear()
+        other.count = other.size_bytes = 0
+
+    def take(self, count: int, max_bytes: float) -> "ParkedLetters":
+        """Remove the leading records, until they reach a count or a size."""
+        taken = ParkedLetters(self._core)
+        while self._records and taken.count < count and taken.size_bytes < max_bytes:
+            record = _Record(*_RECORD.unpack_from(self._records))
+            del self._records[: _RECORD.size]
+            self.count -= record.messages
+            self.size_bytes -= record.size_bytes
+            if cause := self._causes.pop((record.level, record.first), None):
+                taken._causes[record.level, record.first] = cause
+            taken._append(record)
+        return taken
+
+    async def load(self, count: int = BATCH_MESSAGES) -> list[LetterBatch]:
+        """Remove about `count` leading messages, and return them as ordinary held ones."""
+        taken = self.take(count, BATCH_BYTES)
+        records = [_Record(*fields) for fields in _RECORD.iter_unpack(taken._records)]
+        try:
+            read = await self._read(records)
+        except BaseException:
+            self.prepend(taken)
+            raise
+        batches = []
+        for record, runs in zip(records, read, strict=True):
+            cause = taken._causes.get((record.level, record.first)) or Cause(record.reason, record.messages, None)
+            self._unpark(record, runs, cause)
+            whole = LetterBatch(Span(record.level, record.first, record.messages), cause)
+            batches += whole.select([seq for run in runs for seq in run.seqs])
+        return batches
+
+    def _append(self, record: _Record) -> None:
+        self.count += record.messages
+        self.size_bytes += record.size_bytes
+        if self._records and (record.level, record.first) not in self._causes:
+            last = _Record(*_RECORD.unpack_from(self._records, -_RECORD.size))
+            if (last.level, last.first) not in self._causes and (joined := last.joined(record)):
+                del self._records[-_RECORD.size :]
+                record = joined
+        self._records += _RECORD.pack(*record)
+
+    async def _read(self, records: Sequence[_Record]) -> list[list[Run]]:
+        found: list[list[Run]] = []
+        for number, group in groupby(records, lambda each: each.level):
+            if (level := self._level(number)) is None:
+                found += [self._core.backing.held([Span(number, each.first, each.messages)]) for each in group]
+            else:
+                found += await level.read_parked([range(each.first, each.first + each.messages) for each in group])
+        return found
+
+    def _unpark(self, record: _Record, runs: Sequence[Run], cause: Cause) -> None:
+        core = self._core
+        if (level := self._level(record.level)) is not None:
+            level.unpark(range(record.first, record.first + record.messages), record.size_bytes, runs)
+            core.parked -= record.messages
+        if damaged := record.messages - total(runs):  # The index reports them.
+            core.dead_lettering -= damaged
+            core.dead_lettering_bytes -= record.size_bytes - sum(run.size_bytes for run in runs)
+            if cause.rejection:
+                cause.rejection.defer()
+
+    def _level(self, number: int) -> VariableQueue | None:
+        levels = get_levels(self._core.backing)
+        level = levels[number] if levels else None
+        return level if isinstance(level, VariableQueue) else None

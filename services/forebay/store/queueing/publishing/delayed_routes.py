@@ -1,0 +1,45 @@
+"""Records which exchanges have delayed a message, and continues its routing from them when it is due. No I/O."""
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.copy_keys import copies_of
+from forebay.store.queueing.publishing import delays
+from forebay.store.queueing.publishing.topology import Topology
+
+
+def hold(topology: Topology, message: pb.Message) -> None:
+    """Prepare the copy of a message that waits in the queue of delayed messages."""
+    message.ClearField("held")  # A publisher must not choose the exchanges.
+    origin = message.exchange if message.HasField("exchange") else None
+    if not (delay_ms := delays.requested_ms(message)):
+        return
+    exchanges = {name for key in _keys(message) for name in topology.trace(origin, key, message).delayed_by}
+    if message.delay_ms and origin not in exchanges:
+        return  # Its own delay comes first.
+    message.delay_ms = delay_ms
+    message.held.exchanges.extend(sorted(exchanges))
+    message.held.unrouted = not _targets(topology, message)
+
+
+def release(topology: Topology, message: pb.Message) -> tuple[str, ...] | None:
+    """Return the queues of a message that is due, or None if it is to be routed like a new one."""
+    origin = topology.exchanges.get(message.exchange)
+    if not message.HasField("held"):
+        if origin and origin.delayed:  # as stored by release 0.3.0
+            delays.mark_elapsed(message)
+        return None
+    delays.mark_elapsed(message)
+    targets = _targets(topology, message)
+    if targets:
+        message.ClearField("held")
+    return targets
+
+
+def _targets(topology: Topology, message: pb.Message) -> tuple[str, ...]:
+    traces = (
+        topology.trace(name, key, message, delay=False) for name in message.held.exchanges for key in _keys(message)
+    )
+    return tuple(dict.fromkeys(name for trace in traces for name in trace.queues))
+
+
+def _keys(message: pb.Message) -> tuple[str, ...]:
+    return message.address, *copies_of(message)

@@ -1,0 +1,211 @@
+"""Exchanges, bindings, and the way in which each type of exchange matches them. No I/O."""
+
+import json
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Container, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.amqp_codec.fields import header_text
+from forebay.store.amqp_codec.properties import Properties
+from forebay.store.queueing.publishing.consistent_hash import HashSlots, weight_of
+from forebay.store.queueing.publishing.routing import RoutingTable
+
+MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
+CONSISTENT_HASH = "x-consistent-hash"
+
+
+@dataclass(frozen=True, slots=True)
+class ExchangeSpec:
+    """Settings of one exchange. Names are qualified."""
+
+    name: str
+    type: str
+    durable: bool = True
+    auto_delete: bool = False
+    internal: bool = False
+    alternate: str | None = None
+    """The exchange for messages that match no binding."""
+    delayed: bool = False
+    """Whether the header `x-delay` applies."""
+    hash_header: str | None = None
+    hash_property: str | None = None
+
+
+class Binding(NamedTuple):
+    """A route from an exchange to a queue or exchange. Names are qualified."""
+
+    source: str
+    destination: str
+    key: str = ""
+    to_exchange: bool = False
+    arguments: str = ""
+    """A JSON object with sorted keys, or empty."""
+
+
+class _HeaderTest(NamedTuple):
+    any_suffices: bool
+    wanted: dict[str, str | None]
+    """None matches every value."""
+    typed: dict[str, Any]
+    """The same values before their conversion to text."""
+
+    @classmethod
+    def of(cls, binding: Binding) -> "_HeaderTest":
+        arguments = json.loads(binding.arguments or "{}")
+        mode = str(arguments.pop("x-match", "all"))
+        wanted = {
+            name: None if value is None else header_text(value)
+            for name, value in arguments.items()
+            if mode.endswith("with-x") or not name.startswith("x-")
+        }
+        return cls(mode.startswith("any"), wanted, {name: arguments[name] for name in wanted})
+
+    def passes(self, headers: Mapping[str, str]) -> bool:
+        results = (name in headers and value in (None, headers[name]) for name, value in self.wanted.items())
+        return any(results) if self.any_suffices else all(results)
+
+    def passes_typed(self, headers: Mapping[str, Any]) -> bool:
+        results = (name in headers and _is_wanted(headers[name], value) for name, value in self.typed.items())
+        return any(results) if self.any_suffices else all(results)
+
+
+def _is_wanted(value: object, wanted: object) -> bool:
+    return wanted is None or (value == wanted and isinstance(value, bool) == isinstance(wanted, bool))
+
+
+class Matcher(ABC):
+    """The bindings of one exchange, indexed for its type."""
+
+    reads_message = False
+
+    @abstractmethod
+    def add(self, binding: Binding) -> None:
+        """Index a new binding."""
+
+    def load(self, bindings: Iterable[Binding]) -> None:
+        """Index the bindings that a new exchange already has."""
+        for binding in bindings:
+            self.add(binding)
+
+    @abstractmethod
+    def remove(self, binding: Binding) -> None:
+        """Undo `add`."""
+
+    @abstractmethod
+    def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
+        """Return the bindings that select a message."""
+
+
+class _DirectMatcher(Matcher):
+    def __init__(self) -> None:
+        self._by_key: dict[str, dict[Binding, None]] = {}
+
+    def add(self, binding: Binding) -> None:
+        self._by_key.setdefault(binding.key, {})[binding] = None
+
+    def remove(self, binding: Binding) -> None:
+        discard(self._by_key, binding.key, binding)
+
+    def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
+        return self._by_key.get(key, ())
+
+
+class _FanoutMatcher(Matcher):
+    def __init__(self) -> None:
+        self._bindings: dict[Binding, None] = {}
+
+    def add(self, binding: Binding) -> None:
+        self._bindings[binding] = None
+
+    def remove(self, binding: Binding) -> None:
+        del self._bindings[binding]
+
+    def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
+        return self._bindings
+
+
+class _TopicMatcher(Matcher):
+    def __init__(self) -> None:
+        self._patterns: RoutingTable[Binding] = RoutingTable()
+
+    def add(self, binding: Binding) -> None:
+        self._patterns.add(binding, binding.key)
+
+    def load(self, bindings: Iterable[Binding]) -> None:
+        self._patterns.bind({binding: [binding.key] for binding in bindings})
+
+    def remove(self, binding: Binding) -> None:
+        self._patterns.remove(binding, binding.key)
+
+    def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
+        return [each for each in self._patterns.queues(key) if key or empty_is_word or "*" not in each.key]
+
+
+class _HeadersMatcher(Matcher):
+    reads_message = True
+
+    def __init__(self, configured: Container[Binding]) -> None:
+        self._configured = configured
+        self._tests: dict[Binding, _HeaderTest] = {}
+
+    def add(self, binding: Binding) -> None:
+        self._tests[binding] = _HeaderTest.of(binding)
+
+    def remove(self, binding: Binding) -> None:
+        del self._tests[binding]
+
+    def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
+        # Only AMQP messages and the bindings of clients have types. All others are compared as text.
+        typed = Properties.decode(message.amqp_properties).headers() if message.amqp_properties else None
+        return [
+            binding
+            for binding, test in self._tests.items()
+            if (
+                test.passes(message.headers)
+                if typed is None or binding in self._configured
+                else test.passes_typed(typed)
+            )
+        ]
+
+
+class _HashMatcher(Matcher):
+    reads_message = True
+
+    def __init__(self, spec: ExchangeSpec) -> None:
+        self._spec = spec
+        self._slots: HashSlots[Binding] = HashSlots()
+
+    def add(self, binding: Binding) -> None:
+        self._slots.add(binding, f"{binding.to_exchange:d}{binding.destination}", weight_of(binding.key) or 1)
+
+    def remove(self, binding: Binding) -> None:
+        self._slots.remove(binding)
+
+    def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
+        if self._spec.hash_header is not None:
+            value = message.headers.get(self._spec.hash_header, "").encode()
+        elif self._spec.hash_property:
+            value = Properties.of(message).get(self._spec.hash_property, b"")
+        else:
+            value = message.address.encode()  # Not `key`, so that `CC` makes no second copy.
+        owner = self._slots.owner(value)
+        return [owner] if owner else []
+
+
+TYPES: dict[str, Callable[[ExchangeSpec, Container[Binding]], Matcher]] = {
+    "direct": lambda *_: _DirectMatcher(),
+    "fanout": lambda *_: _FanoutMatcher(),
+    "topic": lambda *_: _TopicMatcher(),
+    "headers": lambda _, configured: _HeadersMatcher(configured),
+    CONSISTENT_HASH: lambda spec, _: _HashMatcher(spec),
+}
+"""Creates the matcher of each exchange type, given the bindings that resources define."""
+
+
+def discard(index: dict[Any, dict[Binding, Any]], key: object, binding: Binding) -> None:
+    """Remove a binding from an index, and its key with the last one."""
+    del index[key][binding]
+    if not index[key]:
+        del index[key]

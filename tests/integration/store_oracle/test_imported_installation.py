@@ -1,0 +1,83 @@
+"""An application sees the same in RabbitMQ and in a Store that was imported from the same definitions.
+
+`RABBITMQ=4` compares with conda-forge's RabbitMQ instead of Debian's.
+"""
+
+import json
+import os
+from copy import deepcopy
+
+import pytest
+
+from forebay.cli.manifests.rabbitmq.convert import convert_definitions
+from integration.store_oracle.installation import DEFINITIONS, QUORUM, Application, count_deliveries, fill, prioritize
+from support.common.prerequisites import missing
+from support.peers import rabbitmq
+from support.store.server import StoreServer
+
+
+def export(*, version_4):
+    definitions = deepcopy(DEFINITIONS) | {"rabbit_version": "4.2.0" if version_4 else "3.10.8"}
+    if version_4:
+        definitions["vhosts"][-1]["metadata"]["default_queue_type"] = "quorum"
+    return json.dumps(definitions)
+
+
+@pytest.fixture
+async def import_store(tmp_path):
+    server = StoreServer(tmp_path)
+
+    async def start(text):
+        found = convert_definitions(text, "main")
+        children = {"StoreUser": server.users, "StorePolicy": server.policies, "StoreImport": server.imports}
+        store, *others = found.manifests.values()
+        server.spec |= {field: value for field, value in store["spec"].items() if field != "listeners"}
+        for each in others:
+            children[each["kind"]][each["metadata"]["name"]] = each["spec"]
+        server.secrets = {each["metadata"]["name"]: each["stringData"] for each in found.secrets}
+        server.listen("amqp")
+        await server.start()
+        await server.applied()
+        return server
+
+    yield start
+    await server.close()
+
+
+@pytest.mark.external
+@pytest.mark.timeout(900)
+async def test_application_sees_the_same_before_and_after_a_restart(tmp_path, import_store):
+    version_4 = os.environ.get("RABBITMQ") == "4"
+    installation = rabbitmq.CONDA_FORGE if version_4 else rabbitmq.DEBIAN
+    if reason := installation.lacking():
+        missing(reason)
+    file = tmp_path / "definitions.json"
+    file.write_text(export(version_4=version_4))
+    server = await import_store(file.read_text())
+    with rabbitmq.run_rabbitmq(
+        installation, settings=[f"load_definitions = {file}"], plugins=["rabbitmq_consistent_hash_exchange"]
+    ) as rabbit:
+        theirs = Application(rabbit.port)
+        expected = [theirs.observe(), theirs.change()]
+        file.write_text("{}")  # An installation loads its definitions only once.
+        rabbit.restart()
+        expected.append(theirs.observe())
+    assert (expected[0]["queues"], expected[2]["queues"], expected[2]["ledger"]) == (
+        [200, 200],
+        [404, 404],
+        b"transient",
+    )
+    ours = Application(server.amqp_port)
+    assert ours.observe() == expected[0]
+    assert ours.change() == expected[1]
+    await server.stop()
+    await server.start()
+    assert ours.observe() == expected[2]
+
+
+@pytest.mark.slow
+async def test_new_quorum_queues_have_the_defaults_of_rabbitmq_4(import_store):
+    application = Application((await import_store(export(version_4=True))).amqp_port)
+    assert application.run(count_deliveries, "retried") == 21
+    assert application.run(prioritize) == ["5", "9", "0", "4"]
+    assert application.run(fill, "untyped", {}, host="safe") == application.run(fill, "untyped", QUORUM, host="safe")
