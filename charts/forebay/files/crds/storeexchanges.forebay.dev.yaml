@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:863b91798c865d02feec464c6a633d45795c6e47fbe56441dab7daf4843ba06d
+    forebay.dev/checksum: sha256:7bd06fe4083d19aa5830f04f18d34cdba6d51336099e0bf535e5501d93a8b113
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -102,14 +102,29 @@ spec:
                 default: /
               type:
                 description: '`direct` routes by routing key, `topic` by pattern, `headers` by headers, and `fanout` to all
-                  bindings.'
+                  bindings. `x-consistent-hash` selects one binding by a hash of the routing key.'
                 type: string
                 enum:
                 - direct
                 - fanout
                 - topic
                 - headers
+                - x-consistent-hash
                 default: direct
+              hashHeader:
+                description: Header to hash instead of the routing key.
+                type: string
+                maxLength: 255
+                x-kubernetes-validations:
+                - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
+                  message: expected a name without control characters
+              hashProperty:
+                description: Property to hash instead of the routing key.
+                type: string
+                enum:
+                - correlation_id
+                - message_id
+                - timestamp
               delayed:
                 description: Whether the header `x-delay` delays a message by that many milliseconds, as with `x-delayed-message`.
                 type: boolean
@@ -139,7 +154,8 @@ spec:
                       - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                         message: expected a name without control characters
                     routingKey:
-                      description: Routing key for a `direct` exchange, or a pattern for a `topic` exchange.
+                      description: Routing key for a `direct` exchange, a pattern for `topic`, or a weight (default 1) for
+                        `x-consistent-hash`.
                       type: string
                       maxLength: 255
                       x-kubernetes-validations:
@@ -168,6 +184,18 @@ spec:
             required:
             - storeRef
             x-kubernetes-validations:
+            - rule: '!(has(self.hashHeader) && has(self.hashProperty))'
+              message: cannot be set together with hashHeader; remove one of them
+              reason: FieldValueForbidden
+              fieldPath: .hashProperty
+            - rule: '!(has(self.hashHeader)) || self.type in ["x-consistent-hash"]'
+              message: is only allowed when type is x-consistent-hash; remove it
+              reason: FieldValueForbidden
+              fieldPath: .hashHeader
+            - rule: '!(has(self.hashProperty)) || self.type in ["x-consistent-hash"]'
+              message: is only allowed when type is x-consistent-hash; remove it
+              reason: FieldValueForbidden
+              fieldPath: .hashProperty
             - rule: self.storeRef == oldSelf.storeRef
               message: is immutable because its bindings are stored in that Store; revert it or create a new resource
               reason: FieldValueForbidden

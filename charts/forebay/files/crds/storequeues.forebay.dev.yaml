@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:eaa7173e462a0e0d2924fb46a64743967b692e6eb063754b2b4d21fd9a4d239f
+    forebay.dev/checksum: sha256:a8334b15a8098098eaf00965216d8577df855c56576c5d682cc5b3e23e2a1114
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -137,7 +137,8 @@ spec:
                       - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                         message: expected a name without control characters
                     routingKey:
-                      description: Routing key for a `direct` exchange, or a pattern for a `topic` exchange.
+                      description: Routing key for a `direct` exchange, a pattern for `topic`, or a weight (default 1) for
+                        `x-consistent-hash`.
                       type: string
                       maxLength: 255
                       x-kubernetes-validations:
