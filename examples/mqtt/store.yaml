@@ -8,6 +8,7 @@ spec:
     mqtt: {port: 1883}
   mqtt:
     anonymousUser: local
+    dropRefusedMessages: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreUser

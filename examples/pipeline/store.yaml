@@ -9,6 +9,8 @@ spec:
     health: {port: 7151}
     amqp: {port: 7152}
     mqtt: {port: 7153}
+  mqtt:
+    dropRefusedMessages: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue

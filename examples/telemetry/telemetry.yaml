@@ -47,6 +47,7 @@ spec:
     mqtt: {port: 1883}
   mqtt:
     anonymousUser: local
+    dropRefusedMessages: true
 ---
 # MQTT clients without credentials become this user, so it only works from the Store's own machine.
 apiVersion: forebay.dev/v1alpha1

@@ -74,7 +74,7 @@ class ServingStore:
 
     def serve(self, spec: StoreSpec) -> None:
         """Apply the settings and, the first time, start serving. All queues must be bound."""
-        self.mqtt.context.settings = spec.mqtt
+        self.mqtt.reconfigure(spec.mqtt)
         self.review_bindings(spec)
         self._disk.free_limit = spec.storage.free_limit
         self._disk.check()

@@ -61,7 +61,7 @@ async def test_unsigned_client_address_is_refused(pods):
     await pods.start()
     reader, writer = await asyncio.open_connection("127.0.0.1", pods.primary.listeners["relay"])
     await reader.readexactly(relay.NONCE_BYTES)
-    writer.write(relay.CLAIM.pack(b"amqp", b"127.0.0.1", 1) + bytes(relay.SIGNATURE_BYTES))
+    writer.write(relay.CLAIM.pack(b"amqp", b"127.0.0.1", b"", 1) + bytes(relay.SIGNATURE_BYTES))
     assert await reader.read() == b""
     writer.close()
     await refusals(pods.primary, "RELAY_DENIED")

@@ -71,14 +71,20 @@ async def test_full_session_drops_and_reports_its_oldest_messages(server, paho, 
     assert paho("offline", persistent=True).payloads(2) == payloads[3:]
 
 
-async def test_total_limit_cuts_only_the_longest_backlog(server, raw):
+async def test_total_limit_holds_up_the_publisher_until_the_backlog_is_consumed(server, paho, raw):
+    async def is_reported():
+        return "BacklogSpaceFull" in {each.reason for each in await server.degradations()}
+
     await configure(server, maxBacklogBytes="1MiB")
-    for name, payloads in (("short", [b"kept"]), ("long", [bytes(100_000)] * 30)):
-        raw(name).subscribe(name).leave()
-        (sender := raw()).publish_all(name, payloads)
-    sender.assert_idle()
-    assert 0 < await server.metric("forebay_store_mqtt_backlog_bytes") <= 1 << 20
-    assert raw("short").receive().payload == b"kept"
+    raw("offline").subscribe("a").leave()
+    (sender := raw()).publish_all("a", payloads := [bytes(100_000)] * 11)
+    await eventually(is_reported)
+    sender.publish("a", b"held")
+    sender.send(PING)
+    sender.expect(0xD0)
+    assert any("maxBacklogBytes" in each.blocked for each in (await call(server, "ListConnections")).connections)
+    assert paho("offline", persistent=True).payloads(12) == [*payloads, b"held"]
+    sender.expect(PUBACK)
 
 
 async def test_backlog_above_the_memory_limit_is_paged_out_while_its_client_does_not_read(server, paho, raw):
@@ -154,12 +160,12 @@ async def test_blocked_publisher_can_still_ping_acknowledge_and_delete_a_retaine
     assert await queued(server) == [b"held"]
 
 
-async def test_client_that_never_acknowledges_loses_its_own_messages_at_the_total_limit(server, raw):
+async def test_client_that_never_acknowledges_costs_no_other_its_messages(server, raw):
     await configure(server, maxBacklogBytes="1MiB")
     raw("offline").subscribe("a").leave()
     raw("greedy").subscribe("b")
     (sender := raw()).publish_all("a", [b"kept"])
-    sender.publish_all("b", [bytes(100_000)] * 15)
+    sender.publish_all("b", [bytes(100_000)] * 11)
     sender.assert_idle()
     assert raw("offline").receive().payload == b"kept"
 

@@ -44,6 +44,8 @@ class FakeClient:
 
     peer = "test"
     has_certificate = False
+    is_current = True
+    relay_works = None
 
     def __init__(self, user=None):
         self.user = user or FakeUser()
@@ -54,6 +56,9 @@ class FakeClient:
 
     def refused(self, reason, problem):
         self.refusals.append(reason)
+
+    def check_relay(self):
+        return self.relay_works
 
     def count_channels(self, count):
         pass

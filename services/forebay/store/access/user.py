@@ -177,6 +177,10 @@ class MqttClient(TopicAccess):
         """See `Principal`."""
         return self._user.default_host
 
+    def may_enter(self, host: str) -> bool:
+        """See `Principal`."""
+        return self._user.may_enter(host)
+
     def may(self, permission: Permission, resource: str) -> bool:
         """See `Principal`."""
         return (not self.device or self._user.has_device(self.device)) and self._user.may(permission, resource)

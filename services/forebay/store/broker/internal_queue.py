@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from typing import TYPE_CHECKING, cast
 
 from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -11,13 +12,15 @@ from forebay.store.backing.positions import get_levels
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
-from forebay.store.queueing.memory.usage import QueueMemory
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 from forebay.store.queueing.publishing.router import MessageRouter
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
+
+if TYPE_CHECKING:
+    from forebay.store.backing.variable_queue import VariableQueue
 
 
 class RunningQueue:
@@ -28,6 +31,8 @@ class RunningQueue:
         self._router = router
         self._core = live.core
         self._backing = live.core.backing
+        self._level = cast("VariableQueue", get_levels(self._backing)[0])
+        self.may_deliver = live.dispatcher.may_deliver
 
     @property
     def ended(self) -> bool:
@@ -37,7 +42,7 @@ class RunningQueue:
     @property
     def end(self) -> int:
         """The position of the next message to be published."""
-        return get_levels(self._backing)[0].next_seq
+        return self._level.next_seq
 
     @property
     def committed_end(self) -> int:
@@ -50,14 +55,9 @@ class RunningQueue:
         return len(self._backing)
 
     @property
-    def held(self) -> int:
-        """Number of messages that are read and not acknowledged."""
-        return self._backing.unacked
-
-    @property
-    def held_memory_bytes(self) -> int:
-        """Their memory that cannot be paged out."""
-        return QueueMemory.of(self._live).held
+    def shelf_memory_bytes(self) -> int:
+        """Estimated memory of the shelved messages."""
+        return self._level.shelf.memory_bytes
 
     def check(self) -> None:
         """Raise `UnavailableError` if it has ended."""
@@ -70,7 +70,7 @@ class RunningQueue:
 
     def skip_to(self, position: int) -> None:
         """Assign no lower position from now on."""
-        get_levels(self._backing)[0].skip_to(position)
+        self._level.skip_to(position)
 
     def append(self, records: Sequence[pb.Message]) -> None:
         """Publish messages. Like dead letters, they are synced in every fsync mode and may use the disk reserve."""
@@ -83,26 +83,34 @@ class RunningQueue:
         """Wait until all changes so far are durable."""
         await self._live.committed()
 
-    async def read(self, count: int, max_bytes: int) -> dict[int, bytes]:
-        """Hold the next messages, and return them by position."""
+    async def read(self, count: int, max_bytes: int, *, shelve: bool = False) -> dict[int, bytes]:
+        """Hold the next messages, or put them on the `Shelf`, and return them by position."""
         if self._backing.cold:
             await self._backing.warm()
         self.check()
         runs = self._backing.fetch(count, max_bytes, counted=False)
+        for run in runs if shelve else ():
+            self._level.shelf.add(run)
         contents = _by_position(runs)
         self._core.grew(sum(map(len, contents.values())))
         return contents
 
     async def read_again(self, positions: Iterable[int]) -> dict[int, bytes]:
-        """Return held messages by position, without the damaged ones."""
+        """Return shelved messages by position, without the damaged ones."""
         self.check()
-        runs = await self._backing.contents_of(self._backing.held(_spans_at(positions)))
+        runs = await self._level.shelf.read(positions)
         self.check()
         return _by_position(runs)
 
     def count_lost(self) -> None:
         """Report a damaged message in the queue's status."""
         self._core.counters.lost += 1
+
+    def remove_shelved(self, positions: Sequence[int], size_bytes: int) -> None:
+        """Remove shelved messages of this total size."""
+        if positions:
+            self._level.shelf.remove(positions, size_bytes)
+            self._core.request_lazy_commit()
 
     def acknowledge(self, positions: Sequence[int]) -> None:
         """Remove held messages."""

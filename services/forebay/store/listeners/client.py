@@ -35,6 +35,15 @@ class Client(Protocol):
         """End the handshake. Raises `ServiceError` if the host is unknown or forbidden, or a limit is reached."""
         ...
 
+    @property
+    def is_current(self) -> bool:
+        """False once its login has been changed or revoked, so that the connection is about to end."""
+        ...
+
+    def check_relay(self) -> asyncio.Future[bool] | None:
+        """Find out whether the mirror that relays the connection still runs. None if it is not relayed."""
+        ...
+
     def count_channels(self, count: int) -> None:
         """Set the number of its channels. Raises `ResourceExhaustedError` if a higher one exceeds the user's limit."""
         ...

@@ -62,6 +62,7 @@ DEGRADATIONS = {
     "TOO_MANY_DECLARATIONS": "DeclarationLimit",
     "TOO_MANY_SESSIONS": "SessionLimit",
     "TOO_MANY_RETAINED": "RetainedLimit",
+    "BACKLOG_SPACE_FULL": "BacklogSpaceFull",
     "BACKLOG_FULL": "SessionBacklogFull",
     "LOGIN_THROTTLED": "LoginsThrottled",
     "MEMORY_EXHAUSTED": "ConnectionsShed",
@@ -90,6 +91,7 @@ class Connection(asyncio.Protocol):
         """Prepares the socket, until there is a transport."""
         self.protocol: ClientProtocol
         self.transport: asyncio.Transport | None = None
+        self.relay_probe: Callable[[], asyncio.Future[bool]] | None = None
         self._owner = owner
         self._names: tuple[str, ...] = ()
         self._fleet: tuple[bytes, str] | None = None
@@ -187,6 +189,19 @@ class Connection(asyncio.Protocol):
         self._check_certificate()
         self._owner.admit(self, virtual_host=virtual_host)
         self.virtual_host = virtual_host
+
+    @property
+    def is_current(self) -> bool:
+        """See `Client`."""
+        try:
+            self._check_access()
+        except ServiceError:
+            return False
+        return True
+
+    def check_relay(self) -> asyncio.Future[bool] | None:
+        """See `Client`."""
+        return self.relay_probe() if self.relay_probe else None
 
     def count_channels(self, count: int) -> None:
         """See `Client`."""

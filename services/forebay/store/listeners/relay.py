@@ -17,15 +17,18 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError, ServiceError
 from forebay.runtime.network.address import Address, parse_address
 from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.store.listeners.relay_probe import RUN_BYTES, UNKNOWN_RUN, RelayProbe, run_of
 from forebay.store.replication.cluster import Cluster
 
 NONCE_BYTES = KEY_BYTES = SIGNATURE_BYTES = 32
-CLAIM = struct.Struct("!16p64pH")
-"""The listener's name, and the client's host and port."""
+CLAIM = struct.Struct(f"!16p56p{RUN_BYTES}sH")
+"""The listener's name, the client's host, the mirror's run (padding to release 0.3.0) and the client's port."""
 OFFER = struct.Struct(f"!H{KEY_BYTES}s")
 """The primary's relay port and key."""
 ACCEPTED = b"\x01"
 CONNECT_SECONDS = 3.0
+MAX_SLEEP_MS = 65_535 * 1500
+"""The longest silence that an MQTT keep-alive allows."""
 
 
 class Relay:
@@ -35,6 +38,7 @@ class Relay:
         self.port = 0
         """The port on which this pod accepts relayed connections; 0 for none."""
         self.primary = primary
+        self.probe = RelayProbe(lambda pod: cluster.relay_offer(pod, CONNECT_SECONDS))
         self._cluster = cluster
         self._key = secrets.token_bytes(KEY_BYTES)
         self._offers: dict[str, asyncio.Task[bytes]] = {}
@@ -44,20 +48,24 @@ class Relay:
         """The primary, if that is another pod."""
         return "" if (name := self.primary()) == self._cluster.name else name
 
+    def set_mirrors(self, count: int) -> None:
+        """Set the number of the other pods."""
+        self.probe.pods = self._cluster.peers(count)
+
     def offer(self) -> bytes:
         """Return what another pod needs to relay to this one."""
         return OFFER.pack(self.port, self._key) if self.port else b""
 
-    async def accept(self, mirror: socket.socket) -> tuple[str, Address]:
-        """Return the listener and client of a relayed connection. Raises `OSError` or `PermissionDeniedError`."""
+    async def accept(self, mirror: socket.socket) -> tuple[str, Address, bytes]:
+        """Return the listener, the client and the mirror's run. Raises `OSError` or `PermissionDeniedError`."""
         loop, nonce = asyncio.get_running_loop(), secrets.token_bytes(NONCE_BYTES)
         await loop.sock_sendall(mirror, nonce)
         claim, signature = await _receive(mirror, CLAIM.size), await _receive(mirror, SIGNATURE_BYTES)
         if not hmac.compare_digest(signature, hmac.digest(self._key, nonce + claim, "sha256")):
             raise PermissionDeniedError("only the Store's pods may use the relay port", reason="RELAY_DENIED")
         await loop.sock_sendall(mirror, ACCEPTED)
-        listener, host, port = CLAIM.unpack(claim)
-        return listener.decode(), Address(host.decode(), port)
+        listener, host, run, port = CLAIM.unpack(claim)
+        return listener.decode(), Address(host.decode(), port), run
 
     async def connect(self, pod: str, listener: str, client: Address) -> socket.socket:
         """Open a connection to a pod on behalf of a client. Raises `OSError`."""
@@ -69,8 +77,11 @@ class Relay:
                 raise ConnectionError("it does not answer, or has no relay listener")
             port, key = OFFER.unpack(offer)
             host = parse_address(self._cluster.address(pod).rpartition("@")[2]).host
+            run = run_of(self.offer()) if self.port else UNKNOWN_RUN
             async with asyncio.timeout(CONNECT_SECONDS):
-                return await _dial(host, port, key, CLAIM.pack(listener.encode(), client.host.encode(), client.port))
+                return await _dial(
+                    host, port, key, CLAIM.pack(listener.encode(), client.host.encode(), run, client.port)
+                )
         except OSError:
             self._offers.pop(pod, None)  # A restarted pod has a new key.
             raise
@@ -99,6 +110,13 @@ def prepare(connection: socket.socket) -> None:
     for option, value in ("TCP_NODELAY", 1), ("TCP_KEEPIDLE", 60), ("TCP_KEEPINTVL", 10), ("TCP_KEEPCNT", 6):
         with suppress(AttributeError):
             connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
+
+
+def allow_sleep(connection: socket.socket) -> None:
+    """Leave it to the keep-alive of an MQTT client how long it may be unreachable, also while data waits for it."""
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 0)
+    with suppress(AttributeError):
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, MAX_SLEEP_MS)
 
 
 async def _receive(connection: socket.socket, size: int) -> bytes:

@@ -23,7 +23,7 @@ from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.store.listeners.connections import HANDSHAKE_SECONDS, MANAGEMENT, Connection, Connections
-from forebay.store.listeners.relay import Relay, RelayedConnection, prepare
+from forebay.store.listeners.relay import Relay, RelayedConnection, allow_sleep, prepare
 from forebay.store.listeners.tls import ListenerTls
 from forebay.store.listeners.websocket import WebSocket
 
@@ -73,6 +73,7 @@ class Listeners:
                 continue
             wanted[name] = Address(listener.address or default, listener.port)
         if wanted and self._relay and store.spec.mirrors:
+            self._relay.set_mirrors(store.spec.mirrors)
             wanted[RELAY] = Address(parse_address(self.grpc.listen).host, store.spec.listeners.relay.port)
         self._listen(wanted, UnavailableError("the listener was removed", reason="LISTENER_REMOVED"))
         if wanted and not self._monitor:
@@ -154,9 +155,12 @@ class Listeners:
     async def _start(self, connection: Connection, accepted: socket.socket) -> None:
         try:
             prepare(accepted)
+            if connection.listener in MQTT_LISTENERS:
+                allow_sleep(accepted)
             relay = self._relay
             if relay and connection.listener == RELAY:
-                connection.listener, connection.address = await relay.accept(accepted)
+                connection.listener, connection.address, run = await relay.accept(accepted)
+                connection.relay_probe = partial(relay.probe.check, run)
                 connection.peer, relay = str(connection.address), None  # It is never relayed a second time.
             if not await self._find_primary(connection, accepted, relay):
                 await self._serve(connection, accepted)

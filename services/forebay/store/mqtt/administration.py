@@ -12,6 +12,7 @@ from forebay.store.access.principal import Principal
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.context import Drop
 from forebay.store.mqtt.errors import MqttError, Reason
+from forebay.store.mqtt.feeds import missed_by
 from forebay.store.mqtt.retained import RetainedTopic
 from forebay.store.mqtt.retained_deletion import delete_topics
 from forebay.store.mqtt.server import MqttServer
@@ -42,7 +43,11 @@ class MqttAdministration:
 
     async def list_sessions(self, caller: Principal, request: pb.ListSessionsRequest) -> Iterator[pb.SessionStatus]:
         """Return the sessions from an offset. A restricted caller sees those of its own user."""
-        return map(_status, (await self._visible(caller, request.client_id))[request.offset :])
+        return map(self._trimmed_status, (await self._visible(caller, request.client_id))[request.offset :])
+
+    def _trimmed_status(self, session: ClientSession) -> pb.SessionStatus:
+        self._sessions.dispatcher.trimmer.trim(session)
+        return _status(session)
 
     async def delete_sessions(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
         """End the sessions with a client ID, durably."""
@@ -107,7 +112,7 @@ def _status(session: ClientSession) -> pb.SessionStatus:
         pending=session.outbox.unsent,
         pending_bytes=session.outbox.size_bytes,
         in_flight=len(session.outbox.in_flight),
-        dropped=session.dropped,
+        dropped=session.dropped + missed_by(session),
     )
     status.virtual_host, status.user, status.device, status.client_id = session.key
     if session.ends_ms:

@@ -19,10 +19,13 @@ from forebay.store.mqtt.delivering import MAX_WINDOW, Delivering
 from forebay.store.mqtt.errors import MqttError, Reason, malformed, violation
 from forebay.store.mqtt.fields import P, read_varint
 from forebay.store.mqtt.link import Link
+from forebay.store.mqtt.oversized import OVERSIZED, SUMMARY, OversizedPacket
 from forebay.store.mqtt.packets import CONNECT, DISCONNECT, PINGREQ, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL
-from forebay.store.mqtt.publishing import Publishing
+from forebay.store.mqtt.publishing import Publishing, with_remedy
 from forebay.store.mqtt.server import MqttServer
+from forebay.store.mqtt.sessions import Ending
 from forebay.store.mqtt.subscribing import Subscribing
+from forebay.util.qualified_names import DEFAULT_HOST
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -35,6 +38,8 @@ LINGER_SECONDS = 3.0
 """Time that a client has to read the reason for its disconnection."""
 _URGENT = (PUBACK, PUBREC, PUBCOMP, PINGREQ)
 """Packets that overtake those that wait, so that a blocked publisher stays connected and can free its backlog."""
+_SILENT_ENDINGS = ("CONNECTION_LOST", "KEEP_ALIVE_TIMEOUT", "SESSION_TAKEN_OVER")
+"""The ways in which the loss of a relay shows."""
 _PINGRESP = bytes((packets.PINGRESP, 0))
 
 
@@ -42,7 +47,9 @@ class MqttConnection(ClientProtocol):
     """Also a `SessionConnection`."""
 
     def __init__(self, broker: Broker, server: MqttServer, client: Client) -> None:
-        self._link = Link(client, self.fail)
+        self._link = Link(client, self.fail, self._finish_soon)
+        self._gate = broker.gates[DEFAULT_HOST]
+        self._space = server.space
         self._broker = broker
         self._server = server
         self._context = server.context
@@ -60,6 +67,10 @@ class MqttConnection(ClientProtocol):
         self._failing: asyncio.Task[None] | None = None
         self._congested = self._paused = self._has_read = self._acknowledged = False
         self._read_at = inf
+        self._heard_at = 0
+        """The end of the log at that time."""
+        self._ending = "CONNECTION_LOST", "the connection closed without DISCONNECT"
+        self._oversized: OversizedPacket | None = None
         self._reservation: asyncio.Future[None] | None = None
         """Done when the Store has memory for the rest of a large packet."""
 
@@ -83,10 +94,10 @@ class MqttConnection(ClientProtocol):
 
     def _handle_last_packets(self) -> None:
         for head, body in list(self._held):
-            is_publish = head & 0xF0 == PUBLISH
-            if not self._link.closed and (
-                head == DISCONNECT or (is_publish and len(body) < SMALL_BYTES and not self._broker.blocked)
-            ):
+            if self._link.closed:
+                return
+            fits = head & 0xF0 == PUBLISH and len(body) < SMALL_BYTES and not self._gate.blocked
+            if head == DISCONNECT or (fits and not self._backlog_problem(head, body)):
                 self._held.remove((head, body))
                 self._handle(head, body)
 
@@ -118,10 +129,12 @@ class MqttConnection(ClientProtocol):
 
     # Packets
     def _read_packets(self, data: bytes) -> None:
+        if self._oversized:
+            data = self._skip(self._oversized, data)
         at = 0
         available = len(data)
         link = self._link
-        congested = self._broker.publisher.congested
+        congested = self._gate.congested or self._space.full
         self._needed = 0
         while at + 1 < available and not link.closed:
             head = data[at]
@@ -131,6 +144,11 @@ class MqttConnection(ClientProtocol):
                 if self._pending and not self._accepted:
                     break
                 size, start = self._read_length(data, at)
+                if self._oversized:
+                    data = self._skip(self._oversized, data[start:])
+                    available = len(data)
+                    at = 0
+                    continue
             if (end := start + size) > available:
                 self._needed = end - at
                 break
@@ -138,7 +156,7 @@ class MqttConnection(ClientProtocol):
             at = end
             is_publish = head & 0xF0 == PUBLISH
             if (
-                self._held or self._pending or (congested and is_publish and not self._frees_space(head, body))
+                self._held or self._pending or (congested and is_publish and self._must_wait(head, body))
             ) and head not in _URGENT:
                 self._held.append((head, body))
                 self._held_bytes += size + HELD_OVERHEAD
@@ -158,8 +176,24 @@ class MqttConnection(ClientProtocol):
         if self._held or self._pending or self._paused or self._acknowledged or self._needed >= SMALL_BYTES:
             self._regulate()
 
-    def _frees_space(self, head: int, body: bytes) -> bool:
-        return not self._broker.intake.exhausted and self._publishing.deletes_retained(head, body)
+    def _skip(self, packet: OversizedPacket, data: bytes) -> bytes:
+        rest = packet.consume(data)
+        if not packet.missing:
+            self._oversized = None
+            if self._held or self._pending:
+                self._held.append((OVERSIZED, packet.summary()))
+                self._held_bytes += SUMMARY.size + HELD_OVERHEAD
+            else:
+                self._handle(OVERSIZED, packet.summary())
+        return rest
+
+    def _must_wait(self, head: int, body: bytes) -> bool:
+        if self._gate.congested:
+            return self._broker.intake.exhausted or not self._publishing.deletes_retained(head, body)
+        return bool(self._backlog_problem(head, body))
+
+    def _backlog_problem(self, head: int, body: bytes) -> str:
+        return self._publishing.backlog_problem(head, body) if self._link.session.key.host in self._space.full else ""
 
     def _read_length(self, data: bytes, at: int) -> tuple[int, int]:
         if not self._started and data[at] != CONNECT:
@@ -172,7 +206,10 @@ class MqttConnection(ClientProtocol):
             if size > MAX_CONTROL_BYTES:
                 raise MqttError(Reason.PACKET_TOO_LARGE, f"a packet has {size} bytes: send at most {MAX_CONTROL_BYTES}")
         elif problem := self._broker.size_problem(size + start - at):
-            raise MqttError(Reason.PACKET_TOO_LARGE, f"a message is refused: {problem}")
+            if not self._context.settings.drop_refused_messages:
+                raise with_remedy(MqttError(Reason.PACKET_TOO_LARGE, f"a message is refused: {problem}"))
+            if start <= len(data):
+                self._oversized = OversizedPacket(data[at], size + start - at, size)
         return size, start
 
     def _handle(self, head: int, body: bytes) -> None:
@@ -188,6 +225,10 @@ class MqttConnection(ClientProtocol):
             self._link.reply(_PINGRESP)
         elif head in (packets.SUBSCRIBE, packets.UNSUBSCRIBE):
             self._begin(self._change_subscriptions(head, body))
+        elif head == OVERSIZED:
+            qos, packet_id, size = SUMMARY.unpack(body)
+            problem = f"a message is refused: {self._broker.size_problem(size)}"
+            self._publishing.reject(qos, packet_id, MqttError(Reason.QUOTA_EXCEEDED, problem, "PACKET_TOO_LARGE"))
         elif head == DISCONNECT:
             self._disconnect(body)
         elif head == CONNECT and not self._started:
@@ -210,6 +251,11 @@ class MqttConnection(ClientProtocol):
         except ServiceError as error:  # The listener has counted it.
             self._close(MqttError.of(error))
             return
+        await self._sessions.take_over(key, link.client.peer)
+        if link.closed or not self._server.ready.is_set():
+            self._close(MqttError(Reason.SERVER_UNAVAILABLE, "the MQTT sessions are restarting: connect again"))
+            return
+        self._gate = self._broker.gates[key.host]
         connack = handshake.open_session(link, self._broker, self._sessions, self._context.settings, connect, key, self)
         self._attach(connect.properties.get(P.RECEIVE_MAXIMUM, MAX_WINDOW))
         await self._subscribing.resume_shared()
@@ -224,10 +270,13 @@ class MqttConnection(ClientProtocol):
         broker = self._broker
         dispatcher = self._sessions.dispatcher
         receipts = self._sessions.receipts
-        self._publishing = Publishing(link, self._context, broker.publisher, receipts, dispatcher, broker.intake)
+        self._publishing = Publishing(
+            link, self._context, broker.publisher, receipts, dispatcher, broker.intake, self._server.routes
+        )
         self._delivering = Delivering(link, self._context, dispatcher, broker.deliveries, receive_maximum)
         self._subscribing = Subscribing(link, broker, self._sessions.subscriptions, dispatcher, self._delivering)
         self._attached = True
+        self._heard_at = dispatcher.end
 
     async def _change_subscriptions(self, head: int, body: bytes) -> None:
         await self._publishing.drain()
@@ -243,10 +292,12 @@ class MqttConnection(ClientProtocol):
             if expiry and not link.session.expiry:
                 raise violation("DISCONNECT cannot make a session persistent: set the expiry in CONNECT")
             link.session.expiry = handshake.limit_expiry(self._context.settings, expiry)
+        reason = "CLIENT_ERROR" if code >= Reason.UNSPECIFIED_ERROR else "DISCONNECTED"
+        self._ending = reason, f"the client disconnected with the reason code {code:#04x}"
         if code == Reason.SUCCESS:
             self._sessions.wills.cancel(link.session.key)
         elif code >= Reason.UNSPECIFIED_ERROR:
-            link.client.note("CLIENT_ERROR", f"the client disconnected with the reason code {code:#04x}")
+            link.client.note(*self._ending)
         self._close()
 
     # Flow control
@@ -267,7 +318,7 @@ class MqttConnection(ClientProtocol):
 
     def _handle_held(self) -> None:
         while self._held and not self._pending:
-            if self._held[0][0] & 0xF0 == PUBLISH and self._broker.publisher.congested:
+            if self._held[0][0] & 0xF0 == PUBLISH and self._must_wait(*self._held[0]):
                 break
             head, body = self._held.popleft()
             self._held_bytes -= len(body) + HELD_OVERHEAD
@@ -283,7 +334,8 @@ class MqttConnection(ClientProtocol):
             return
         if self._held and not (self._pending or self._congested):
             self._congested = True
-            self._broker.publisher.wait(self._resume)
+            if self._gate.congested:  # Otherwise it waits for space in the backlogs, which `tick` checks.
+                self._gate.wait(self._resume)
         if self._needed >= SMALL_BYTES and self._accepted and not self._reservation:
             self._reservation = self._reserve()
         reserving = bool(self._reservation and not self._reservation.done())
@@ -296,7 +348,7 @@ class MqttConnection(ClientProtocol):
             self._delivering.send()
 
     def _reserve(self) -> asyncio.Future[None]:
-        if not self._broker.blocked and self._broker.intake.try_reserve(self, self._needed):
+        if not self._gate.blocked and self._broker.intake.try_reserve(self, self._needed):
             (granted := asyncio.get_running_loop().create_future()).set_result(None)
             return granted
         waiting = asyncio.ensure_future(self._wait_for_memory())
@@ -306,7 +358,7 @@ class MqttConnection(ClientProtocol):
     async def _wait_for_memory(self) -> None:
         while True:
             await self._broker.intake.reserve(self, self._needed)
-            if not self._broker.blocked:
+            if not self._gate.blocked:
                 return
             self._broker.intake.end_read(self, 0)
             await asyncio.sleep(ALARM_POLL_SECONDS)
@@ -324,10 +376,13 @@ class MqttConnection(ClientProtocol):
     def tick(self, now: float) -> None:
         """See `ClientProtocol`."""
         if self._congested:
-            self._broker.publisher.resume()
+            self._gate.resume()
+            if self._congested and not self._gate.congested:
+                self._resume()
         if self._has_read or (self._paused and not self._accepted and not self._link.closed):
             self._has_read = False
             self._read_at = now
+            self._note_position()
         elif self._link.closed:
             if now - self._read_at > LINGER_SECONDS:
                 self._link.transport.abort()
@@ -337,7 +392,19 @@ class MqttConnection(ClientProtocol):
             problem = f"{cause} times the keep-alive of {self._keep_alive} s"
             self.fail(MqttError(Reason.KEEP_ALIVE_TIMEOUT, problem))
 
+    def _note_position(self) -> None:
+        if self._attached:
+            self._broker.publisher.flush()
+            self._heard_at = self._sessions.dispatcher.end
+
     # Closing
+    def _finish_soon(self, error: MqttError) -> None:
+        def finish() -> None:
+            if not (self._failing or self._link.closed):
+                self._fail_on(error)
+
+        asyncio.get_running_loop().call_soon(finish)
+
     def _guarded(self, work: Callable[[], None]) -> None:
         try:
             work()
@@ -351,6 +418,7 @@ class MqttConnection(ClientProtocol):
             # The earlier messages get their acknowledgements first, or the client would send them again each time.
             self._link.client.refused(error.reason, str(error))
             self._discard_input()
+            self._ending = error.reason, str(error)
             self._failing = asyncio.ensure_future(self._publishing.drain())
             self._failing.add_done_callback(lambda _: self._close(error))
         elif isinstance(error, MqttError | ServiceError):
@@ -367,7 +435,7 @@ class MqttConnection(ClientProtocol):
 
     def end(self, error: ServiceError) -> None:
         """See `ClientProtocol`."""
-        self._close(MqttError(Reason.ADMINISTRATIVE_ACTION, error.message))
+        self._close(MqttError(Reason.ADMINISTRATIVE_ACTION, error.message, error.reason))
 
     def _close(self, error: MqttError | None = None) -> None:
         link = self._link
@@ -378,10 +446,10 @@ class MqttConnection(ClientProtocol):
         link.closed = True
         link.output.discard()
         self._end_reservation()
-        self._broker.publisher.cancel_wait(self._resume)
+        self._gate.cancel_wait(self._resume)
         if self._attached:
             self._delivering.close()
-            self._sessions.detach(link.session)
+            self._detach(*((error.reason, str(error)) if error else self._ending))
         self._discard_input()
         if error and not link.transport.is_closing() and link.transport.can_write_eof():
             # Closing with unread input resets the connection, and the client could then miss the reason.
@@ -390,6 +458,12 @@ class MqttConnection(ClientProtocol):
             link.transport.write_eof()
         else:
             link.transport.close()
+
+    def _detach(self, reason: str, detail: str) -> None:
+        if self._has_read:
+            self._note_position()
+        relay_works = self._link.client.check_relay() if reason in _SILENT_ENDINGS else None
+        self._sessions.detach(self._link.session, Ending(reason, detail, self._heard_at), relay_works)
 
     def _discard_input(self) -> None:
         heads = [*(head for head, _ in self._held), *self._input[:1]] if self._attached else []
@@ -413,7 +487,7 @@ class MqttConnection(ClientProtocol):
             status.published = self._publishing.published
             status.delivered = delivering.delivered
             status.unacked = len(delivering.unacknowledged)
-            status.blocked = self._broker.blocked * self._congested
+            status.blocked = (self._gate.blocked or self._space.full.get(session.key.host, "")) * self._congested
 
     @property
     def buffered_bytes(self) -> int:

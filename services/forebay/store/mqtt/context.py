@@ -19,11 +19,11 @@ DEVICE_SHARE = 50
 
 Drop = Literal[
     "session-limit", "backlog-limit", "session-ended", "expired", "too-large", "not-authorized", "offline", "unrouted",
-    "refused", "damaged",
+    "refused", "damaged", "superseded",
 ]  # fmt: skip
 _REMEDIES: dict[Drop, str] = {
     "session-limit": "its backlog is full: raise spec.mqtt.maxSessionMessages or maxSessionBytes",
-    "backlog-limit": "all backlogs together are full: raise spec.mqtt.maxBacklogBytes or spec.memory.limit",
+    "backlog-limit": "the space for unsent ones is full: raise spec.mqtt.maxBacklogBytes or spec.memory.limit",
     "too-large": "they exceed its Maximum Packet Size",
     "not-authorized": "its StoreUser does not allow their topic",
 }
@@ -54,7 +54,7 @@ class Context:
         self.stopping = False
         """Set when connections end because the Store stops, so that their clients are expected back."""
         self._route = route
-        self._report = report
+        self.report = report
         self._used_by_device: Counter[tuple[str, str]] = Counter()
 
     @property
@@ -72,12 +72,14 @@ class Context:
         for key in [key for key in self.table.values if key.startswith(prefix)]:
             yield key.removeprefix(prefix), self.table.values[key]
 
-    def route(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
+    def targets(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
         """Return the queues that take an MQTT message."""
         targets = self._route(message)
-        if retain and MQTT_LOG not in targets:
-            return (*targets, MQTT_LOG)
-        if not targets:
+        return (*targets, MQTT_LOG) if retain and MQTT_LOG not in targets else targets
+
+    def route(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
+        """Like `targets`, and count a message that has none."""
+        if not (targets := self.targets(message, retain)):
             self.drops["unrouted"] += 1
         return targets
 
@@ -86,7 +88,7 @@ class Context:
         self.drops[cause] += count
         if count and cause in _REMEDIES:
             problem = f"messages of the client {client.client_id!r} were dropped, because {_REMEDIES[cause]}"
-            self._report("BACKLOG_FULL" if cause.endswith("limit") else "MESSAGES_DROPPED", problem, client.client_id)
+            self.report("BACKLOG_FULL" if cause.endswith("limit") else "MESSAGES_DROPPED", problem, client.client_id)
 
     def check_memory(self, client: ClientKey, size: int, sessions: int = 0) -> None:
         """Raise `MqttError` unless a client's state may grow by this many bytes and sessions."""

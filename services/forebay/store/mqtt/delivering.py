@@ -10,14 +10,18 @@ from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.mqtt.context import Context, Drop
 from forebay.store.mqtt.dispatcher import Dispatcher
 from forebay.store.mqtt.errors import Reason
+from forebay.store.mqtt.feed import Delivery
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import Publication
-from forebay.store.mqtt.outbox import Delivery
 from forebay.store.mqtt.packets import DUP, PUBACK, PUBCOMP, PUBREC, PUBREL
 from forebay.store.mqtt.shared_consumer import SharedConsumer, SharedDelivery
 
 MAX_WINDOW, MAX_WINDOW_BYTES = 1000, 4 << 20
 """Unacknowledged messages of a session."""
+SMALL_WINDOW, SMALL_WINDOW_BYTES = 10, 256 << 10
+"""The same while all sessions together have too many, and while the backlogs are full."""
+SHARE_PER_DELIVERY = 1500
+"""Memory for MQTT messages per unacknowledged delivery of all sessions, which takes about a quarter of it."""
 BATCH_MESSAGES, BATCH_BYTES = 512, 256 << 10
 
 
@@ -37,6 +41,7 @@ class Delivering:
         self._link = link
         self._principal = link.access.principal
         self._session = link.session
+        self._exchange = link.session.key.exchange
         self._outbox = link.session.outbox
         self._dispatcher = dispatcher
         self._context = context
@@ -63,6 +68,8 @@ class Delivering:
             or self.paused
             or not (link.output.ready and (self._assigned or self._outbox.has_unsent or (shared and shared.unsent)))
         ):
+            return
+        if not self._dispatcher.may_deliver(self._send_soon):
             return
         if not (has_turn or self._budget.available):
             self._budget.wait(self, partial(self.send, has_turn=True))
@@ -105,8 +112,11 @@ class Delivering:
         taken = 0
         size = 0
         exactly_once = False
+        is_crowded = self._log.in_flight * SHARE_PER_DELIVERY > self._context.shares().mqtt_messages
+        window = min(self.window, SMALL_WINDOW) if is_crowded else self.window
+        window_bytes = SMALL_WINDOW_BYTES if self._session.key.host in self._dispatcher.space.full else MAX_WINDOW_BYTES
         while outbox.has_unsent and taken < BATCH_MESSAGES and size < BATCH_BYTES:
-            if len(outbox.in_flight) >= self.window or outbox.in_flight_bytes >= MAX_WINDOW_BYTES:
+            if len(outbox.in_flight) >= window or outbox.in_flight_bytes >= window_bytes:
                 break
             delivery = outbox.take()
             packet_id = 0
@@ -120,6 +130,7 @@ class Delivering:
             size += delivery.entry.size
             exactly_once |= delivery.qos == 2
         if taken:
+            self._dispatcher.assigned += taken
             self._dispatcher.unsaved.add(self._session)
         if exactly_once and self._session.id:
             self._committing = True
@@ -151,10 +162,12 @@ class Delivering:
         return progressed
 
     def _add_cached(self, packet_id: int, delivery: Delivery, flags: int) -> bool:
-        """Add or drop a message. Returns False if it must be loaded first."""
+        """Add or drop a message. Returns False if it has to wait."""
         entry, qos, retain, identifiers = delivery
         if message := self._log.cached(entry):
-            allowed = self._principal.may_receive(self._session.key.exchange, message.address)
+            allowed = self._principal.may_receive(self._exchange, message.address)
+            if not (allowed or self._link.client.is_current):
+                return False  # The connection is about to end, and the next one has the new permissions.
             failure = (
                 self._add(message, flags | qos << 1 | retain, packet_id, identifiers) if allowed else "not-authorized"
             )
@@ -187,7 +200,9 @@ class Delivering:
         return None
 
     def _drop(self, packet_id: int, delivery: Delivery, cause: Drop, *, maybe_sent: bool = False) -> None:
-        self._dispatcher.dropped(self._session, cause)
+        is_filtered = self._principal.has_filters(self._exchange) or self._link.codec.is_bridge
+        if cause != "not-authorized" or not is_filtered:
+            self._dispatcher.dropped(self._session, cause)
         if not packet_id:
             self._log.release(delivery.entry)
         elif maybe_sent and delivery.qos == 2:
@@ -237,6 +252,8 @@ class Delivering:
     def _settle(self, packet_id: int) -> None:
         self._outbox.settle(packet_id)
         self.unacknowledged.pop(packet_id, None)
+        if not self.unacknowledged:
+            self.unacknowledged.clear()  # This frees its memory.
         self._dispatcher.unsaved.add(self._session)
 
     def close(self) -> None:

@@ -4,47 +4,72 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Collection
 from math import inf
+from operator import itemgetter
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.internal_queue import RunningQueue
+from forebay.store.intake import Intake
+from forebay.store.mqtt.backlog_space import BacklogSpace
 from forebay.store.mqtt.context import Context, Drop
-from forebay.store.mqtt.errors import MqttError, Reason
+from forebay.store.mqtt.feed import Delivery, Reader
+from forebay.store.mqtt.feeds import Feeds, set_offline
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication
-from forebay.store.mqtt.outbox import Delivery, Outbox, Progress
+from forebay.store.mqtt.outbox import Outbox, Progress
 from forebay.store.mqtt.retained import RetainedMessages
 from forebay.store.mqtt.session import ClientSession
-from forebay.store.mqtt.subscriptions import Subscriptions
 from forebay.store.mqtt.topics import swap_separators
+from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN, Trimmer
 from forebay.util.qualified_names import split
 
 PROGRESS = "progress/"
 """A key continues with the session's ID. Its value is a `Progress` as a JSON array."""
-DELIVERIES_PER_TURN, SESSIONS_PER_TURN = 20_000, 200
-"""Work after which the event loop gets a turn."""
-CUT = 0.9
-"""Factor by which each round shortens the longest backlogs, when all together exceed their limit."""
+DELIVERIES_PER_TURN, MESSAGE_WORK = 20_000, 20
+"""Work after which the event loop gets a turn, and the number of deliveries that a message itself counts for."""
+UNSTORED_BYTES = 150
+"""Estimated memory of a message that waits for its turn, without its content."""
 
 
 class Dispatcher:
     """Serves one run of the log. `recover` and `run` raise `UnavailableError` when that ends."""
 
     def __init__(
-        self, context: Context, queue: RunningQueue, subscriptions: Subscriptions, sessions: Collection[ClientSession]
+        self,
+        context: Context,
+        queue: RunningQueue,
+        feeds: Feeds,
+        space: BacklogSpace,
+        intake: Intake,
+        sessions: Collection[ClientSession],
     ) -> None:
         self.log = MessageLog(queue, lambda: context.shares().deliveries)
         self.retained = RetainedMessages(self.log, context.quotas)
+        self.space = space
+        self.trimmer = Trimmer(context, self.log, feeds, space, sessions, self.dropped)
+        self.may_deliver = queue.may_deliver
+        """Returns whether this pod is certain to be the primary. If not, it calls its argument once it is."""
+        self.assigned = 0
+        """The number of deliveries that connections have taken from their outboxes."""
         self.unsaved: set[ClientSession] = set()
         """Sessions whose outbox has changed."""
         self._context = context
         self._queue = queue
-        self._subscriptions = subscriptions
+        self._feeds = feeds
+        self._intake = intake
         self._sessions = sessions
-        self._woken: dict[ClientSession, None] = {}
+        self._unopened: list[tuple[int, Reader]] = []
+        """The readers that the recovery has not reached, each with its first position, in descending order."""
+        self._unstored: deque[tuple[int, bytes]] = deque()
+        """Messages with QoS 0, each with the position of the stored message that follows it."""
         self._work = 0
         self._recovering = True
         self._reading = False
         self._catching_up: deque[tuple[int, asyncio.Event]] = deque()
+
+    @property
+    def end(self) -> int:
+        """The position of the next message to be published."""
+        return self._queue.end
 
     async def recover(self) -> None:
         """Rebuild the outboxes and the retained messages by reading the whole log."""
@@ -55,19 +80,31 @@ class Dispatcher:
         wanted = {position for progress in stored.values() for _, position, *_ in progress.in_flight}
         for session, progress in stored.items():
             session.outbox = Outbox(log, progress.cursor, progress.last_id)
+            for each in session.subscriptions.values():
+                self._unopened += ((max(each.since, progress.cursor), reader) for reader in each.readers)
+        self._unopened.sort(key=itemgetter(0), reverse=True)
+        self._feeds.reset(log)
         entries: dict[int, Entry] = {}
         while self._queue.unread and log.next < end:
             messages = await log.read()
             entries |= {entry.position: log.hold(entry) for entry, _ in messages if entry.position in wanted}
             await self._dispatch(messages)
         log.next = max(log.next, end)
+        self._open_readers(inf)
         self._recovering = False
         for session, progress in stored.items():
             self._restore(session, progress, entries)
         for entry in entries.values():
             log.release(entry)
+        await self.trimmer.run()
+
+    def _open_readers(self, position: float) -> None:
+        while self._unopened and self._unopened[-1][0] <= position:
+            reader = self._unopened.pop()[1]
+            reader.feed.open(reader)
 
     def _restore(self, session: ClientSession, progress: Progress, entries: dict[int, Entry]) -> None:
+        set_offline(session)
         for packet_id, position, qos, retain, identifiers in progress.in_flight:
             if entry := entries.get(position):
                 session.outbox.start(packet_id, Delivery(self.log.hold(entry), qos, retain, tuple(identifiers)))
@@ -96,7 +133,13 @@ class Dispatcher:
             self.unsaved.add(session)
             self._work += len(deliveries)
             if self._work >= DELIVERIES_PER_TURN and not self._reading:
-                self._limit_total()
+                self._limit_memory()
+
+    def pass_on(self, content: bytes) -> None:
+        """Dispatch a message with QoS 0 without storing it, after those that have been published to the log."""
+        self._unstored.append((self._queue.end, content))
+        self._intake.pin(len(content) + UNSTORED_BYTES)
+        self.log.work.set()
 
     async def run(self) -> None:
         """Dispatch new messages, and load those that connections wait for."""
@@ -104,9 +147,9 @@ class Dispatcher:
         while True:
             log.work.clear()
             self._queue.check()
-            if self._queue.unread:
+            if self._queue.unread or self._unstored:
                 self._reading = True
-                await self._dispatch(await log.read())
+                await self._dispatch(await log.read() if self._queue.unread else [])
                 self._reading = False
             while self._catching_up and (self._catching_up[0][0] <= log.next or not self._queue.unread):
                 self._catching_up.popleft()[1].set()
@@ -116,98 +159,84 @@ class Dispatcher:
 
     async def catch_up(self) -> None:
         """Wait until the messages that are stored by now have been dispatched."""
-        if self._queue.unread or self._reading:
+        if self._queue.unread or self._unstored or self._reading:
             self._catching_up.append((self._queue.end, done := asyncio.Event()))
             await done.wait()
 
     def stop(self) -> None:
         """Store the progress, and release those who wait."""
         self.save_all()
+        while self._unstored:
+            self._intake.pin(-len(self._unstored.pop()[1]) - UNSTORED_BYTES)
         for _, done in self._catching_up:
             done.set()
 
     async def _dispatch(self, messages: list[tuple[Entry, Publication]]) -> None:
         for entry, message in messages:
+            if self._unstored:
+                await self._dispatch_unstored(entry.position)
+            if self._unopened:
+                self._open_readers(entry.position)
             self.log.next = entry.position + 1
             if message.retain:
                 self.retained.add(entry, message)
-            for session, delivery in self._subscriptions.deliveries(entry, message).items():
-                self._work += 1
-                if entry.position < session.outbox.cursor:
-                    continue
-                if delivery.qos or session.connection:
-                    session.outbox.add(delivery)
-                    self._woken[session] = None
-                elif not self._recovering:
-                    self.dropped(session, "offline")
+            self._distribute(entry, message)
+            if self._work >= DELIVERIES_PER_TURN:
+                await self._send()
+        if self._unstored and not self._queue.unread:
+            await self._dispatch_unstored(self._queue.committed_end)
+        await self._send([entry for entry, _ in messages])
+        if messages and not self._recovering and self.space.measure(self.log).keys() - self.space.full.keys():
+            await self.trimmer.run()
+
+    async def _dispatch_unstored(self, position: int) -> None:
+        """Dispatch the waiting messages that precede a position, but none that arrive meanwhile."""
+        for _ in range(len(self._unstored)):
+            if not self._unstored or self._unstored[0][0] > position:
+                break
+            content = self._unstored.popleft()[1]
+            self._intake.pin(-len(content) - UNSTORED_BYTES)
+            message = Publication(content)
+            if message.expires_ms:  # No queue has added the time of its arrival.
+                message.expires_ms += self._context.now_ms
+            entry = self.log.unstored_entry(message, len(content))
+            self._distribute(entry, message)
             self.log.release(entry)
             if self._work >= DELIVERIES_PER_TURN:
                 await self._send()
-        await self._send()
 
-    async def _send(self) -> None:
-        """Let the connections send, and only then drop what exceeds a limit."""
-        woken = self._woken
-        self._woken = {}
-        settings = self._context.settings
+    def _distribute(self, entry: Entry, message: Publication) -> None:
+        work, missed = self._feeds.distribute(entry, message)
+        self._work += MESSAGE_WORK + work
+        if missed and not self._recovering:
+            self._context.drops["offline"] += missed
+
+    async def _send(self, entries: Collection[Entry] = ()) -> None:
+        """Let the connections send, and only then release these entries and drop what exceeds the memory."""
+        woken = self._feeds.woken
+        self._feeds.woken = {}
+        delivered = self.assigned
         for number, session in enumerate(woken, 1):
             if session.connection:
                 session.connection.send_messages()
-            self._trimmed(
-                session, "session-limit", session.outbox.trim(settings.max_session_messages, settings.max_session_bytes)
-            )
-            if not number % SESSIONS_PER_TURN:
+            if not number % SESSIONS_PER_TURN or self.assigned - delivered >= DELIVERIES_PER_TURN:
                 await asyncio.sleep(0)
-        self._limit_total()
+                delivered = self.assigned
+        for entry in entries:
+            self.log.release(entry)
+        self._limit_memory()
         await asyncio.sleep(0)
 
-    def _limit_total(self) -> None:
-        log = self.log
-        context = self._context
+    def _limit_memory(self) -> None:
         self._work = 0
-        self._shrink(
-            lambda: log.size_bytes - self.retained.size_bytes, context.settings.max_backlog_bytes, by_size=True
-        )
-        self._shrink(
-            lambda: log.memory_bytes - self.retained.memory_bytes,
-            context.shares().mqtt_messages,
-            by_size=False,
-        )
-
-    def _shrink(self, used: Callable[[], int], limit: float, *, by_size: bool) -> None:
-        """Cut the backlogs that hold the most, until there is some room again."""
-        if used() > limit:
-            self.log.flush()
-        threshold = limit
-        while used() > threshold:
-            threshold = limit * CUT
-            weights = {each: each.outbox.weight(by_size=by_size) for each in self._sessions}
-            if not (cap := max(weights.values(), default=0) * CUT):
-                return
-            for session in [each for each, weight in weights.items() if weight > cap]:
-                self._cut(session, weights[session] - cap, by_size=by_size)
-            self._queue.check()
-            self.log.flush()
-
-    def _cut(self, session: ClientSession, excess: float, *, by_size: bool) -> None:
-        if session.outbox.has_unsent:
-            self._trimmed(session, "backlog-limit", session.outbox.cut(excess, by_size=by_size))
-            return
-        # Otherwise a client that never acknowledges would make the others pay for what it holds.
-        self._trimmed(session, "backlog-limit", session.outbox.abandon())
-        if session.connection:
-            problem = "the backlogs are full, and this client had the most unacknowledged messages"
-            session.connection.fail(MqttError(Reason.QUOTA_EXCEEDED, problem, "BACKLOG_FULL"))
-
-    def _trimmed(self, session: ClientSession, cause: Drop, count: int) -> None:
-        if count:
-            self.dropped(session, cause, count)
-            self.unsaved.add(session)
+        self.trimmer.limit_memory(self.retained.count)
 
     def dropped(self, session: ClientSession, cause: Drop, count: int = 1) -> None:
         """Count messages that a session will not receive."""
-        session.dropped += count
-        self._context.count_drops(session.key, cause, count)
+        if count:
+            session.dropped += count
+            self.unsaved.add(session)
+            self._context.count_drops(session.key, cause, count)
 
     def save(self, session: ClientSession) -> None:
         """Pass the progress of a session to the table."""

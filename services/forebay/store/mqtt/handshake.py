@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
+from forebay.store.mqtt.default_hosts import default_host
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import P, Properties
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import ClientKey, stored_message
-from forebay.store.mqtt.packets import Connect
+from forebay.store.mqtt.packets import VERSIONS, Connect
 from forebay.store.mqtt.publishing import TOPIC_ALIAS_MAXIMUM
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM
 from forebay.store.mqtt.session import SessionConnection
@@ -43,7 +44,7 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         raise MqttError(Reason.NOT_AUTHORIZED, problem, "LOGIN_FAILED")
     client_id = connect.client_id or f"auto-{secrets.token_hex(9)}"
     link.access = Session(broker, user.for_client(client_id))
-    return ClientKey(host or user.default_host, user.name, user.device, client_id)
+    return ClientKey(host or default_host(broker.mqtt_state, user), user.name, user.device, client_id)
 
 
 def limit_expiry(settings: MqttSettings, seconds: int) -> int:
@@ -73,9 +74,11 @@ def open_session(
             raise MqttError(Reason.PACKET_TOO_LARGE, f"the will is refused: {problem}")
     wanted = connect.properties.get(P.SESSION_EXPIRY, 0 if connect.clean or link.codec.version == 5 else FOREVER)
     expiry = limit_expiry(settings, wanted)
-    present = sessions.prepare(key, link.client.peer, clean=connect.clean)
+    present = sessions.prepare(key, clean=connect.clean)
     sessions.wills.replace(key, will, min(delay, expiry))
     link.session = sessions.attach(key, connection, expiry)
+    details = {"peer": link.client.peer, "protocol": VERSIONS[link.codec.version], "keep_alive": connect.keep_alive}
+    sessions.presence.connected(key, details | {"session_present": present})
     properties: Properties = {
         P.RECEIVE_MAXIMUM: RECEIVE_MAXIMUM,
         P.TOPIC_ALIAS_MAXIMUM: TOPIC_ALIAS_MAXIMUM,

@@ -19,7 +19,10 @@ MAX_UNREAD_REPLIES = 100_000
 
 
 class Link:
-    """`fail` ends the connection. `access` and `session` are set at the login."""
+    """`fail` ends the connection at once, and `finish` after the pending acknowledgements.
+
+    `access` and `session` are set at the login.
+    """
 
     __slots__ = (
         "access",
@@ -27,15 +30,17 @@ class Link:
         "closed",
         "codec",
         "fail",
+        "finish",
         "output",
         "session",
         "transport",
         "unread_replies",
     )
 
-    def __init__(self, client: Client, fail: Callable[[MqttError], None]) -> None:
+    def __init__(self, client: Client, fail: Callable[[MqttError], None], finish: Callable[[MqttError], None]) -> None:
         self.client = client
         self.fail = fail
+        self.finish = finish
         self.codec = Codec()
         self.transport: asyncio.Transport
         self.access: Session

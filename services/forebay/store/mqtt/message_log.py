@@ -1,11 +1,11 @@
 """The messages that MQTT sessions wait for or that are retained, stored once in an internal queue.
 
-The log holds each message for as long as anything refers to it, and the queue pages its body out meanwhile. Sessions
-store only positions, so a broadcast costs one write.
+A message stays on disk while it is pinned: by each feed that lists its position, and by its `Entry`, which exists only
+while the message is retained or about to be delivered.
 """
 
 import asyncio
-from collections import OrderedDict
+from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import islice
@@ -14,17 +14,20 @@ from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.mqtt.messages import Publication
 
 READ_MESSAGES, READ_BYTES = 512, 1 << 20
-ENTRY_BYTES, REFERENCE_BYTES, CACHED_BYTES = 200, 100, 800
-"""Estimated memory of each, without the queue's own metadata and the content."""
+ENTRY_BYTES, REFERENCE_BYTES, CACHED_BYTES, PIN_BYTES, CALLBACK_BYTES = 300, 100, 700, 100, 400
+"""Estimated memory of each, without the content."""
 
 
 @dataclass(slots=True, eq=False)
 class Entry:
-    """A message in the log."""
+    """A message that is in use."""
 
     position: int
     size: int
     expires_ms: int
+    host: str
+    unstored: Publication | None = None
+    """The message itself if it is not in the log. `position` is then that of the message before it."""
     references: int = 1
     on_removal: Callable[[], None] | None = None
     damaged: bool = False
@@ -36,35 +39,76 @@ class MessageLog:
     def __init__(self, queue: RunningQueue, cache_bytes: Callable[[], int]) -> None:
         self.next = 0
         """The position from which no message has been passed to the sessions."""
-        self.size_bytes = 0
+        self.count = 0
+        self.sizes: Counter[str] = Counter()
+        """The stored bytes of each virtual host."""
+        self.feed_bytes: Counter[str] = Counter()
+        """The memory of the feeds of each virtual host, which they maintain."""
+        self.in_flight = 0
+        """The unacknowledged deliveries of all outboxes, which they maintain."""
         self.work = asyncio.Event()
         """Set when `read` or `load` has something to do."""
         self._queue = queue
         self._cache_bytes = cache_bytes
-        self._cache: OrderedDict[Entry, Publication] = OrderedDict()
-        self._cached = self._references = 0
+        self._cache: OrderedDict[int, tuple[Publication, int]] = OrderedDict()
+        """Messages and their memory, by position."""
+        self._cached = self._references = self._unstored_bytes = self._removed_bytes = 0
+        self._entries: dict[int, Entry] = {}
+        self._further_pins: dict[int, int] = {}
+        """A message with a single pin, as in most backlogs, is not listed."""
+        self._on_removal: dict[int, Callable[[], None]] = {}
         self._removed: list[int] = []
         self._requests: dict[Callable[[], None], list[Entry]] = {}
         queue.notify(self.work.set)
 
     @property
-    def memory_bytes(self) -> int:
-        """Estimated memory that cannot be paged out, as of the last `flush`."""
-        return self._queue.held_memory_bytes + ENTRY_BYTES * self._queue.held + REFERENCE_BYTES * self._references
+    def size_bytes(self) -> int:
+        """The size of all stored messages."""
+        return self.sizes.total()
+
+    @property
+    def index_bytes(self) -> int:
+        """Estimated memory for finding the stored messages."""
+        pins = PIN_BYTES * len(self._further_pins) + CALLBACK_BYTES * len(self._on_removal)
+        return self.feed_bytes.total() + pins + self._queue.shelf_memory_bytes
+
+    def entry_bytes(self, retained: int) -> int:
+        """Estimate the memory of the messages in use, except those in flight and this number of retained ones."""
+        references = self._references - retained - self.in_flight
+        entries = min(len(self._entries) - retained, references)
+        return ENTRY_BYTES * entries + REFERENCE_BYTES * references + self._unstored_bytes
 
     async def read(self) -> list[tuple[Entry, Publication]]:
         """Return the next messages, each with one reference."""
-        contents = await self._queue.read(READ_MESSAGES, READ_BYTES)
+        contents = await self._queue.read(READ_MESSAGES, READ_BYTES, shelve=True)
         self._trim_cache()
         found = []
         for position, content in contents.items():
             publication = Publication(content)
-            entry = Entry(position, len(content), publication.expires_ms)
+            entry = Entry(position, len(content), publication.expires_ms, publication.sender.host)
             found.append((entry, publication))
+            self._entries[position] = entry
             self._keep(entry, publication)
-            self.size_bytes += entry.size
+            self.sizes[entry.host] += entry.size
         self._references += len(found)
+        self.count += len(found)
         return found
+
+    def unstored_entry(self, message: Publication, size: int) -> Entry:
+        """Return an entry with one reference for a message that stays in memory."""
+        self._references += 1
+        self._unstored_bytes += size + CACHED_BYTES
+        return Entry(self.next - 1, size, message.expires_ms, message.sender.host, message)
+
+    def entry_at(self, position: int, size: int, expires_ms: int, host: str) -> Entry:
+        """Return a new reference to a pinned message."""
+        self._references += 1
+        if entry := self._entries.get(position):
+            entry.references += 1
+        else:
+            entry = self._entries[position] = Entry(position, size, expires_ms, host)
+            self.pin(position)
+        return entry
 
     def hold(self, entry: Entry) -> Entry:
         """Add a reference."""
@@ -73,26 +117,51 @@ class MessageLog:
         return entry
 
     def release(self, entry: Entry) -> None:
-        """Remove a reference. After the last one, `flush` removes the message from disk."""
+        """Remove a reference."""
         entry.references -= 1
         self._references -= 1
-        if not entry.references:
-            self.size_bytes -= entry.size
-            self._removed.append(entry.position)
-            self._evict(entry)
-            if entry.on_removal:
-                entry.on_removal()
+        if entry.references:
+            return
+        if entry.unstored:
+            self._unstored_bytes -= entry.size + CACHED_BYTES
+            return
+        del self._entries[entry.position]
+        if entry.on_removal:
+            self._on_removal[entry.position] = entry.on_removal
+        self.unpin(entry.position, entry.size, entry.host)
+
+    def pin(self, position: int) -> None:
+        """Add a pin to a message that has one."""
+        self._further_pins[position] = self._further_pins.get(position, 0) + 1
+
+    def unpin(self, position: int, size: int, host: str) -> None:
+        """Remove a pin. After the last one, `flush` removes the message from disk."""
+        if further := self._further_pins.pop(position, 0):
+            if further > 1:
+                self._further_pins[position] = further - 1
+            return
+        self.count -= 1
+        self.sizes[host] -= size
+        self._removed.append(position)
+        self._removed_bytes += size
+        if cached := self._cache.pop(position, None):
+            self._cached -= cached[1]
+        if position in self._on_removal:
+            self._on_removal.pop(position)()
 
     def flush(self) -> None:
         """Acknowledge the released messages, oldest first."""
-        removed = self._removed
-        self._removed = []
         if not self._queue.ended:  # Otherwise, the next run finds that nothing refers to them.
-            self._queue.acknowledge(removed)
+            self._queue.remove_shelved(self._removed, self._removed_bytes)
+        self._removed = []
+        self._removed_bytes = 0
 
     def cached(self, entry: Entry) -> Publication | None:
         """Return a message if it is in memory."""
-        return self._cache.get(entry)
+        if entry.unstored:
+            return entry.unstored
+        cached = self._cache.get(entry.position)
+        return cached[0] if cached else None
 
     def request(self, entries: Iterable[Entry], done: Callable[[], None]) -> None:
         """Call `done` when at least the first of these messages is cached, or is known to be damaged."""
@@ -112,26 +181,25 @@ class MessageLog:
         wanted = dict[int, Entry]()
         size = 0
         for entry in entries:
-            if entry.references and entry not in self._cache and entry.position not in wanted and size < READ_BYTES:
+            if entry.references and not self.cached(entry) and entry.position not in wanted and size < READ_BYTES:
                 wanted[entry.position] = self.hold(entry)
                 size += entry.size
+        if not wanted:
+            return
         for position, content in (await self._queue.read_again(wanted)).items():
             self._keep(wanted[position], Publication(content))
         for entry in wanted.values():
-            if not (entry.damaged or entry in self._cache):
+            if not (entry.damaged or entry.position in self._cache):
                 entry.damaged = True
                 self._queue.count_lost()
             self.release(entry)
 
     def _keep(self, entry: Entry, publication: Publication) -> None:
-        self._cache[entry] = publication
+        self._cache[entry.position] = publication, entry.size + CACHED_BYTES
         self._cached += entry.size + CACHED_BYTES
-
-    def _evict(self, entry: Entry) -> None:
-        if self._cache.pop(entry, None):
-            self._cached -= entry.size + CACHED_BYTES
 
     def _trim_cache(self) -> None:
         limit = self._cache_bytes()
         while self._cached > limit and len(self._cache) > 1:
-            self._evict(next(iter(self._cache)))
+            _, (_, size) = self._cache.popitem(last=False)
+            self._cached -= size

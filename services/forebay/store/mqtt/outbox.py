@@ -3,22 +3,14 @@
 import json
 from collections import deque
 from collections.abc import Container
-from itertools import chain
 from math import inf
 from typing import NamedTuple
 
-from forebay.store.mqtt.message_log import Entry, MessageLog
+from forebay.store.mqtt.backlog import Backlog
+from forebay.store.mqtt.feed import Delivery
+from forebay.store.mqtt.message_log import CACHED_BYTES, REFERENCE_BYTES, MessageLog
 
 MAX_PACKET_ID = 65_535
-
-
-class Delivery(NamedTuple):
-    """A message for one session."""
-
-    entry: Entry
-    qos: int
-    retain: bool
-    identifiers: tuple[int, ...]
 
 
 class Progress(NamedTuple):
@@ -42,42 +34,54 @@ class Outbox:
 
     __slots__ = (
         "_log",
-        "_pending",
         "_snapshots",
-        "count",
-        "cursor",
+        "_transient",
+        "_transient_bytes",
+        "backlog",
         "in_flight",
         "in_flight_bytes",
         "last_id",
-        "size_bytes",
     )
 
     def __init__(self, log: MessageLog, cursor: int = 0, last_id: int = 0) -> None:
-        self.cursor = cursor
+        self.backlog = Backlog(log, cursor)
         self.last_id = last_id
-        self.count = self.size_bytes = self.in_flight_bytes = 0
-        """`count` and `size_bytes` cover the unsent messages, but not the retained ones, which have their own limit."""
         self.in_flight: dict[int, Delivery | None] = {}
         """By packet identifier, oldest first. None while PUBCOMP is awaited."""
+        self.in_flight_bytes = 0
         self._log = log
-        self._pending: deque[Delivery] = deque()
+        self._transient: deque[Delivery] = deque()
+        """The messages with QoS 0, which only a connected client has."""
+        self._transient_bytes = 0
         self._snapshots: dict[str, deque[Delivery]] = {}
 
     @property
     def unsent(self) -> int:
         """Number of unsent messages, including retained ones."""
-        return self.count + sum(map(len, self._snapshots.values()))
+        return self.backlog.count + len(self._transient) + self._unsent_retained
+
+    @property
+    def _unsent_retained(self) -> int:
+        return sum(map(len, self._snapshots.values()))
+
+    @property
+    def size_bytes(self) -> int:
+        """Size of the unsent messages, without retained ones, which have their own limit."""
+        return self.backlog.size_bytes + self._transient_bytes
 
     @property
     def has_unsent(self) -> bool:
         """Whether `take` may be called."""
-        return bool(self._pending or self._snapshots)
+        return bool(self.backlog.heads or self._transient or self._snapshots)
 
-    def add(self, delivery: Delivery) -> None:
-        """Append a message that has just been read from the log."""
-        self._pending.append(delivery)
-        self.count += 1
-        self.size_bytes += self._log.hold(delivery.entry).size
+    def add_transient(self, delivery: Delivery) -> None:
+        """Append a message with QoS 0, once for each matching subscription."""
+        transient = self._transient
+        if transient and transient[-1].entry is delivery.entry:
+            transient[-1] = transient[-1].merge(delivery)
+        else:
+            transient.append(delivery)
+            self._transient_bytes += self._log.hold(delivery.entry).size
 
     def set_snapshot(self, name: str, deliveries: list[Delivery]) -> None:
         """Replace the unsent retained messages of a filter."""
@@ -90,52 +94,75 @@ class Outbox:
 
     def take(self) -> Delivery:
         """Remove the next message to send."""
-        for name, snapshot in self._snapshots.items():
-            if self._pending and self._pending[0].entry.position < snapshot[0].entry.position:
-                break  # An older message must not follow the current value of its topic.
-            if len(snapshot) == 1:
-                del self._snapshots[name]
-            return snapshot.popleft()
-        return self._take_pending()
-
-    def _take_pending(self) -> Delivery:
-        delivery = self._pending.popleft()
-        self.cursor = delivery.entry.position + 1
-        self.count -= 1
-        self.size_bytes -= delivery.entry.size
+        heads = self.backlog.heads
+        transient = self._transient
+        if not (transient or self._snapshots):
+            return self.backlog.take()
+        next_stored = heads[0][0] if heads else inf
+        next_transient = transient[0].entry.position if transient else inf
+        # An older message must not follow the current value of its topic.
+        if self._snapshots and next(iter(self._snapshots.values()))[0].entry.position <= min(
+            next_stored, next_transient
+        ):
+            return self._take_retained()
+        if next_transient < next_stored:
+            self.backlog.cursor = transient[0].entry.position + 1
+            return self._take_transient()
+        delivery = self.backlog.take()
+        if transient and transient[0].entry is delivery.entry:
+            delivery = delivery.merge(self._take_transient())
+            self._log.release(delivery.entry)
         return delivery
 
-    def trim(self, max_count: float, max_bytes: float) -> int:
-        """Drop the oldest messages until `count` and `size_bytes` are within limits. Returns their number."""
-        before = self.count
-        while self.count > max_count or self.size_bytes > max_bytes:
-            self._log.release(self._take_pending().entry)
-        return before - self.count
+    def _take_retained(self) -> Delivery:
+        name, snapshot = next(iter(self._snapshots.items()))
+        if len(snapshot) == 1:
+            del self._snapshots[name]
+        return snapshot.popleft()
 
-    def weight(self, *, by_size: bool) -> int:
-        """Return the size or number of the messages that it holds. Those that are still retained have no size here."""
-        if not by_size:
-            return self.unsent + sum(map(bool, self.in_flight.values()))
-        others = chain(self.in_flight.values(), *self._snapshots.values())
-        return self.size_bytes + sum(
-            each.entry.size for each in others if each and (each.entry.on_removal or not each.retain)
-        )
+    def _take_transient(self) -> Delivery:
+        delivery = self._transient.popleft()
+        self._transient_bytes -= delivery.entry.size
+        return delivery
 
-    def cut(self, excess: float, *, by_size: bool = False) -> int:
-        """Drop unsent messages of this size or number, retained ones too. Returns their number."""
+    def trim(self, max_count: int, max_bytes: int) -> int:
+        """Drop the oldest messages beyond these limits, first those with QoS 0. Returns their number."""
+        count = self.backlog.count + len(self._transient) - max_count
+        size = self.size_bytes - max_bytes
         dropped = 0
-        while excess > 0 and self.has_unsent:
-            self._log.release(entry := self.take().entry)
-            excess -= entry.size if by_size else 1
+        while self._transient and (dropped < count or size > 0):
+            self._log.release(entry := self._take_transient().entry)
+            size -= entry.size
+            dropped += 1
+        return dropped + self.backlog.drop(count - dropped, size)
+
+    @property
+    def weight(self) -> int:
+        """An upper bound on the memory that `shed` can free."""
+        return self._transient_bytes + CACHED_BYTES * len(self._transient) + REFERENCE_BYTES * self._unsent_retained
+
+    def shed(self, weight: float) -> int:
+        """Drop old messages with QoS 0, and then copies of retained ones, of this weight. Returns their number."""
+        dropped = 0
+        while weight > 0 and (self._transient or self._snapshots):
+            if self._transient:
+                entry = self._take_transient().entry
+                weight -= entry.size + CACHED_BYTES
+            else:
+                entry = self._take_retained().entry
+                weight -= REFERENCE_BYTES
+            self._log.release(entry)
             dropped += 1
         return dropped
 
-    def abandon(self) -> int:
-        """Drop the messages in flight, and return their number. The client may still hold identifiers of QoS 2."""
-        held = {packet_id: each.qos for packet_id, each in self.in_flight.items() if each}
-        for packet_id, qos in held.items():
-            self.settle(packet_id, awaits_completion=qos == 2)
-        return len(held)
+    def drop_transient(self, *, only_stored: bool = False) -> int:
+        """Drop the messages with QoS 0, or those of them that take space in the log. Returns their number."""
+        before = len(self._transient)
+        for delivery in [self._take_transient() for _ in range(before)]:
+            if only_stored and delivery.entry.unstored:
+                self.add_transient(delivery)
+            self._log.release(delivery.entry)
+        return before - len(self._transient)
 
     def next_id(self, taken: Container[int]) -> int:
         """Return an unused packet identifier."""
@@ -148,20 +175,27 @@ class Outbox:
         """Keep a message and its reference until `settle`."""
         self.in_flight[packet_id] = delivery
         self.in_flight_bytes += delivery.entry.size
+        self._log.in_flight += 1
 
     def settle(self, packet_id: int, *, awaits_completion: bool = False) -> None:
         """Release a message in flight, and its identifier too unless PUBCOMP is still to come."""
         if delivery := self.in_flight[packet_id]:
             self.in_flight_bytes -= delivery.entry.size
+            self._log.in_flight -= 1
             self._log.release(delivery.entry)
         if awaits_completion:
             self.in_flight[packet_id] = None
         else:
             del self.in_flight[packet_id]
+            if not self.in_flight:
+                self.in_flight.clear()  # A dictionary otherwise keeps the memory of its largest size.
 
     def clear(self) -> int:
         """Release every message, and return their number."""
-        return self.cut(inf) + self.abandon()
+        held = [packet_id for packet_id, each in self.in_flight.items() if each]
+        for packet_id in held:
+            self.settle(packet_id)
+        return len(held) + self.shed(inf) + self.backlog.clear()
 
     def record(self) -> bytes:
         """Serialize the `Progress`."""
@@ -170,4 +204,4 @@ class Outbox:
             for number, each in self.in_flight.items()
         ]
         snapshots = [(name, each[0].entry.position, each[-1].entry.position) for name, each in self._snapshots.items()]
-        return json.dumps(Progress(self.cursor, self.last_id, in_flight, snapshots)).encode()
+        return json.dumps(Progress(self.backlog.cursor, self.last_id, in_flight, snapshots)).encode()

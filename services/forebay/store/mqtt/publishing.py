@@ -4,7 +4,6 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import NamedTuple
 from zlib import crc32
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -19,7 +18,10 @@ from forebay.store.mqtt.fields import P
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import stored_message
 from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBREC, RETAIN, Publish
+from forebay.store.mqtt.presence import check_not_reserved
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts
+from forebay.store.mqtt.routes import Envelope, Routes
+from forebay.store.queueing.publishing.pending_confirm import TooLarge
 
 TOPIC_ALIAS_MAXIMUM = 16
 MAX_CACHED_BYTES = 512
@@ -29,21 +31,7 @@ WAITING_BYTES = 1000
 MAX_COMPLETIONS_BYTES = 6 << 16
 """One PUBCOMP for every packet identifier."""
 _BODY = pb.Message.BODY_FIELD_NUMBER
-
-
-class Envelope(NamedTuple):
-    """A PUBLISH packet without its identifier and payload. Consecutive messages often share one."""
-
-    head: int
-    before_id: bytes
-    place_of_id: slice
-    after_id: bytes
-    size: int
-    qos: int
-    retain: bool
-    message: pb.Message
-    serialized: bytes
-    denial: MqttError | None
+_REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.dropRefusedMessages is set"
 
 
 class Publishing:
@@ -60,6 +48,7 @@ class Publishing:
         receipts: Receipts,
         dispatcher: Dispatcher,
         intake: Intake,
+        routes: Routes,
     ) -> None:
         self.published = 0
         self._link = link
@@ -68,6 +57,9 @@ class Publishing:
         self._receipts = receipts
         self._dispatcher = dispatcher
         self._intake = intake
+        self._routes = routes
+        self._has_logged = False
+        """Whether the publisher may hold a message for the log, which a later one with QoS 0 must not overtake."""
         self._key = link.session.key
         self._envelope: Envelope | None = None
         self._aliases: dict[int, str] = {}
@@ -113,14 +105,22 @@ class Publishing:
         publish, _, size = self._link.codec.publish(head, body)
         return size == len(body) and self._dispatcher.retained.has(self._key.host, publish.topic)
 
+    def backlog_problem(self, head: int, body: bytes) -> str:
+        """Return why a PUBLISH must wait for space in the backlogs; empty if it need not."""
+        envelope = self._read_envelope(head, body)
+        return self._dispatcher.space.problem(envelope.message) if envelope.qos and not envelope.denial else ""
+
     def _read_envelope(self, head: int, body: bytes) -> Envelope:
         link = self._link
         denial = None
         publish, place, size = link.codec.publish(head, body)
-        message = stored_message(self._with_topic(publish), link.session.key)
+        publish = self._with_topic(publish)
+        message = pb.Message()
         try:
-            link.access.check_publish(link.session.key.exchange, message.address)
-        except PermissionDeniedError as error:
+            message = stored_message(publish, self._key)
+            link.access.check_publish(self._key.exchange, message.address)
+            check_not_reserved(self._context, message)
+        except (PermissionDeniedError, MqttError) as error:
             denial = MqttError.of(error)
         layout = head, body[: place.start], place, body[place.stop : size], size
         return Envelope(*layout, publish.qos, publish.retain, message, message.SerializeToString(), denial)
@@ -138,22 +138,57 @@ class Publishing:
 
     def _admit(self, envelope: Envelope, packet_id: int, content: bytes, payload: bytes) -> bool:
         """Return True, or refuse a message that is forbidden or cannot be retained."""
-        refusal = envelope.denial
+        if envelope.denial:
+            if not self._link.client.is_current:  # Its new permissions may well allow the message.
+                raise MqttError(Reason.ADMINISTRATIVE_ACTION, "the user has changed: connect again", "USER_CHANGED")
+            is_bridge_state = envelope.message.address.startswith("$SYS.broker.connection.")
+            self.reject(envelope.qos, packet_id, envelope.denial, drop=is_bridge_state)
+            return False
         try:
-            if envelope.retain and payload and not refusal:
+            if envelope.retain and payload:
                 self._dispatcher.check_retained(envelope.message, len(content))
         except MqttError as error:
-            refusal = error
-        if refusal and not (packet_id and self._link.codec.version == 5):
-            raise refusal
-        if refusal:
-            self._after_earlier(partial(self._refuse, PUBREC if envelope.qos == 2 else PUBACK, packet_id, refusal))
-        return refusal is None
+            is_final = not packet_id or len(content) > self._context.settings.max_retained_bytes
+            self.reject(envelope.qos, packet_id, error, is_final=is_final)
+            return False
+        return True
+
+    def reject(self, qos: int, packet_id: int, error: MqttError, *, is_final: bool = True, drop: bool = False) -> None:
+        """Refuse a message in its turn. With `is_final`, no retry can succeed."""
+        drop |= is_final and self._context.settings.drop_refused_messages
+        if not (drop or (packet_id and self._link.codec.version == 5 and error.code != Reason.INVALID_TOPIC)):
+            raise with_remedy(error) if is_final else error
+        self._after_earlier(partial(self._send_refusal, PUBREC if qos == 2 else PUBACK, packet_id, error))
 
     def _submit(self, envelope: Envelope, packet_id: int, content: bytes) -> None:
-        targets = self._context.route(envelope.message, envelope.retain)
-        self._unconfirmed.append((packet_id, 0 if targets else Reason.NO_MATCHING_SUBSCRIBERS))
+        if envelope.version != self._routes.topology.version:
+            self._routes.update(envelope, self._link.codec.version)
+        if envelope.skips_log or envelope.groups:
+            self._submit_transient(envelope, content)
+            return
+        self._has_logged = True
+        if targets := envelope.targets:
+            self._unconfirmed.append((packet_id, 0))
+        else:
+            self._context.drops["unrouted"] += 1
+            self._unconfirmed.append((packet_id, Reason.NO_MATCHING_SUBSCRIBERS))
         self._publisher.publish(self, envelope.message, content, targets)
+
+    def _submit_transient(self, envelope: Envelope, content: bytes) -> None:
+        """Like `_submit`, for a message with QoS 0 that subscribers want."""
+        if envelope.skips_log:
+            if self._has_logged:
+                self._publisher.flush()
+            self._dispatcher.pass_on(content)
+            self._has_logged = False
+        elif envelope.retain:
+            self._has_logged = True
+        targets = envelope.targets
+        if envelope.groups:
+            targets += tuple(filter(self._routes.groups.admits_qos_0, envelope.groups))
+        if targets:
+            self._unconfirmed.append((0, 0))
+            self._publisher.publish(self, envelope.message, content, targets)
 
     def confirm(self, count: int, refusal: str | None) -> None:
         """See `Sender`."""
@@ -162,25 +197,36 @@ class Publishing:
         for _ in range(count):
             packet_id, code = self._unconfirmed.popleft()
             if refusal is not None:
-                self._refuse(PUBACK, packet_id, _refused(refusal))
+                self._refuse(PUBACK, packet_id, refusal)
             elif packet_id:
                 replies.append(link.codec.ack(PUBACK, packet_id, code))
         if replies:
             link.reply(b"".join(replies))
 
-    def _refuse(self, head: int, packet_id: int, error: MqttError) -> None:
+    def _refuse(self, head: int, packet_id: int, refusal: str) -> None:
+        """Handle the refusal of a queue."""
+        error = MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
+        is_final = isinstance(refusal, TooLarge)
+        if (
+            not packet_id
+            or self._link.codec.version == 5
+            or (is_final and self._context.settings.drop_refused_messages)
+        ):
+            self._send_refusal(head, packet_id, error)
+        else:
+            self._link.finish(with_remedy(error) if is_final else error)
+
+    def _send_refusal(self, head: int, packet_id: int, error: MqttError) -> None:
+        """Answer with a reason code. Version 3 has none, so its client takes that for an acknowledgement."""
         link = self._link
-        if packet_id and link.codec.version < 5:
-            link.fail(error)
-            return
         link.client.refused(error.reason, str(error))
         reply = link.codec.ack(head, packet_id, error.code, str(error))
-        if not packet_id:
-            self._context.count_drops(link.session.key, "refused")
-        elif head == PUBREC:
+        if not packet_id or link.codec.version < 5:
+            self._context.count_drops(self._key, "refused")
+        if head == PUBREC:
             self._unreleased.discard(packet_id)
             self._reply_when_durable(reply)
-        else:
+        elif packet_id:
             link.reply(reply)
 
     # QoS 2
@@ -198,8 +244,16 @@ class Publishing:
         elif self._admit(envelope, packet_id, content, payload):
             # After a refusal it keeps its number, for the queues that did take it.
             receipts.store(receipt := receipt or receipts.create(session, packet_id, checksum), content)
-            step = partial(receipts.publish, receipt, envelope.message, content, partial(self._answer, receipt))
+            step = partial(self._submit_once, envelope, receipt, content)
             self._in_order(step, 3 * len(content), durable=bool(session.id))
+
+    def _submit_once(self, envelope: Envelope, receipt: Receipt, content: bytes) -> None:
+        self._has_logged = True
+        targets: tuple[str, ...] = ()
+        if not receipt.session.id:  # It has no number by which the queues could recognize a repetition.
+            self._routes.update(envelope, self._link.codec.version)
+            targets = envelope.targets
+        self._receipts.publish(receipt, envelope.message, content, partial(self._answer, receipt), targets)
 
     def _answer(self, receipt: Receipt) -> None:
         link = self._link
@@ -212,7 +266,7 @@ class Publishing:
             return
         if link.codec.version == 5 and self._receipts.is_current(receipt):
             self._receipts.remove(link.session, receipt.packet_id)
-        self._refuse(PUBREC, receipt.packet_id, _refused(receipt.refusal))
+        self._refuse(PUBREC, receipt.packet_id, receipt.refusal)
 
     def release(self, packet_id: int) -> None:
         """Handle PUBREL. The client may reuse the identifier after PUBCOMP, so that waits for the table."""
@@ -279,5 +333,6 @@ class Publishing:
             await done.wait()
 
 
-def _refused(refusal: str) -> MqttError:
-    return MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
+def with_remedy(error: MqttError) -> MqttError:
+    """Return the error that ends a connection because of a message that can never be accepted."""
+    return MqttError(error.code, f"{error}; {_REMEDY}", error.reason)

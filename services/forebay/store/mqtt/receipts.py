@@ -107,12 +107,19 @@ class Receipts:
         """Return whether a receipt has been neither removed nor replaced."""
         return self.find(receipt.session, receipt.packet_id, receipt.checksum) is receipt
 
-    def publish(self, receipt: Receipt, message: pb.Message, content: bytes, done: Callable[[], None]) -> None:
+    def publish(
+        self,
+        receipt: Receipt,
+        message: pb.Message,
+        content: bytes,
+        done: Callable[[], None],
+        targets: tuple[str, ...] = (),
+    ) -> None:
         """Publish a message whose record is durable, and call `done` when the receipt has the outcome."""
         # No StoreUser can have this publisher name. The queues have forgotten which numbers an earlier run had refused.
         origin = Origin(f"mqtt:{receipt.run.hex()}", receipt.number, ordered=receipt.run == self._run)
         sender = OnConfirm(partial(self._finish, receipt, done))
-        targets = self._context.route(message, message.mqtt.retain)
+        targets = targets or self._context.route(message, message.mqtt.retain)
         self._publisher.publish(sender, message, content, targets, origin if receipt.session.id else None)
 
     def _finish(self, receipt: Receipt, done: Callable[[], None], refusal: str | None) -> None:

@@ -89,6 +89,11 @@ class RetainedMessages:
         """Return whether a topic has a message."""
         return (host, topic) in self._topics and not self._topics[host, topic].deleted
 
+    def changed_since(self, host: str, topic: str, position: int) -> bool:
+        """Return whether a topic has a message from this position on, or is about to get one."""
+        current = self._topics.get((host, topic))
+        return (host, topic) in self._expected or (current is not None and current.entry.position >= position)
+
     def matching(self, host: str, pattern: str, now_ms: int) -> list[RetainedTopic]:
         """Return the messages that a filter matches, oldest first."""
         return sorted(_current(self._tree.topics_matching(host, pattern), now_ms), key=lambda each: each.entry.position)

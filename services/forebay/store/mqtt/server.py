@@ -5,22 +5,30 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from itertools import count
 
+from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnavailableError
+from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import CLOSE_SECONDS, Broker
 from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.broker.session import Session
+from forebay.store.mqtt.backlog_space import BacklogSpace
 from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.default_hosts import default_host
 from forebay.store.mqtt.dispatcher import Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.messages import sender_of
+from forebay.store.mqtt.feeds import Feeds
+from forebay.store.mqtt.messages import ClientKey, sender_of
+from forebay.store.mqtt.presence import Presence, check_not_reserved
 from forebay.store.mqtt.receipts import Receipts
+from forebay.store.mqtt.routes import Routes
 from forebay.store.mqtt.sessions import Sessions
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.mqtt.subscriptions import Subscriptions
+from forebay.store.mqtt.topics import swap_separators
+from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN
 from forebay.store.mqtt.wills import Wills
 
 SAVE_SECONDS, SAVES_PER_SWEEP = 0.5, 120
@@ -42,12 +50,17 @@ class MqttServer:
         """`report` is that of `Context`."""
         context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report, broker.quotas)
         groups = SharedGroups(context, broker.queues, broker.topology.changed)
+        feeds = Feeds(broker.topology.changed)
         self.context = context
+        self.space = BacklogSpace(context, feeds)
+        self.routes = Routes(context, broker.topology, groups)
+        self._users_changed = True
         self.sessions = Sessions(
             context,
-            Subscriptions(context, groups, broker.topology.changed),
+            Subscriptions(context, groups, feeds, self._permissions),
             Receipts(context, broker.publisher),
-            Wills(context, broker.publisher, self._check_will),
+            Wills(context, broker.publisher, self._check_will, self._changed_since),
+            Presence(context, broker.publisher),
         )
         self.in_use = asyncio.Event()
         self.ready = asyncio.Event()
@@ -56,30 +69,40 @@ class MqttServer:
         self._queue = broker.mqtt_log
         self._first_unused = 0
         """No position that sessions know is reused, even if the log has lost its newest messages."""
+        self._started_at = 0
+        """The first position that this process can have assigned."""
         self._resumed = False
         self._running: list[asyncio.Task[None]] = []
 
     async def load(self) -> None:
         """Recover the subscriptions. That must precede the first publish, which would otherwise miss them."""
         await self.context.table.load()
-        self._first_unused = self.sessions.load()
+        self._first_unused = max(self.sessions.load(), self.sessions.wills.last_position())
         await self._queue.recover()
         if self._queue.process or self.context.table.values:
             self._use()
         if self._queue.is_running:
             with self._queue.running() as queue:
                 queue.skip_to(self._first_unused)
+                self._started_at = queue.end
 
     def _use(self) -> None:
         if not self.in_use.is_set():
             self.in_use.set()
             self._broker.topology.subscribers = self.sessions.subscriptions.targets
             self._broker.topology.changed()
+            self._broker.screen_mqtt(self.space.screen)
 
     def start(self, tasks: Supervisor) -> None:
         """Start serving, once all queues are bound."""
         jobs = {"MQTT state": self.context.table.run, "MQTT messages": self._run, "MQTT progress": self._save}
         self._running = [tasks.spawn(name, job) for name, job in jobs.items()]
+
+    def reconfigure(self, settings: MqttSettings) -> None:
+        """Apply new settings, and soon also the present permissions of the users."""
+        self.context.settings = settings
+        self._users_changed = True
+        self._broker.topology.changed()
 
     async def open(self) -> None:
         """Wait until clients can be served. Raises `UnavailableError`."""
@@ -103,7 +126,9 @@ class MqttServer:
     async def _serve(self, queue: RunningQueue) -> None:
         sessions = self.sessions
         queue.skip_to(self._first_unused)
-        sessions.dispatcher = Dispatcher(self.context, queue, sessions.subscriptions, sessions.by_key.values())
+        sessions.dispatcher = Dispatcher(
+            self.context, queue, sessions.subscriptions.feeds, self.space, self._broker.intake, sessions.by_key.values()
+        )
         await sessions.dispatcher.recover()
         if self.context.stopping:
             return
@@ -111,7 +136,11 @@ class MqttServer:
         if not self._resumed:
             self._resumed = True
             sessions.receipts.resume()
-            sessions.wills.resume()
+            sessions.presence.resume()
+            sessions.wills.resume(self._started_at)
+            for name in {key.user for key in sessions.by_key}:  # An earlier release has not recorded their hosts.
+                with suppress(ServiceError):
+                    default_host(self.context.table, self._find_user(name, ""))
         sessions.subscriptions.groups.start()
         self.ready.set()
         await sessions.dispatcher.run()
@@ -132,18 +161,39 @@ class MqttServer:
                     dispatcher.retained.sweep(self.context.now_ms)
                 dispatcher.save_all()
                 dispatcher.log.work.set()  # It then notices a crash of its queue.
+                self.sessions.subscriptions.groups.apply_limits()
+                await dispatcher.trimmer.run(everywhere=not turn % SAVES_PER_SWEEP)
+                for host, problem in self.space.full.items():
+                    self.context.report("BACKLOG_SPACE_FULL", problem, host)
+                if self._users_changed:
+                    await self._review_subscriptions()
+
+    async def _review_subscriptions(self) -> None:
+        self._users_changed = False
+        for number, session in enumerate(list(self.sessions.by_key.values())):
+            if not number % SESSIONS_PER_TURN:
+                await asyncio.sleep(0)
+            while not self.ready.is_set():
+                await self.ready.wait()
+            self.sessions.subscriptions.review(session)
+
+    def _permissions(self, client: ClientKey) -> Principal:
+        return self._find_user(client.user, client.device).for_client(client.client_id)
+
+    def _changed_since(self, message: pb.Message, position: int) -> bool:
+        topic = swap_separators(message.address)
+        return self.sessions.dispatcher.retained.changed_since(sender_of(message).host, topic, position)
 
     def _check_will(self, message: pb.Message) -> None:
         sender = sender_of(message)
-        Session(self._broker, self._find_user(sender.user, sender.device).for_client(sender.client_id)).check_publish(
-            sender.exchange, message.address
-        )
+        Session(self._broker, self._permissions(sender)).check_publish(sender.exchange, message.address)
+        check_not_reserved(self.context, message)
         if message.mqtt.retain and message.body:
             self.sessions.dispatcher.check_retained(message, message.ByteSize())
 
     def stored_bytes(self) -> Mapping[str, int]:
         """Return the size of the stored MQTT messages, by virtual host."""
-        return self.context.quotas.retained_bytes.counts
+        return self.sessions.dispatcher.log.sizes if self.ready.is_set() else {}
 
     def stop(self) -> None:
         """Disconnect the clients, without publishing their wills."""

@@ -10,6 +10,7 @@ from forebay.store.mqtt.topics import Filter
 if TYPE_CHECKING:
     import asyncio
 
+    from forebay.store.mqtt.feed import Reader
     from forebay.store.mqtt.outbox import Outbox
 
 
@@ -20,6 +21,8 @@ class TopicSubscription(NamedTuple):
     options: Options
     since: int
     """The first position of the message log to which it applies."""
+    readers: "tuple[Reader, ...]" = ()
+    """One for each part of the filter that the client may read; none for a shared subscription."""
 
     @property
     def identifiers(self) -> tuple[int, ...]:

@@ -3,12 +3,16 @@
 import asyncio
 import json
 import secrets
+from functools import partial
+from typing import NamedTuple
 
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.dispatcher import PROGRESS, Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason
+from forebay.store.mqtt.feeds import set_offline, set_online
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.outbox import Outbox, Progress
+from forebay.store.mqtt.presence import Presence
 from forebay.store.mqtt.receipts import Receipts
 from forebay.store.mqtt.session import ClientSession, SessionConnection
 from forebay.store.mqtt.subscriptions import Subscriptions
@@ -18,18 +22,34 @@ PREFIX = "session/"
 """A key continues with the `ClientKey` as a JSON array. Its value is an array of the ID, `expiry` and `ends_ms`."""
 SESSION_BYTES = 4000
 """Estimated memory of a session."""
+INTERRUPTIONS = ("RELAY_LOST", "USER_CHANGED", "QUEUE_CRASHED")
+"""The reasons for which the Store ends the connection of a healthy client, and expects it back."""
+
+
+class Ending(NamedTuple):
+    """Why a connection has ended."""
+
+    reason: str
+    detail: str
+    position: int
+    """The end of the log when the client was last heard."""
 
 
 class Sessions:
     """All sessions, with the state that ends with them. Apart from `load`, methods need a recovered `dispatcher`."""
 
-    def __init__(self, context: Context, subscriptions: Subscriptions, receipts: Receipts, wills: Wills) -> None:
+    def __init__(
+        self, context: Context, subscriptions: Subscriptions, receipts: Receipts, wills: Wills, presence: Presence
+    ) -> None:
         self.by_key: dict[ClientKey, ClientSession] = {}
         self.subscriptions = subscriptions
         self.receipts = receipts
         self.wills = wills
+        self.presence = presence
         self.dispatcher: Dispatcher
         self._context = context
+        self._in_doubt: dict[ClientKey, tuple[Ending, asyncio.Future[bool]]] = {}
+        """Ended connections whose mirror is being asked whether it still relays."""
 
     def load(self) -> int:
         """Restore the persistent sessions. Returns a position of the log above all those that they refer to."""
@@ -61,17 +81,27 @@ class Sessions:
         for session in list(self.by_key.values()):
             if session.connection:
                 session.connection.fail(error)
+            self._resolve(session.key)
             if session.timer:
                 session.timer.cancel()
         self.dispatcher.stop()
 
-    def prepare(self, key: ClientKey, peer: str, *, clean: bool) -> bool:
-        """Make way for a new connection, and return whether it resumes a session. Raises `MqttError` at the limit."""
+    async def take_over(self, key: ClientKey, peer: str) -> None:
+        """End the previous connection of a client, and wait until it is known whether its will is due."""
+        while session := self.by_key.get(key):
+            if session.connection:
+                problem = (
+                    f"{peer} has connected with the same client ID: if that is another client, give each its own ID"
+                )
+                session.connection.fail(MqttError(Reason.SESSION_TAKEN_OVER, problem))
+            if key not in self._in_doubt:
+                return
+            await asyncio.wait([self._in_doubt[key][1]])
+
+    def prepare(self, key: ClientKey, *, clean: bool) -> bool:
+        """Return whether a connection resumes a session, right after `take_over`. Raises `MqttError` at the limit."""
         if key not in self.by_key:
             self._context.check_memory(key, SESSION_BYTES, sessions=1)
-        elif connection := self.by_key[key].connection:
-            problem = f"{peer} has connected with the same client ID: if that is another client, give each its own ID"
-            connection.fail(MqttError(Reason.SESSION_TAKEN_OVER, problem))
         if clean and key in self.by_key:
             self.end(self.by_key[key])
         return key in self.by_key
@@ -86,26 +116,59 @@ class Sessions:
         session.connection = connection
         session.expiry = expiry
         session.timer = None
+        set_online(session)
+        self.subscriptions.review(session)
+        self.dispatcher.trimmer.trim(session)
         self._store(session, 0)
         self.dispatcher.save(session)
         return session
 
-    def detach(self, session: ClientSession) -> None:
-        """Handle the end of a session's connection."""
+    def detach(self, session: ClientSession, ending: Ending, relay_works: asyncio.Future[bool] | None) -> None:
+        """Handle the end of a session's connection. With `relay_works`, a mirror may be the cause."""
         session.connection = None
+        set_offline(session)
+        self.dispatcher.dropped(session, "offline", session.outbox.drop_transient())
         self.dispatcher.save(session)
+        if relay_works:
+            self._in_doubt[session.key] = ending, relay_works
+            relay_works.add_done_callback(partial(self._resolve, session.key))
+        else:
+            self._disconnected(session, ending)
+
+    def _resolve(self, key: ClientKey, answer: asyncio.Future[bool] | None = None) -> None:
+        """Complete `detach`. Without an answer, the client is expected back."""
+        if key in self._in_doubt and answer in (None, self._in_doubt[key][1]):
+            ending, _ = self._in_doubt.pop(key)
+            if not (answer and answer.result()):
+                ending = Ending("RELAY_LOST", "the mirror that relayed the connection has stopped", ending.position)
+            self._disconnected(self.by_key[key], ending)
+
+    def _disconnected(self, session: ClientSession, ending: Ending) -> None:
         if self._context.stopping:
             return
-        self.wills.connection_ended(session.key)
+        seconds: float = session.expiry
+        self.presence.disconnected(session.key, ending.reason, ending.detail)
+        if ending.reason in INTERRUPTIONS:
+            seconds = max(seconds, self._context.grace_seconds)
+            self.wills.connection_interrupted(session.key, ending.position)
+            for each in session.subscriptions.values():
+                if each.filter.group:
+                    self.subscriptions.groups.keep(session.key.host, each.filter)
+        else:
+            self.wills.connection_ended(session.key)
         if session.expiry:
             self._store(session, self._context.now_ms + session.expiry * 1000)
-            self._expire_in(session, session.expiry)
+            self._expire_in(session, seconds)
         else:
             self.end(session)
 
     def end(self, session: ClientSession) -> None:
         """Remove a session that has no connection."""
         context = self._context
+        if doubt := self._in_doubt.pop(session.key, None):
+            session.expiry = 0
+            self._disconnected(session, doubt[0])
+            return
         del self.by_key[session.key]
         if session.timer:
             session.timer.cancel()

@@ -9,6 +9,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.declared_queues import DeclaredQueues
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError
+from forebay.store.mqtt.shared_limits import SharedLimits
 from forebay.store.mqtt.topics import SHARE, Filter, TopicTree
 from forebay.store.queueing.queue_process import QueueProcess, not_found
 from forebay.util.qualified_names import qualify, split
@@ -25,6 +26,9 @@ class SharedGroups:
     """Routes to the queues, and counts their members."""
 
     def __init__(self, context: Context, queues: DeclaredQueues, routes_changed: Callable[[], None]) -> None:
+        self.names: set[str] = set()
+        """The queues that have members."""
+        self._limits = SharedLimits(context)
         self._context = context
         self._queues = queues
         self._routes_changed = routes_changed
@@ -44,6 +48,21 @@ class SharedGroups:
         while self._recovered:
             asyncio.get_running_loop().call_later(self._context.grace_seconds, self.leave, *self._recovered.pop())
 
+    def keep(self, host: str, shared: Filter) -> None:
+        """Keep a queue for the grace period, because a member is expected back."""
+        self.join(host, shared)
+        asyncio.get_running_loop().call_later(self._context.grace_seconds, self.leave, host, shared)
+
+    def apply_limits(self) -> None:
+        """Update the limits of all queues, and count their drops."""
+        for name in self.names:
+            if queue := self._queues.by_name.get(name):
+                self._limits.apply(queue.process)
+
+    def admits_qos_0(self, name: str) -> bool:
+        """See `SharedLimits`."""
+        return name in self._queues.by_name and self._limits.admits_qos_0(self._queues.by_name[name].process)
+
     def matching(self, host: str, topic: str) -> list[str]:
         """Return the queues that take a topic."""
         groups = self._tree.filters_matching(host, topic) if self._tree.children else ()
@@ -52,6 +71,7 @@ class SharedGroups:
     def join(self, host: str, shared: Filter) -> None:
         """Add a member."""
         self._tree.setdefault(host, shared.pattern, Counter())[queue_name(host, shared)] += 1
+        self.names.add(queue_name(host, shared))
         self._routes_changed()
 
     def leave(self, host: str, shared: Filter) -> None:
@@ -61,9 +81,11 @@ class SharedGroups:
         members[name] -= 1
         if not members[name]:
             del members[name]
+            self.names.remove(name)
             if not members:
                 self._tree.remove(host, shared.pattern)
             if (queue := self._queues.by_name.get(name)) and not self._context.stopping:
+                self._limits.forget(name)
                 self._queues.delete(queue, "auto-delete")
 
     async def open(self, host: str, shared: Filter) -> QueueProcess:
@@ -75,6 +97,7 @@ class SharedGroups:
             if name not in self._queues.by_name:
                 await self._queues.create(pb.QueueDeclaration(name=name, durable=True))
             if queue := self._queues.by_name.get(name):
+                self._limits.apply(queue.process)
                 return queue.process
             raise not_found(name)
         finally:

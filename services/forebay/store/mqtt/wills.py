@@ -18,6 +18,8 @@ PREFIX = "will/"
 """A key continues with a random ID."""
 _RECORD = Struct(">IQ")
 """The delay in seconds, and the time at which it is due or 0 while connected. The message follows."""
+INTERRUPTED = "interrupted/"
+"""A key continues with that of a will. Its value is the position of the log from which messages are newer."""
 WILL_BYTES = 1500
 """Estimated memory, without the message."""
 
@@ -33,14 +35,26 @@ class _Will:
 class Wills:
     """`check` raises `ServiceError` or `MqttError` if a will may not be published any more."""
 
-    def __init__(self, context: Context, publisher: SharedPublisher, check: Callable[[pb.Message], None]) -> None:
+    def __init__(
+        self,
+        context: Context,
+        publisher: SharedPublisher,
+        check: Callable[[pb.Message], None],
+        changed_since: Callable[[pb.Message, int], bool],
+    ) -> None:
+        """`changed_since` returns whether the topic of a message has a retained one from a position on."""
+        self._changed_since = changed_since
         self._context = context
         self._publisher = publisher
         self._table = context.table
         self._check = check
         self._wills: dict[ClientKey, _Will] = {}
 
-    def resume(self) -> None:
+    def last_position(self) -> int:
+        """Return the highest position of the log that a stored will refers to."""
+        return max((int(value) for _, value in self._context.records(INTERRUPTED)), default=0)
+
+    def resume(self, position: int) -> None:
         """Restore the stored wills. Clients that were connected, or could still have returned, get the grace period."""
         context = self._context
         for key, value in context.records(PREFIX):
@@ -51,10 +65,19 @@ class Wills:
             if will.due_ms and not will.delay:
                 self._publish(client)
             else:
-                left = (will.due_ms - context.now_ms) / 1000 if will.due_ms else will.delay
-                will.timer = asyncio.get_running_loop().call_later(
-                    max(left, context.grace_seconds), self._publish, client
-                )
+                self.connection_interrupted(client, position)
+        for key, _ in context.records(INTERRUPTED):
+            if key not in self._table.values:
+                self._table.delete(INTERRUPTED + key)
+
+    def connection_interrupted(self, client: ClientKey, position: int) -> None:
+        """Publish a will after the grace period, unless it would replace a retained message from this position on."""
+        context = self._context
+        if will := self._wills.get(client):
+            if INTERRUPTED + will.key not in self._table.values and _message(self._table.values[will.key]).mqtt.retain:
+                self._table.put(INTERRUPTED + will.key, b"%d" % position)
+            left = (will.due_ms - context.now_ms) / 1000 if will.due_ms else will.delay
+            will.timer = asyncio.get_running_loop().call_later(max(left, context.grace_seconds), self._publish, client)
 
     def replace(self, client: ClientKey, message: pb.Message | None, delay: int) -> None:
         """Set the will of a new connection, and cancel a delayed one. Raises `MqttError` at the memory limit."""
@@ -106,6 +129,11 @@ class Wills:
     def _send(self, client: ClientKey, will: _Will) -> None:
         context = self._context
         message = _message(self._table.values[will.key])
+        position = self._table.values.get(INTERRUPTED + will.key)
+        if position and self._changed_since(message, int(position)):
+            context.count_drops(client, "superseded")
+            self._delete(client, will)
+            return
         try:
             self._check(message)
         except (ServiceError, MqttError) as error:
@@ -120,6 +148,7 @@ class Wills:
         self._context.count_drops(client, "refused", refusal is not None)
         self._context.charge(client, -_size(self._table.values[will.key]))
         self._table.delete(will.key)
+        self._table.delete(INTERRUPTED + will.key)
 
 
 def _message(record: bytes) -> pb.Message:

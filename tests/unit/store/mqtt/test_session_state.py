@@ -4,63 +4,10 @@ import pytest
 
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.store.mqtt import packets
-from forebay.store.mqtt.connection import MqttConnection
-from forebay.store.mqtt.fields import string, with_length
-from forebay.store.mqtt.packets import DUP, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, RETAIN
+from forebay.store.mqtt.packets import DUP, PUBACK, PUBCOMP, PUBREC, PUBREL, RETAIN
 from forebay.store.mqtt.receipts import Receipts
-from support.store.broker import FakeClient, FakeTransport
 from support.store.hub import restart_quickly
-
-FIRST = b"\0\1"
-QOS_1 = PUBLISH | 2
-QOS_2 = PUBLISH | 4
-TOPIC = string("orders")
-
-
-class Peer:
-    """A client on a fake transport, for packets below 128 bytes and the topic `orders`."""
-
-    def __init__(self, core):
-        self.transport = FakeTransport(MqttConnection(core.broker, core.mqtt, FakeClient()))
-        self.resumed = False
-
-    def send(self, head, body=b""):
-        self.transport.protocol.data_received(bytes([head]) + with_length(body))
-
-    async def receive(self):
-        head, size = await self.transport.read(2)
-        return head, await self.transport.read(size)
-
-    async def call(self, head, body=b""):
-        self.send(head, body)
-        return await self.receive()
-
-    async def subscribe(self, qos):
-        assert await self.call(packets.SUBSCRIBE, FIRST + TOPIC + bytes([qos])) == (
-            packets.SUBACK,
-            FIRST + bytes([qos]),
-        )
-
-    async def publish(self, head, payload):
-        return await self.call(head, TOPIC + FIRST + payload)
-
-    async def payloads(self, count):
-        return [(await self.receive())[1][len(TOPIC + FIRST) :] for _ in range(count)]
-
-
-async def connect(core, name="device", *, clean=False, will=b""):
-    peer = Peer(core)
-    flags = 0x80 | clean << 1 | bool(will) << 2
-    payload = string(name) + (TOPIC + string(will) if will else b"") + string("guest")
-    head, (peer.resumed, code) = await peer.call(packets.CONNECT, string("MQTT") + bytes([4, flags, 0, 0]) + payload)
-    assert (head, code) == (packets.CONNACK, 0)
-    return peer
-
-
-async def subscriber(core, qos=1, name="device"):
-    peer = await connect(core, name)
-    await peer.subscribe(qos)
-    return peer
+from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, connect, subscriber
 
 
 @pytest.mark.parametrize("clean", [True, False])

@@ -1,0 +1,135 @@
+"""The feeds of all subscriptions, indexed by filter. A message costs the same however many sessions are offline."""
+
+from collections.abc import Callable, Iterator
+
+from forebay.store.mqtt.feed import Feed, FeedKey, Reader
+from forebay.store.mqtt.message_log import Entry, MessageLog
+from forebay.store.mqtt.messages import Publication
+from forebay.store.mqtt.packets import Options
+from forebay.store.mqtt.session import ClientSession
+from forebay.store.mqtt.topics import TopicTree
+
+
+class Feeds:
+    """They route from the start, but take messages only after `reset`."""
+
+    def __init__(self, routes_changed: Callable[[], None]) -> None:
+        self.woken: dict[ClientSession, None] = {}
+        """The connected sessions that have something new to send."""
+        self.grown: set[Feed] = set()
+        """The feeds whose sessions may have exceeded their limits."""
+        self._log: MessageLog
+        self._routes_changed = routes_changed
+        self._by_key: dict[FeedKey, Feed] = {}
+        self._tree: TopicTree[list[Feed]] = TopicTree()
+
+    def reset(self, log: MessageLog) -> None:
+        """Begin a run of the log. Each reader must then be opened again."""
+        self._log = log
+        self.woken = {}
+        self.grown = set()
+        for feed in self._by_key.values():
+            feed.reset()
+
+    def join(self, session: ClientSession, name: str, pattern: str, options: Options) -> Reader:
+        """Return a reader, not yet opened, for a part of the filter `name`."""
+        excluded = session.key if options.no_local else None
+        key = FeedKey(session.key.host, name, pattern, options.qos > 0, bool(session.id), excluded)
+        if (feed := self._by_key.get(key)) is None:
+            feed = self._by_key[key] = Feed(key)
+            if not (siblings := self._tree.setdefault(key.host, pattern, [])):
+                self._routes_changed()
+            siblings.append(feed)
+        feed.members += 1
+        return Reader(session, options, feed)
+
+    def leave(self, reader: Reader) -> None:
+        """Close an open reader. Its session still receives the messages so far."""
+        feed = reader.feed
+        key = feed.key
+        feed.close(self._log, reader)
+        feed.members -= 1
+        if not feed.members:
+            del self._by_key[key]
+            siblings = self._tree.setdefault(key.host, key.pattern, [])
+            siblings.remove(feed)
+            if not siblings:
+                self._tree.remove(key.host, key.pattern)
+                self._routes_changed()
+
+    def matching(self, host: str, topic: str) -> list[Feed]:
+        """Return the feeds of the filters that match a topic."""
+        return [feed for siblings in self._tree.filters_matching(host, topic) for feed in siblings]
+
+    def distribute(self, entry: Entry, message: Publication) -> tuple[int, int]:
+        """Pass a message to its subscribers. Returns a measure of the work, and how many offline ones miss it."""
+        storing = []
+        passing = []
+        for siblings in self._tree.filters_matching(entry.host, message.topic) if message.topic else ():
+            for feed in siblings:
+                if feed.readers and feed.key.excluded != message.sender:
+                    self.grown.add(feed)
+                    if message.qos and feed.key.acknowledged:
+                        storing.append(feed)
+                    else:
+                        passing.append(feed)
+        work = self._store(storing, entry, message) if storing else 0
+        missed = 0
+        for feed in passing:
+            self._pass_on(feed, entry, message, storing)
+            work += len(feed.online)
+            missed += len(feed.readers) - len(feed.online)
+        return work, missed
+
+    def _store(self, feeds: list[Feed], entry: Entry, message: Publication) -> int:
+        work = len(feeds)
+        for feed in feeds:
+            for reader in feed.append(self._log, entry, message.qos, message.retain):
+                reader.session.outbox.backlog.wake(reader, entry.position)
+                work += 1
+                if reader.session.connection:
+                    self.woken[reader.session] = None
+        if len(feeds) > 1:
+            *smaller, largest = sorted(feeds, key=lambda feed: len(feed.readers))
+            seen = set[ClientSession]()
+            for feed in smaller:
+                sessions = feed.readers.keys()
+                for session in (sessions & seen) | (sessions & largest.readers.keys()):
+                    session.outbox.backlog.note_repeated(entry.size)
+                seen.update(sessions)
+            work += len(seen)
+        return work
+
+    def _pass_on(self, feed: Feed, entry: Entry, message: Publication, storing: list[Feed]) -> None:
+        feed.missed += 1
+        for session, reader in feed.online.items():
+            delivery = reader.delivery(entry, 0, message.retain)
+            is_stored = storing and any(session in each.readers for each in storing)
+            if not is_stored or delivery.identifiers or delivery.retain:
+                session.outbox.add_transient(delivery)
+                self.woken[session] = None
+
+
+def readers_of(session: ClientSession) -> Iterator[Reader]:
+    """Yield the readers of all its subscriptions."""
+    for subscription in session.subscriptions.values():
+        yield from subscription.readers
+
+
+def missed_by(session: ClientSession) -> int:
+    """Return the number of messages with QoS 0 that a session has missed since it went offline."""
+    return sum(each.feed.missed - each.missed for each in readers_of(session) if session not in each.feed.online)
+
+
+def set_online(session: ClientSession) -> None:
+    """Start passing messages with QoS 0 to a session."""
+    session.dropped += missed_by(session)
+    for reader in readers_of(session):
+        reader.feed.online[session] = reader
+
+
+def set_offline(session: ClientSession) -> None:
+    """Stop that, and count from now what the session misses."""
+    for reader in readers_of(session):
+        reader.feed.online.pop(session, None)
+        reader.missed = reader.feed.missed

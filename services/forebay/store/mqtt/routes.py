@@ -1,0 +1,59 @@
+"""Finds where the messages of a connection go, once for all that have the same topic and options."""
+
+from dataclasses import dataclass
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.errors import MqttError
+from forebay.store.mqtt.shared_groups import SharedGroups
+from forebay.store.queueing.publishing.resends import AllOrNone, AllOrNoneIfItFits
+from forebay.store.queueing.publishing.router import MQTT_LOG
+from forebay.store.queueing.publishing.topology import Topology
+
+
+@dataclass(slots=True)
+class Envelope:
+    """A PUBLISH packet without its identifier and payload. Consecutive messages often share one."""
+
+    head: int
+    before_id: bytes
+    place_of_id: slice
+    after_id: bytes
+    size: int
+    qos: int
+    retain: bool
+    message: pb.Message
+    serialized: bytes
+    denial: MqttError | None
+    version: int = -1
+    """That of the topology for which the following fields hold."""
+    targets: tuple[str, ...] = ()
+    groups: tuple[str, ...] = ()
+    """With QoS 0, the queues of shared subscriptions, which are then not among the `targets`."""
+    skips_log: bool = False
+    """Whether it has subscribers that get it from memory."""
+
+
+class Routes:
+    """Each connection keeps its own result, so the cost does not depend on the number of topics in the fleet."""
+
+    def __init__(self, context: Context, topology: Topology, groups: SharedGroups) -> None:
+        self.topology = topology
+        self.groups = groups
+        self._context = context
+
+    def update(self, envelope: Envelope, protocol_version: int) -> None:
+        """Set the destinations of an envelope."""
+        targets = self._context.targets(envelope.message, envelope.retain)
+        if not envelope.qos:
+            envelope.skips_log = MQTT_LOG in targets and not envelope.retain
+            envelope.groups = tuple(self.groups.names.intersection(targets))
+            if envelope.skips_log or envelope.groups:
+                targets = tuple(
+                    each for each in targets if each not in envelope.groups and (envelope.retain or each != MQTT_LOG)
+                )
+        elif protocol_version < 5:
+            targets = (AllOrNoneIfItFits if self._context.settings.drop_refused_messages else AllOrNone)(targets)
+        envelope.message.transient = bool(envelope.groups) and not targets
+        envelope.targets = targets
+        envelope.version = self.topology.version

@@ -1,0 +1,179 @@
+"""The backlogs of sessions and shared subscriptions: their contents, memory and limits."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+from paho.mqtt.client import topic_matches_sub
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.mqtt.fields import string
+from forebay.store.mqtt.packets import DISCONNECT, PUBLISH, UNSUBACK, UNSUBSCRIBE
+from support.store.hub import RecordingPublisher, message
+from unit.store.mqtt.peers import FIRST, QOS_1, TOPIC, configure, connect, subscriber
+
+GROUP = "$share/g/jobs"
+GROUP_QUEUE = "amq.share.g/jobs"
+
+
+def numbered(count):
+    return [b"%d" % number for number in range(count)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
+async def test_sessions_with_overlapping_filters_get_their_newest_messages_once_and_in_order(core, seed):
+    random = Random(seed)
+    limit = 12
+    filters = {name: random.sample(["a/x", "a/+", "+/x", "b/#", "#", "orders"], 3) for name in "pqrs"}
+    expected = {name: [] for name in filters}
+
+    async def catch_up(name):
+        peer = await connect(core, name)
+        wanted = expected[name][-limit:]
+        assert await peer.payloads(len(wanted), acknowledge=True) == wanted
+        await peer.assert_idle()
+        peer.send(DISCONNECT)
+        expected[name] = []
+
+    for name, patterns in filters.items():
+        peer = await connect(core, name)
+        for pattern in patterns:
+            await peer.subscribe(1, pattern)
+        peer.send(DISCONNECT)
+    for step in range(60):
+        if random.random() < 0.05:
+            await core.restart(clean=True)
+            await core.mqtt.open()
+        configure(core, max_session_messages=limit)
+        topic = random.choice(["a/x", "a/y", "b/x", "b", "orders"])
+        bodies = [b"%d-%d" % (step, each) for each in range(random.randint(1, 4))]
+        await core.publish(topic.replace("/", "."), *bodies)
+        await core.mqtt.sessions.dispatcher.catch_up()
+        for name, patterns in filters.items():
+            expected[name] += bodies * any(topic_matches_sub(each, topic) for each in patterns)
+        if random.random() < 0.3:
+            await catch_up(random.choice("pqrs"))
+    for name in filters:
+        await catch_up(name)
+    log = core.mqtt.sessions.dispatcher.log
+    log.flush()
+    assert (log.size_bytes, log.index_bytes, log.entry_bytes(0), log.in_flight) == (0, 0, 0, 0)
+    assert core.broker.mqtt_log.process.inspect().messages == 0
+
+
+async def test_broadcasts_are_read_back_from_disk_and_need_no_memory_per_session(core):
+    shares = replace(core.broker.shares, mqtt_messages=20_000, deliveries=0)
+    core.mqtt.context.shares = lambda: shares
+    for number in range(20):
+        (await subscriber(core, name=f"d{number}", pattern="tariff")).send(DISCONNECT)
+    await core.publish("tariff", *numbered(300))
+    assert await core.publish("tariff", b"last") == [pb.OUTCOME_CONFIRMED]
+    assert await (await connect(core, "d7")).payloads(301, acknowledge=True) == [*numbered(300), b"last"]
+    assert not core.mqtt.context.drops.total()
+
+
+async def test_messages_from_before_an_unsubscribe_are_still_delivered(core):
+    peer = await subscriber(core)
+    peer.transport.protocol.pause_writing()
+    await core.publish("orders", b"before")
+    assert await peer.call(UNSUBSCRIBE, FIRST + TOPIC) == (UNSUBACK, FIRST)
+    await core.publish("orders", b"after")
+    peer.transport.protocol.resume_writing()
+    assert await peer.payloads(1, acknowledge=True) == [b"before"]
+    await peer.assert_idle()
+    assert core.mqtt.sessions.dispatcher.log.feed_bytes.total() == 0
+
+
+async def test_full_backlogs_refuse_grpc_but_still_serve_subscribers_that_keep_up(core):
+    configure(core, max_backlog_bytes=100)
+    (await subscriber(core, pattern="a")).send(DISCONNECT)
+    live = await subscriber(core, name="live", pattern="b")
+    await core.publish("a", bytes(100))
+    await core.until(lambda: core.mqtt.space.full)
+    assert await core.publish("a", b"x") + await core.publish("b", b"y") == [pb.OUTCOME_REFUSED, pb.OUTCOME_CONFIRMED]
+    assert await live.payloads(1) == [b"y"]
+    assert await (await connect(core)).payloads(1) == [bytes(100)]
+
+
+async def test_qos_0_keeps_its_order_without_entering_the_log(core):
+    reader = await subscriber(core, pattern="a", clean=True)
+    sender = await connect(core, "sender")
+    before = core.mqtt.sessions.dispatcher.end
+    for head, rest in (PUBLISH, b"0"), (QOS_1, FIRST + b"1"), (PUBLISH, b"2"), (QOS_1, FIRST + b"3"):
+        sender.send(head, string("a") + rest)
+    assert await reader.payloads(4) == numbered(4)
+    assert core.mqtt.sessions.dispatcher.end == before + 2
+
+
+@pytest.mark.parametrize("cause", ["session-limit", "backlog-limit"])
+async def test_qos_0_is_dropped_before_an_older_acknowledged_message(core, cause):
+    if cause == "session-limit":
+        configure(core, max_session_messages=3)
+    else:
+        shares = replace(core.broker.shares, mqtt_messages=5000)
+        core.mqtt.context.shares = lambda: shares
+    reader = await subscriber(core, pattern="a")
+    reader.transport.protocol.pause_writing()
+    sender = await connect(core, "sender")
+    await sender.publish(QOS_1, b"command", "a")
+    for payload in numbered(20):
+        sender.send(PUBLISH, string("a") + payload)
+    await core.until(lambda: core.mqtt.context.drops[cause])
+    reader.transport.protocol.resume_writing()
+    assert await reader.payloads(1) == [b"command"]
+
+
+async def test_abandoned_shared_subscription_keeps_only_its_newest_acknowledged_messages(core):
+    configure(core, max_session_messages=2)
+    (await subscriber(core, pattern=GROUP)).send(DISCONNECT)
+    await core.publish("jobs", *numbered(5))
+    (await connect(core, "sender")).send(PUBLISH, string("jobs") + b"unacknowledged")
+    await core.until(lambda: +core.mqtt.context.drops == {"session-limit": 3, "offline": 1})
+    assert await core.contents(GROUP_QUEUE) == [b"3", b"4"]
+
+
+async def test_shared_backlog_of_a_release_without_limits_stays_whole(core):
+    await core.broker.queues.create(pb.QueueDeclaration(name=GROUP_QUEUE, durable=True))
+    await core.publish(GROUP_QUEUE, *numbered(5), exchange="")
+    configure(core, max_session_messages=2)
+    assert await (await subscriber(core, pattern=GROUP)).payloads(5) == numbered(5)
+
+
+async def test_nothing_is_delivered_until_the_primary_knows_that_it_leads(core):
+    class FakeFollowers:
+        resume = None
+
+        def leads(self, resume):
+            self.resume = resume
+            return False
+
+    peer = await subscriber(core)
+    queue = core.broker.mqtt_log.process.live.dispatcher
+    peer.transport.protocol.pause_writing()
+    await core.publish("orders", b"x")
+    queue._followers = followers = FakeFollowers()
+    peer.transport.protocol.resume_writing()
+    await peer.assert_idle()
+    queue._followers = None
+    followers.resume()
+    assert await peer.payloads(1) == [b"x"]
+
+
+@pytest.mark.parametrize(
+    ("clean", "qos", "outcome"),
+    [(True, 1, pb.OUTCOME_UNROUTED), (False, 0, pb.OUTCOME_UNROUTED), (False, 1, pb.OUTCOME_CONFIRMED)],
+)
+async def test_grpc_message_is_confirmed_only_if_a_queue_or_persistent_session_keeps_it(core, clean, qos, outcome):
+    peer = await subscriber(core, qos, pattern="#", clean=clean)
+    assert await core.publish("typo", b"1") + await core.publish("orders", b"2") == [outcome, pb.OUTCOME_CONFIRMED]
+    assert await peer.payloads(2) == [b"1", b"2"]
+
+
+async def test_message_that_was_only_watched_is_no_duplicate_when_it_is_published_again(core):
+    for clean, outcome in (True, pb.OUTCOME_UNROUTED), (False, pb.OUTCOME_CONFIRMED):
+        await subscriber(core, pattern="a", clean=clean)
+        source = RecordingPublisher(core.hub, "named")
+        source.send([message("a", b"x")])
+        assert await source.outcomes(1) == [outcome]
+        source.session.close()

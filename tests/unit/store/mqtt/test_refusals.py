@@ -1,0 +1,77 @@
+"""What a refused message means for an MQTT 3.1.1 client, which cannot be told about it."""
+
+import pytest
+
+from forebay.store.mqtt.fields import string, with_length
+from forebay.store.mqtt.packets import DUP, PUBACK, PUBLISH, PUBREC
+from forebay.store.queueing.publishing.topology import Binding
+from support.store.broker import FakeUser
+from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, configure, connect
+
+
+class Device(FakeUser):
+    def may_use_topic(self, permission, exchange, routing_key):
+        return routing_key == "orders"
+
+
+async def bind_small_queue(core, **arguments):
+    await core.declare("small", {f"x-{name.replace('_', '-')}": value for name, value in arguments.items()})
+    core.broker.topology.bind(Binding("amq.topic", "small", "orders"))
+
+
+@pytest.mark.parametrize(("head", "reply"), [(QOS_1, PUBACK), (QOS_2, PUBREC)])
+@pytest.mark.parametrize("topic", ["forbidden", "a/" * 40])
+async def test_unacceptable_message_is_acknowledged_dropped_and_counted(core, head, reply, topic):
+    configure(core, drop_refused_messages=True)
+    peer = await connect(core, user=Device())
+    peer.send(PUBLISH, string(topic))
+    assert await peer.publish(head, b"x", topic) == (reply, FIRST)
+    await peer.publish(QOS_1, b"next")
+    assert await core.contents("orders") == [b"next"]
+    assert core.mqtt.context.drops["refused"] == len(peer.client.refusals) == 2
+
+
+@pytest.mark.parametrize("step", [1, 700, 10_000])
+async def test_oversized_packet_is_skipped_as_it_arrives(core, monkeypatch, step):
+    monkeypatch.setattr(core.broker, "size_problem", lambda size: "too large" * (size > 1000))
+    configure(core, drop_refused_messages=True)
+    peer = await connect(core)
+    payloads = {1: b"before", 2: bytes(2000), 3: b"after"}
+    data = b"".join(bytes([QOS_1]) + with_length(TOPIC + key.to_bytes(2) + each) for key, each in payloads.items())
+    for start in range(0, len(data), step):
+        peer.transport.protocol.data_received(data[start : start + step])
+    assert [await peer.receive() for _ in payloads] == [(PUBACK, key.to_bytes(2)) for key in payloads]
+    assert await core.contents("orders") == [b"before", b"after"]
+
+
+async def test_message_is_not_dropped_while_its_user_is_being_replaced(core):
+    configure(core, drop_refused_messages=True)
+    peer = await connect(core, user=Device())
+    peer.client.is_current = False
+    peer.send(QOS_1, string("forbidden") + FIRST)
+    await core.until(peer.transport.is_closing)
+    assert not peer.transport.unread
+
+
+async def test_message_that_can_never_fit_one_queue_reaches_the_others(core):
+    configure(core, drop_refused_messages=True)
+    await bind_small_queue(core, max_length_bytes=10, overflow="reject-publish")
+    assert await (await connect(core)).publish(QOS_1, bytes(50)) == (PUBACK, FIRST)
+    assert await core.contents("orders") == [bytes(50)]
+
+
+@pytest.mark.parametrize("head", [QOS_1, QOS_2])
+@pytest.mark.parametrize("overflow", ["reject-publish", "reject-publish-dlx"])
+async def test_resends_to_a_full_queue_do_not_multiply_in_others(core, head, overflow):
+    configure(core, drop_refused_messages=True)
+    await bind_small_queue(core, max_length=1, overflow=overflow, dead_letter_exchange="")
+    await core.publish("orders", b"first")
+    for _ in range(3):
+        peer = await connect(core, clean=True)
+        peer.send(head | DUP, TOPIC + FIRST + b"x")
+        peer.send(QOS_1, string("elsewhere") + b"\0\2")
+        assert await peer.receive() == (PUBACK, b"\0\2")
+        await core.until(peer.transport.is_closing)
+    await core.hub.queue("small").purge()
+    await (await connect(core, clean=True)).publish(head | DUP, b"x")
+    assert (await core.contents("orders"), await core.contents("small")) == ([b"first", b"x"], [b"x"])
