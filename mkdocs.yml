@@ -58,6 +58,7 @@ nav:
   - Store:
       - store/index.md
       - store/queues.md
+      - store/policies.md
       - store/memory.md
       - store/disk.md
       - store/replication.md

@@ -166,7 +166,7 @@ class Redeliveries(Count):
 
     def describe(self) -> str:
         """See `SettingValue`."""
-        return f"0 to {self.high - 1:,}; -1 or more than that means no limit"
+        return f"0 to {self.high - 1:,}; -1 or a higher number means no limit"
 
     def from_argument(self, name: str, value: Any) -> int:
         """See `SettingValue`."""

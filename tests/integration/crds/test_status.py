@@ -42,6 +42,7 @@ STATUSES = [
     ("storequeue", {"ready": 12, "unacknowledged": 3, "consumers": 1}, "12 3"),
     ("storeexchange", {}, "main direct"),
     ("storeuser", {}, "main"),
+    ("storepolicy", {"queues": 3}, "main 3"),
     (
         "announcer",
         {"peers": 1200, "torrents": 40, "forwarders": "1/2", "queued": 7, "fill": 1, "revision": 7},
@@ -62,6 +63,7 @@ SPECS = {
     "storequeue": {"storeRef": {"name": "main"}},
     "storeexchange": {"storeRef": {"name": "main"}},
     "storeuser": {"storeRef": {"name": "main"}, "certificateName": "a"},
+    "storepolicy": {"storeRef": {"name": "main"}, "pattern": ""},
     "announcer": {},
     "forwarder": {"announcerRef": {"name": "main"}, "url": "udp://a:1"},
     "compaction": {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}},

@@ -61,7 +61,7 @@ class Imports:
     async def _import_section(self, spec: StoreImportSpec, section: str) -> dict[int, str]:
         """Return the entries that are still to do by position, each with its problem if it has one."""
         entries: tuple[Entry, ...] = getattr(spec, section)
-        remaining = {}
+        remaining: dict[int, str] = {}
         for start in range(0, len(entries), BATCH_OBJECTS):
             batch = entries[start : start + BATCH_OBJECTS]
             results = await asyncio.gather(*(self._import(spec.virtual_host, entry) for entry in batch))
