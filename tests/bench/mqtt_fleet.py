@@ -92,12 +92,13 @@ async def run_fleet(devices: int, port: int, tls: ssl.SSLContext | None = None) 
 
 
 @asynccontextmanager
-async def run_mqtt_store(parent: Path) -> AsyncIterator[StoreServer]:
+async def run_mqtt_store(parent: Path, *, with_queue: bool = True) -> AsyncIterator[StoreServer]:
     """Run a Store with an MQTT listener, and the queue `readings` for the topics `plant/#`."""
     with scratch_directory(parent) as directory:
         server = StoreServer(directory, command=True)
         server.enable_mqtt()
-        server.queue("readings", bindings=["plant.#"])
+        if with_queue:
+            server.queue("readings", bindings=["plant.#"])
         try:
             await server.start()
             yield server

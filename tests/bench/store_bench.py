@@ -30,7 +30,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from bench import bare_stream, mqtt_fleet, mqtt_rates, store_brokers, store_load
+from bench import bare_stream, mqtt_fleet, mqtt_offline, mqtt_rates, store_brokers, store_load
 from bench.common import MIB, cost, in_turns, ratio_line, scratch_directory
 from bench.everyday import comparison, workloads
 from bench.loads import Load, Sample, steady_p99, steady_rate
@@ -168,10 +168,12 @@ class Bench:
         each = await bare_stream.rate(self.directory, SINGLE.size, self.seconds)
         print(f"bare: a gRPC stream with one sync per message does {each:.0f}/s", flush=True)
 
-    async def mqtt(self, window: int) -> None:
+    async def mqtt(self, window: int, *, subscriber: bool = False) -> None:
         """Compare the rates of MQTT publishers that each keep `window` messages unacknowledged."""
-        load = mqtt_rates.MqttLoad(self.devices // 10, window, self.seconds)
-        await mqtt_rates.compare(f"mqtt-{window}", self.directory, load, self.rounds)
+        load = mqtt_rates.MqttLoad(self.devices // 10, window, self.seconds, subscriber)
+        await mqtt_rates.compare(
+            "mqtt-subscriber" if subscriber else f"mqtt-{window}", self.directory, load, self.rounds
+        )
 
 
 OTHER_ROWS = {
@@ -181,6 +183,8 @@ OTHER_ROWS = {
     "bare": Bench.bare,
     "mqtt-1": partial(Bench.mqtt, window=1),
     "mqtt-20": partial(Bench.mqtt, window=20),  # paho's default
+    "mqtt-subscriber": partial(Bench.mqtt, window=1, subscriber=True),
+    "mqtt-offline": lambda bench: mqtt_offline.run(bench.directory, bench.devices),
     "mqtt-memory": lambda bench: mqtt_fleet.memory(bench.directory, bench.devices),
     "mqtt-broadcast": lambda bench: mqtt_fleet.broadcast(bench.directory, bench.devices),
     "mqtt-failover": lambda bench: mqtt_fleet.failover(bench.directory, bench.devices),

@@ -8,7 +8,7 @@ bench: venv ## Install the rivals and measure the throughput table of docs/perfo
 	$(BENCH) bench.store_bench --rows store store-rabbitmq4 store-jetstream \
 		confirm-1 confirm-1-rabbitmq4 confirm-1-jetstream mirrors bare \
 		amqp amqp-rabbitmq4 amqp-confirm-1 amqp-confirm-1-rabbitmq4 amqp-mirrors connections
-	$(BENCH) bench.store_bench --rows mqtt-20 mqtt-1 mqtt-memory mqtt-broadcast mqtt-failover
+	$(BENCH) bench.store_bench --rows mqtt-20 mqtt-1 mqtt-subscriber mqtt-offline mqtt-memory mqtt-broadcast mqtt-failover
 	$(BENCH) bench.outfeed_bench --rows outfeed relay relay-20 backlog
 	$(BENCH) bench.queues_bench --rows start restart add memory descriptors
 	$(BENCH) bench.queues_bench --queues 10000 --rounds 1 --rows start restart memory descriptors
