@@ -44,17 +44,27 @@ class Backlog:
         """Remove the oldest message, and return it with a reference."""
         heads = self.heads
         position, reader = heads[0]
-        delivery = reader.feed.read(self._log, reader)
+        (delivery,) = reader.feed.read(self._log, reader)
         self._move(reader, reader.index + 1)
         while self._repeated and heads and heads[0][0] == position:
             reader = heads[0][1]
-            delivery = delivery.merge(reader.feed.read(self._log, reader))
+            delivery = delivery.merge(*reader.feed.read(self._log, reader))
             self._move(reader, reader.index + 1)
             self._log.release(delivery.entry)
             self._repeated -= 1
             self._repeated_bytes -= delivery.entry.size
         self.cursor = position + 1
         return delivery
+
+    def take_many(self, count: int, size: int) -> list[Delivery]:
+        """Like `take`, for one message or more, until either limit is reached."""
+        if len(self.heads) > 1:
+            return [self.take()]
+        reader = self.heads[0][1]
+        found = reader.feed.read(self._log, reader, count, size)
+        self._move(reader, reader.index + len(found))
+        self.cursor = found[-1].entry.position + 1
+        return found
 
     def _move(self, reader: Reader, index: int) -> None:
         feed = reader.feed

@@ -67,6 +67,8 @@ class MqttConnection(ClientProtocol):
         self._failing: asyncio.Task[None] | None = None
         self._congested = self._paused = self._has_read = self._acknowledged = False
         self._read_at = inf
+        self._is_plain = False
+        """Whether nothing waits that the next packet would have to follow."""
         self._heard_at = 0
         """The end of the log at that time."""
         self._ending = "CONNECTION_LOST", "the connection closed without DISCONNECT"
@@ -122,6 +124,8 @@ class MqttConnection(ClientProtocol):
                 return
             data = bytes(self._input)
             self._input = bytearray()
+        elif self._is_plain and not (self._gate.congested or self._space.full) and self._publishing.repeat(data):
+            return
         try:
             self._read_packets(data)
         except Exception as error:  # noqa: BLE001 - it ends only this connection
@@ -171,6 +175,7 @@ class MqttConnection(ClientProtocol):
     def _keep_rest(self, data: bytes, at: int) -> None:
         if at < len(data) and not self._link.closed:
             self._input += data[at:]
+        self._is_plain = self._accepted and not (self._held or self._pending or self._oversized)
         if self._reservation and at:
             self._end_reservation()
         if self._held or self._pending or self._paused or self._acknowledged or self._needed >= SMALL_BYTES:
@@ -271,7 +276,14 @@ class MqttConnection(ClientProtocol):
         dispatcher = self._sessions.dispatcher
         receipts = self._sessions.receipts
         self._publishing = Publishing(
-            link, self._context, broker.publisher, receipts, dispatcher, broker.intake, self._server.routes
+            link,
+            self._context,
+            broker.publisher,
+            receipts,
+            dispatcher,
+            broker.intake,
+            self._server.routes,
+            self._server.acknowledger,
         )
         self._delivering = Delivering(link, self._context, dispatcher, broker.deliveries, receive_maximum)
         self._subscribing = Subscribing(link, broker, self._sessions.subscriptions, dispatcher, self._delivering)

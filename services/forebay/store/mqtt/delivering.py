@@ -115,20 +115,23 @@ class Delivering:
         is_crowded = self._log.in_flight * SHARE_PER_DELIVERY > self._context.shares().mqtt_messages
         window = min(self.window, SMALL_WINDOW) if is_crowded else self.window
         window_bytes = SMALL_WINDOW_BYTES if self._session.key.host in self._dispatcher.space.full else MAX_WINDOW_BYTES
-        while outbox.has_unsent and taken < BATCH_MESSAGES and size < BATCH_BYTES:
-            if len(outbox.in_flight) >= window or outbox.in_flight_bytes >= window_bytes:
+        while outbox.has_unsent:
+            room = min(BATCH_MESSAGES - taken, window - len(outbox.in_flight))
+            room_bytes = min(BATCH_BYTES - size, window_bytes - outbox.in_flight_bytes)
+            if room <= 0 or room_bytes <= 0:
                 break
-            delivery = outbox.take()
-            packet_id = 0
-            taken += 1
-            if 0 < delivery.entry.expires_ms <= self._now_ms:
-                self._drop(0, delivery, "expired")
-                continue
-            if delivery.qos:
-                outbox.start(packet_id := outbox.next_id(self.unacknowledged), delivery)
-            self._assigned.append((packet_id, delivery, 0))
-            size += delivery.entry.size
-            exactly_once |= delivery.qos == 2
+            for delivery in outbox.take(room, room_bytes):
+                entry, qos, _, _ = delivery
+                packet_id = 0
+                taken += 1
+                if 0 < entry.expires_ms <= self._now_ms:
+                    self._drop(0, delivery, "expired")
+                    continue
+                if qos:
+                    outbox.start(packet_id := outbox.next_id(self.unacknowledged), delivery)
+                self._assigned.append((packet_id, delivery, 0))
+                size += entry.size
+                exactly_once |= qos == 2
         if taken:
             self._dispatcher.assigned += taken
             self._dispatcher.unsaved.add(self._session)
@@ -233,7 +236,7 @@ class Delivering:
     def acknowledge(self, head: int, packet_id: int, code: int) -> None:
         """Handle PUBACK, PUBREC or PUBCOMP. Call `send` after the last one."""
         in_flight = self._outbox.in_flight
-        failed = code >= Reason.UNSPECIFIED_ERROR
+        failed = code != 0 and code >= Reason.UNSPECIFIED_ERROR
         if head == PUBACK and (shared := self.unacknowledged.get(packet_id)):
             del self.unacknowledged[packet_id]
             shared.settle()

@@ -52,7 +52,8 @@ class Reader:
         """Apply the options of the subscription to a message."""
         options = self.options
         identifiers = (options.identifier,) if options.identifier else ()
-        return Delivery(entry, min(qos, options.qos), retain and options.retain_as_published, identifiers)
+        fields = entry, min(qos, options.qos), retain and options.retain_as_published, identifiers
+        return tuple.__new__(Delivery, fields)  # Twice as fast as the constructor.
 
 
 class FeedKey(NamedTuple):
@@ -140,13 +141,20 @@ class Feed:
         self.end += 1
         return woken
 
-    def read(self, log: MessageLog, reader: Reader) -> Delivery:
-        """Return the next message of a reader, with a reference."""
+    def read(self, log: MessageLog, reader: Reader, count: int = 1, size: int = 0) -> list[Delivery]:
+        """Return the next messages of a reader, each with a reference, until either limit is reached."""
         rows = self._rows
-        at = (reader.index - self._base) * _WIDTH
-        details = rows[at + _DETAILS]
-        entry = log.entry_at(rows[at], rows[at + _TOTAL] - rows[at + _TOTAL - _WIDTH], details >> 3, self.key.host)
-        return reader.delivery(entry, details >> 1 & 3, details & 1 == 1)
+        host = self.key.host
+        start = (reader.index - self._base) * _WIDTH
+        found = []
+        for at in range(start, min(len(rows), start + count * _WIDTH), _WIDTH):
+            details = rows[at + _DETAILS]
+            entry = log.entry_at(rows[at], rows[at + _TOTAL] - rows[at + _TOTAL - _WIDTH], details >> 3, host)
+            found.append(reader.delivery(entry, details >> 1 & 3, details & 1 == 1))
+            size -= entry.size
+            if size <= 0:
+                break
+        return found
 
     def move(self, log: MessageLog, reader: Reader, index: int) -> None:
         """Advance a reader that is not idle."""

@@ -52,6 +52,9 @@ class Link:
     def write_messages(self, parts: list[bytes]) -> None:
         """Send headers and payloads to a client that has caught up."""
         self.unread_replies = 0
+        if parts and max(map(len, parts)) <= CHUNK_BYTES:
+            self.output.write(b"".join(parts))
+            return
         for large, group in groupby(parts, lambda part: len(part) > CHUNK_BYTES):
             if large:
                 for payload in group:
@@ -62,7 +65,7 @@ class Link:
     def reply(self, data: bytes) -> None:
         """Send packets that no window limits."""
         self.output.write(data)
-        if not self.output.ready:
+        if not self.output.writable:
             self.unread_replies += 1 + len(data) // 64
             if self.unread_replies > MAX_UNREAD_REPLIES:
                 self.fail(MqttError(Reason.QUOTA_EXCEEDED, "the client sends but does not read", "NOT_READING"))

@@ -30,7 +30,7 @@ class Progress(NamedTuple):
 
 
 class Outbox:
-    """Each delivery has a reference to its entry. That of `take` passes to the caller."""
+    """Each delivery has a reference to its entry. Those of `take` pass to the caller."""
 
     __slots__ = (
         "_log",
@@ -92,12 +92,15 @@ class Outbox:
         if deliveries:
             self._snapshots[name] = deque(deliveries)
 
-    def take(self) -> Delivery:
-        """Remove the next message to send."""
+    def take(self, count: int, size: int) -> list[Delivery]:
+        """Remove the next messages to send: at least one, and no more once either limit is reached."""
+        if self._transient or self._snapshots:
+            return [self._take_oldest()]
+        return self.backlog.take_many(count, size)
+
+    def _take_oldest(self) -> Delivery:
         heads = self.backlog.heads
         transient = self._transient
-        if not (transient or self._snapshots):
-            return self.backlog.take()
         next_stored = heads[0][0] if heads else inf
         next_transient = transient[0].entry.position if transient else inf
         # An older message must not follow the current value of its topic.

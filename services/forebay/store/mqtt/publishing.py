@@ -8,16 +8,17 @@ from zlib import crc32
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
-from forebay.runtime.grpc.proto_wire import field_header
+from forebay.runtime.grpc.proto_wire import field_header, varint
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.intake import Intake
+from forebay.store.mqtt.acknowledger import Acknowledger
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.dispatcher import Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason, violation
 from forebay.store.mqtt.fields import P
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import stored_message
-from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBREC, RETAIN, Publish
+from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN, Publish
 from forebay.store.mqtt.presence import check_not_reserved
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts
 from forebay.store.mqtt.routes import Envelope, Routes
@@ -31,6 +32,11 @@ WAITING_BYTES = 1000
 MAX_COMPLETIONS_BYTES = 6 << 16
 """One PUBCOMP for every packet identifier."""
 _BODY = pb.Message.BODY_FIELD_NUMBER
+_SMALL_SIZES = range(990)
+"""Packets of these sizes are within any `spec.messages.maxSize`."""
+_BODY_HEADERS = [field_header(_BODY, size) for size in _SMALL_SIZES]
+_QOS_1_HEADERS = {1 + len(varint(size)) + size: bytes([PUBLISH | 2]) + varint(size) for size in _SMALL_SIZES}
+"""The fixed header, by the size of the whole packet."""
 _REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.dropRefusedMessages is set"
 
 
@@ -49,6 +55,7 @@ class Publishing:
         dispatcher: Dispatcher,
         intake: Intake,
         routes: Routes,
+        acknowledger: Acknowledger,
     ) -> None:
         self.published = 0
         self._link = link
@@ -58,6 +65,10 @@ class Publishing:
         self._dispatcher = dispatcher
         self._intake = intake
         self._routes = routes
+        self._acknowledger = acknowledger
+        self._last_repeat = 0
+        """The number that its latest message has there."""
+        self._topology = routes.topology
         self._has_logged = False
         """Whether the publisher may hold a message for the log, which a later one with QoS 0 must not overtake."""
         self._key = link.session.key
@@ -97,6 +108,29 @@ class Publishing:
             self._in_order(partial(self._submit, envelope, packet_id, content), len(content))
         else:
             self._submit(envelope, packet_id, content)
+
+    def repeat(self, data: bytes) -> bool:
+        """Handle input that is exactly one small message with QoS 1 and the last one's envelope, or return False."""
+        envelope = self._envelope
+        if not envelope or not envelope.is_plain or envelope.version != self._topology.version or self._waiting:
+            return False
+        if not (header := _QOS_1_HEADERS.get(len(data))):
+            return False
+        at = len(header) + envelope.place_of_id.start
+        start = len(header) + envelope.size
+        packet_id = data[at : at + 2]
+        if start > len(data) or data[:start] != header + envelope.before_id + packet_id + envelope.after_id:
+            return False
+        if packet_id == b"\0\0":
+            return False
+        self.published += 1
+        self._has_logged = True
+        sender = self._acknowledger
+        sender.waiting.append((self._link, packet_id, self._refuse))
+        self._last_repeat = sender.finished + len(sender.waiting)
+        content = envelope.serialized + _BODY_HEADERS[len(data) - start] + data[start:]
+        self._publisher.publish(sender, envelope.message, content, envelope.targets)
+        return True
 
     def deletes_retained(self, head: int, body: bytes) -> bool:
         """Return whether a PUBLISH deletes an existing retained message."""
@@ -161,7 +195,7 @@ class Publishing:
         self._after_earlier(partial(self._send_refusal, PUBREC if qos == 2 else PUBACK, packet_id, error))
 
     def _submit(self, envelope: Envelope, packet_id: int, content: bytes) -> None:
-        if envelope.version != self._routes.topology.version:
+        if envelope.version != self._topology.version:
             self._routes.update(envelope, self._link.codec.version)
         if envelope.skips_log or envelope.groups:
             self._submit_transient(envelope, content)
@@ -328,7 +362,7 @@ class Publishing:
 
     async def drain(self) -> None:
         """Wait for the outcomes of the messages so far."""
-        if self._unconfirmed or self._unreleased or self._waiting:
+        if self._unconfirmed or self._unreleased or self._waiting or self._last_repeat > self._acknowledger.finished:
             self._after_earlier((done := asyncio.Event()).set)
             await done.wait()
 

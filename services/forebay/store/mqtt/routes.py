@@ -32,6 +32,8 @@ class Envelope:
     """With QoS 0, the queues of shared subscriptions, which are then not among the `targets`."""
     skips_log: bool = False
     """Whether it has subscribers that get it from memory."""
+    is_plain: bool = False
+    """Whether it has QoS 1 and targets, and needs no check for each message."""
 
 
 class Routes:
@@ -55,5 +57,6 @@ class Routes:
         elif protocol_version < 5:
             targets = (AllOrNoneIfItFits if self._context.settings.drop_refused_messages else AllOrNone)(targets)
         envelope.message.transient = bool(envelope.groups) and not targets
+        envelope.is_plain = envelope.qos == 1 and bool(targets) and not envelope.retain
         envelope.targets = targets
         envelope.version = self.topology.version

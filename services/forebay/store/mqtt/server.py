@@ -14,6 +14,7 @@ from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import CLOSE_SECONDS, Broker
 from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.broker.session import Session
+from forebay.store.mqtt.acknowledger import Acknowledger
 from forebay.store.mqtt.backlog_space import BacklogSpace
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.default_hosts import default_host
@@ -53,6 +54,7 @@ class MqttServer:
         feeds = Feeds(broker.topology.changed)
         self.context = context
         self.space = BacklogSpace(context, feeds)
+        self.acknowledger = Acknowledger()
         self.routes = Routes(context, broker.topology, groups)
         self._users_changed = True
         self.sessions = Sessions(

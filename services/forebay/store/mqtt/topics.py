@@ -91,21 +91,27 @@ class TopicTree(Generic[T]):
 
     def filters_matching(self, host: str, topic: str) -> list[T]:
         """Return the values of the filters that match a topic."""
-        nodes, found = [root] if (root := self.children.get(host)) else [], list[TopicTree[T] | None]()
+        nodes = [root] if (root := self.children.get(host)) else []
+        found: list[T] = []
         wildcards = not topic.startswith("$")
         for level in topic.split("/"):
-            parents, nodes = nodes, []
+            parents = nodes
+            nodes = []
             for parent in parents:
-                if child := parent.children.get(level):
-                    nodes.append(child)
-                if wildcards:
-                    found.append(parent.children.get("#"))
-                    if child := parent.children.get("+"):
-                        nodes.append(child)
+                children = parent.children
+                if level in children:
+                    nodes.append(children[level])
+                if wildcards and "+" in children:
+                    nodes.append(children["+"])
+                if wildcards and "#" in children and (value := children["#"].value) is not None:
+                    found.append(value)
             wildcards = True
         for node in nodes:
-            found += node, node.children.get("#")
-        return [each.value for each in found if each and each.value is not None]
+            if node.value is not None:
+                found.append(node.value)
+            if "#" in node.children and (value := node.children["#"].value) is not None:
+                found.append(value)
+        return found
 
     def topics_matching(self, host: str, pattern: str) -> Iterator[T]:
         """Yield the values of the topics that a filter matches."""

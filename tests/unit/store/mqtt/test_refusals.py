@@ -53,6 +53,15 @@ async def test_message_is_not_dropped_while_its_user_is_being_replaced(core):
     assert not peer.transport.unread
 
 
+async def test_message_is_not_acknowledged_if_the_previous_one_has_filled_the_queue(core):
+    await bind_small_queue(core, max_length=1, overflow="reject-publish")
+    peer = await connect(core)
+    await peer.publish(QOS_1, b"1")
+    peer.send(QOS_1, TOPIC + FIRST + b"2")
+    await core.until(peer.transport.is_closing)
+    assert (peer.transport.unread, await core.contents("orders")) == (b"", [b"1"])
+
+
 async def test_message_that_can_never_fit_one_queue_reaches_the_others(core):
     configure(core, drop_refused_messages=True)
     await bind_small_queue(core, max_length_bytes=10, overflow="reject-publish")

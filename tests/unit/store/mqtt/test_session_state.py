@@ -125,3 +125,14 @@ async def test_session_recovers_from_a_crash_of_the_message_log(core, monkeypatc
     core.broker.mqtt_log.process.live.crash(RuntimeError("injected"))
     await core.until(peer.transport.is_closing)
     assert await (await connect(core)).payloads(1) == [b"x"]
+
+
+async def test_consecutive_messages_on_one_topic_are_stored_whatever_their_size(core):
+    peer = await connect(core)
+    payloads = [b"x" * size for size in (5, 5, 0, 117, 118, 119, 979, 980)]
+    for payload in payloads:
+        assert await peer.publish(QOS_1, payload) == (PUBACK, FIRST)
+    await peer.publish(QOS_1, b"elsewhere", "offers")
+    peer.send(QOS_1, TOPIC + b"\0\0")
+    await core.until(peer.transport.is_closing)
+    assert await core.contents("orders") == payloads
