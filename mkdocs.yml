@@ -65,6 +65,8 @@ nav:
       - AMQP: store/amqp.md
       - MQTT: store/mqtt.md
       - Users and permissions: store/users.md
+      - Limits and repairs for teams: store/tenants.md
+      - Management API: store/management.md
       - store/spark.md
       - store/archive.md
       - store/columns.md

@@ -24,6 +24,10 @@ bench-outfeed: venv ## Measure outfeed against innd and innfeed (root; SCALE=10 
 	@tests/bench/install.sh outfeed
 	$(BENCH) bench.outfeed_bench $(ARGS)
 
+.PHONY: bench-tenants
+bench-tenants: venv ## Measure what the accounting of virtual hosts adds to a publish
+	$(BENCH) bench.tenants_bench
+
 .PHONY: bench-store
 bench-store: venv ## Measure store against RabbitMQ, NATS JetStream and Mosquitto (SCALE=10 for the full sizes)
 	@tests/bench/install.sh store

@@ -47,7 +47,7 @@ from forebay.store.amqp_codec import fields as amqp_fields
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import Method, decode_method, method_frame
 from forebay.store.amqp_codec.properties import Properties, for_delivery
-from forebay.store.management.server import parse_credentials
+from forebay.store.management.server import parse_body, parse_credentials
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.fields import read_varint
 from forebay.store.mqtt.messages import ClientKey, Publication, stored_message
@@ -288,6 +288,12 @@ def mqtt_packets(data):
             codec.publish(0x32, sent[read_varint(sent, 1)[1] :])[0], ClientKey("/", "user", "", "id")
         )
         assert (again.address, again.mqtt) == (stored.address, stored.mqtt)
+
+
+@target(b'{"durable": "true", "arguments": {"x-max-length": 1}}')
+def management_bodies(data):
+    with suppress(ServiceError):
+        assert isinstance(parse_body(data), dict)
 
 
 @target(b"Basic YTpi")

@@ -14,8 +14,8 @@ from support.store.workload.audit import Audit
 from support.store.workload.plan import make_plan
 from support.store.workload.run import PROBE
 
-SEEDS = (19, 22, 25, 28)
-"""A full volume with retries, slow syncs with large messages, a mirror, and a kill with fan-out and dead letters."""
+SEEDS = (13, 19, 22, 25, 28)
+"""A second tenant, a full volume with retries, slow syncs with large messages, a mirror, and a kill with fan-out."""
 
 
 def test_workload_plan_is_deterministic_for_a_seed():

@@ -86,15 +86,15 @@ class AmqpClient:
 
 
 @asynccontextmanager
-async def connect_amqp(port: int) -> AsyncIterator[AmqpClient]:
-    """Log in on loopback as guest, without heartbeats, and open a channel in confirm mode."""
+async def connect_amqp(port: int, user: str = "guest", host: str = "/") -> AsyncIterator[AmqpClient]:
+    """Log in on loopback without heartbeats, and open a channel in confirm mode. The password is the user's name."""
     client = AmqpClient(*await asyncio.open_connection("127.0.0.1", port))
     try:
         client.writer.write(frame.ProtocolHeader().marshal())
         await client.read()
-        await client.call(Connection.StartOk({"capabilities": CAPABILITIES}, response="\0guest\0guest"), 0)
+        await client.call(Connection.StartOk({"capabilities": CAPABILITIES}, response=f"\0{user}\0{user}"), 0)
         client.send(Connection.TuneOk(1, FRAME_MAX, 0), 0)
-        await client.call(Connection.Open(), 0)
+        await client.call(Connection.Open(host), 0)
         await client.call(Channel.Open())
         await client.call(Confirm.Select())
         yield client

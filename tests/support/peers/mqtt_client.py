@@ -42,9 +42,12 @@ class MqttClient:
         self._reader, self.writer = reader, writer
         self.session_present = False
 
-    async def log_in(self, session: str) -> None:
+    async def log_in(self, session: str, user: str = "") -> None:
+        """A user's password is its name."""
         expiry = with_length(SESSION_EXPIRY + (86_400 if session else 0).to_bytes(4))
-        self._write(CONNECT, string("MQTT") + bytes([5, 0 if session else 2, 0, 0]) + expiry + string(session))
+        flags = (0 if session else 2) | (0xC0 if user else 0)
+        login = string(user) * 2 if user else b""
+        self._write(CONNECT, string("MQTT") + bytes([5, flags, 0, 0]) + expiry + string(session) + login)
         _, body = await self._read_packet()
         if body[1]:
             raise ConnectionError(f"CONNACK {body[1:]!r}")
@@ -100,11 +103,13 @@ class MqttClient:
 
 
 @asynccontextmanager
-async def connect_mqtt(port: int, session: str = "", tls: SSLContext | None = None) -> AsyncIterator[MqttClient]:
-    """Connect on loopback, without a password or keep-alive. `session` is the client ID of a persistent session."""
+async def connect_mqtt(
+    port: int, session: str = "", tls: SSLContext | None = None, user: str = ""
+) -> AsyncIterator[MqttClient]:
+    """Connect on loopback, without a keep-alive. `session` is the client ID of a persistent session."""
     client = MqttClient(*await asyncio.open_connection("127.0.0.1", port, ssl=tls))
     try:
-        await client.log_in(session)
+        await client.log_in(session, user)
         yield client
     finally:
         client.writer.transport.abort()

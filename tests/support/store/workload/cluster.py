@@ -22,7 +22,7 @@ from support.common.harness import Factory
 from support.common.mounts import enter_mount_namespace, small_volume
 from support.store.pods import StorePods
 from support.store.server import StoreServer
-from support.store.workload.plan import DEAD, FAN_OUT, IDLE, MIB, Plan
+from support.store.workload.plan import DEAD, FAN_OUT, IDLE, MIB, NEIGHBOR, Plan
 
 SAMPLE_SECONDS = 0.01
 LEASE_SECONDS = 15.0
@@ -123,6 +123,10 @@ class WorkloadCluster:
             first.queue(name, bindings=[name, FAN_OUT], deadLetter={"address": DEAD}, **queue)
         first.queue(DEAD)
         first.queue(IDLE)
+        if plan.leaks:
+            own, other = first.users["guest"]["permissions"]
+            first.users["guest"]["permissions"] = [own]
+            first.user(NEIGHBOR, NEIGHBOR, permissions=[other])
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:

@@ -1,6 +1,6 @@
 """Derives a workload from a seed. The plan repeats exactly; the timing of the processes does not."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pprint import pformat
 from random import Random
 from typing import Any, Literal
@@ -20,6 +20,9 @@ FAN_OUT, DEAD, IDLE = "all", "dead", "idle"
 """The address of all work queues, the queue for their dead letters, and a queue that stays empty."""
 MESSAGE_BUDGET, BYTE_BUDGET, NAME_BUDGET = 90_000, 260 * MIB, 40_000
 """Publishing budgets of a workload, counted over all queues and replicas. These set its CPU time."""
+NEIGHBOR = "neighbor"
+"""The user and the virtual host of the second tenant."""
+LEAKS = ("queues", "bindings", "retained", "sessions", "messages", "connections")
 
 
 @dataclass(frozen=True)
@@ -77,6 +80,8 @@ class Plan:
     prefetch: int
     retry_every: int
     """Consumers requeue one in this many messages once; 0 for none."""
+    leaks: tuple[str, ...] = ()
+    """What a second tenant takes until it is stopped. The first then stays within its reserve."""
 
     def __str__(self) -> str:
         queues = {name: spec for name, spec in self.queues.items() if spec}
@@ -97,6 +102,27 @@ class Plan:
 
 def make_plan(seed: int) -> Plan:
     random = Random(seed)
+    plan = _single_tenant(seed, random)
+    return _with_neighbor(plan, random) if seed % 10 == 3 else plan
+
+
+def _with_neighbor(plan: Plan, random: Random) -> Plan:
+    """Make the tenant of a plan well-behaved, and add one that is not."""
+    return replace(
+        plan,
+        store=plan.store | {"memory": {"limit": 192 * MIB}, "virtualHosts": [{"name": NEIGHBOR}]},
+        volume=400 * MIB,
+        descriptors=1024,
+        via_mirror=False,
+        queues={"q0": {}},
+        publishers=[Publishers("q0", random.choice([100, 2000]), 3000, 4, 50, "stream", False, 1)],
+        consumers=[Consumers("fast", "q0", 2, 1000, 2, late=False)],
+        faults=[each for each in plan.faults if each.kind == "kill" and "mirrors" not in plan.store],
+        leaks=tuple(sorted(random.sample(LEAKS, 4), key=LEAKS.index)),
+    )
+
+
+def _single_tenant(seed: int, random: Random) -> Plan:
     mirrors = random.choice([0, 0, 0, 0, 0, 0, 1, 2])
     memory = random.choice([128, 160, 192, 256]) * MIB
     largest = min(LARGEST_BODY, headroom(memory) // MESSAGE_COPIES - 1024)

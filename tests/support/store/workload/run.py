@@ -18,9 +18,11 @@ from support.store.mqtt_pair import MqttPair
 from support.store.workload.audit import Audit
 from support.store.workload.clients import STALL_SECONDS, Clients, Publishing, cancel
 from support.store.workload.cluster import Replica, WorkloadCluster
-from support.store.workload.plan import DEAD, MIB, Fault, Plan, Publishers
+from support.store.workload.plan import DEAD, MIB, NEIGHBOR, Fault, Plan, Publishers
+from support.store.workload.tenants import Tenant
 
 CALL_SECONDS = 10.0
+LEAK_LIMIT = 20_000
 FLOOD_SECONDS = 3.0
 UNREPORTED_BYTES = 12 * MIB
 """Disk usage that the status may omit: small files, partly used pages, and sampling delay."""
@@ -68,7 +70,7 @@ class Workload:
                 for pair in self._pairs:
                     await self._until(pair.subscribe)
                 pairs = [self._group.create_task(pair.run()) for pair in self._pairs]
-                consumers = await self._load()
+                consumers = await (self._load_beside_neighbor() if self._plan.leaks else self._load())
                 await self._recover(consumers)
                 await self._audit()
                 self._phase = "waiting for the MQTT subscribers"
@@ -113,6 +115,25 @@ class Workload:
         if late := self._start_consumers(late=True):
             await asyncio.sleep(1)
         return consumers + late
+
+    async def _load_beside_neighbor(self) -> list[asyncio.Task]:
+        """Like `_load`, while a second tenant holds all that it can get. The first must not notice."""
+        neighbor = Tenant(self._cluster, NEIGHBOR, NEIGHBOR)
+        async with neighbor, Tenant(self._cluster, "guest", "/") as own:
+            for kind in self._plan.leaks:
+                self._phase = f"leaking {kind}"
+                leaking = self._group.create_task(neighbor.take(kind, LEAK_LIMIT))
+                while (await asyncio.wait([leaking], timeout=0.2))[1]:
+                    await self._probe()
+                assert NEIGHBOR in leaking.result(), f"the neighbor was not stopped by name: {leaking.result()}"
+                refusal = await own.take(kind, 3)
+                assert not refusal, f"the well-behaved tenant was refused: {refusal}"
+            await own.delete_backlog()
+            consumers = await self._load()
+        assert not self.blocked, f"the well-behaved tenant was blocked: {self.blocked}"
+        async with neighbor:
+            await self._until(neighbor.delete_backlog)
+        return consumers
 
     async def _publish(self) -> None:
         for publishers in self._plan.publishers:
@@ -285,7 +306,7 @@ class Workload:
     async def _probe(self) -> None:
         publishing = Publishing(self._clients, PROBE, "probe")
         reason = await publishing.run()
-        assert publishing.confirmed, f"the drained Store confirms no message: {reason}"
+        assert publishing.confirmed, f"the Store confirms no message: {reason}"
 
 
 async def _is_ready(replica: Replica) -> bool:
