@@ -1,15 +1,16 @@
-"""The CPU time that the accounting of virtual hosts adds to a confirmed AMQP publish.
+"""The share of a Store's CPU time that the accounting of 20 limited virtual hosts takes during AMQP publishes.
 
-Two Stores with the same 20 limited virtual hosts take turns. In one, the measurement of stored bytes is removed; the
-other quotas do no work for a message.
+It is timed within the Store, because two runs differ by more than it costs. The result includes the reading of the
+clock, and so is an upper bound. Quotas other than that of stored bytes do no work for a message.
 """
 
 import asyncio
+import mmap
 import tempfile
+import time
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
-from statistics import median, quantiles
 
 from pika import frame
 from pika.spec import Basic, BasicProperties, Queue
@@ -19,25 +20,37 @@ from forebay.store.tenancy.disk_shares import DiskShares
 from support.peers.amqp_client import connect_amqp
 from support.store.server import StoreServer
 
-HOSTS, ROUNDS, BODY = 20, 40, bytes(200)
-CASES = {"one at a time": (1, 1, 400), "1,000 at a time": (1, 1000, 30), "1,000 over 200 queues": (200, 1000, 5)}
-"""Queues, messages per batch, and batches per round."""
+HOSTS, BODY = 20, bytes(200)
+CASES = {"one at a time": (1, 1, 5000), "1,000 at a time": (1, 1000, 400), "1,000 over 200 queues": (200, 1000, 50)}
+"""Queues, messages per batch, and batches."""
 
 
-class UnaccountedStore(StoreServer):
+class TimedStore(StoreServer):
     def factory(self):
-        return partial(without_accounting, super().factory())
+        (path := self.directory / "nanoseconds").write_bytes(bytes(8))
+        return partial(with_timers, super().factory(), path)
+
+    def cpu_seconds(self):
+        """Return the CPU time of the accounting, and of the event loop, which limits the throughput."""
+        accounting = memoryview((self.directory / "nanoseconds").read_bytes()).cast("Q")[0]
+        return accounting / 1e9, int(Path(f"/proc/{self.pid}/schedstat").read_text().split()[0]) / 1e9
 
 
-def without_accounting(factory):
-    DiskShares.check = lambda self: None
-    MemoryMonitor.changed = lambda self, queue: self._changed.setdefault(queue)
+def with_timers(factory, path):
+    def timed(function):
+        def call(*arguments):
+            started = time.thread_time_ns()
+            function(*arguments)
+            total[0] += time.thread_time_ns() - started
+
+        return call
+
+    with path.open("r+b") as file:
+        total = memoryview(mmap.mmap(file.fileno(), 8)).cast("Q")
+    DiskShares.check = timed(DiskShares.check)
+    DiskShares._screen = timed(DiskShares._screen)
+    MemoryMonitor.changed = timed(MemoryMonitor.changed)
     return factory()
-
-
-def cpu_seconds(server):
-    """Read the scheduler's statistics, because clock ticks are too coarse for a round."""
-    return sum(int(each.read_text().split()[0]) for each in Path(f"/proc/{server.pid}/task").glob("*/schedstat")) / 1e9
 
 
 def publish_frames(queue):
@@ -46,25 +59,25 @@ def publish_frames(queue):
     return b"".join(each.marshal() for each in parts)
 
 
-async def one_round(server, queues, batch, batches):
-    """Return the Store's CPU microseconds per message."""
+async def measure(server, queues, batch, batches):
+    """Return both of `cpu_seconds`, in microseconds per message."""
     data = b"".join(publish_frames(f"q{number % queues}") for number in range(batch))
     async with connect_amqp(server.amqp_port, host="team-0") as client:
         for number in range(queues):
             await client.call(Queue.Declare(queue=f"q{number}", durable=True))
-        before = cpu_seconds(server)
+        before = server.cpu_seconds()
         for sent in range(batch, batch * batches + 1, batch):
             client.writer.write(data)
             while (await client.read()).delivery_tag < sent:
                 pass
-        used = cpu_seconds(server) - before
+        after = server.cpu_seconds()
         await client.call(Queue.Purge(queue="q0"))
-    return used / (batch * batches) * 1e6
+    return [(new - old) / (batch * batches) * 1e6 for old, new in zip(before, after, strict=True)]
 
 
-async def start(stack, kind):
+async def start(stack):
     hosts = [{"name": f"team-{number}", "limits": {"maxStoredBytes": "1GiB"}} for number in range(HOSTS)]
-    server = kind(Path(stack.enter_context(tempfile.TemporaryDirectory())), virtualHosts=hosts)
+    server = TimedStore(Path(stack.enter_context(tempfile.TemporaryDirectory())), virtualHosts=hosts)
     server.enable_amqp()
     stack.push_async_callback(server.kill)
     await server.start()
@@ -77,16 +90,10 @@ async def start(stack, kind):
 
 async def main():
     async with AsyncExitStack() as stack:
-        servers = [await start(stack, kind) for kind in (UnaccountedStore, StoreServer)]
+        server = await start(stack)
         for name, case in CASES.items():
-            costs = {server: [] for server in servers}
-            for number in range(ROUNDS):
-                for server in reversed(servers) if number % 2 else servers:
-                    costs[server].append(await one_round(server, *case))
-            without, counted = costs.values()
-            low, middle, high = quantiles([new / old - 1 for old, new in zip(without, counted, strict=True)])
-            added = f"{middle:+.1%} (quartiles {low:+.1%} and {high:+.1%})"
-            print(f"{name}: {median(without):.1f} µs without, {median(counted):.1f} µs with accounting; {added}")
+            accounting, total = await measure(server, *case)
+            print(f"{name}: {accounting:.2f} of {total:.1f} µs per message, {accounting / total:.1%}")
 
 
 if __name__ == "__main__":

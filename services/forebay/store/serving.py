@@ -61,8 +61,10 @@ class ServingStore:
         quotas.definitions.item_cost = RECORD_BYTES
         quotas.sessions.item_cost = SESSION_BYTES
         quotas.retained.item_cost = TOPIC_BYTES
-        self._disk = DiskShares(hub, quotas.stored_bytes, self.broker.gates, self.mqtt.stored_bytes, clock)
-        self._undo_copies = UndoCopies(lifecycle, hub.inspect, lambda: self._disk.shortage, clock)
+        self._undo_copies = UndoCopies(lifecycle, hub.inspect, clock)
+        self._disk = DiskShares(
+            hub, quotas.stored_bytes, self.broker.gates, self.mqtt.stored_bytes, self._undo_copies, clock
+        )
         self._running: list[asyncio.Task[None]] = []
 
     async def load(self) -> None:
@@ -83,7 +85,7 @@ class ServingStore:
             self.mqtt.start(self._tasks)
             self.hub.memory.on_check = self._disk.check
             self._running.append(self._tasks.spawn("disk shares", self._disk.run))
-            self._running.append(self._tasks.spawn("undo copies", self._undo_copies.run))
+            self._running.append(self._tasks.spawn("undo copies", partial(self._undo_copies.run, self._disk.shortage)))
 
     def review_bindings(self, spec: StoreSpec) -> None:
         """Suspend the bindings that the present users and grants do not allow, and resume the others."""

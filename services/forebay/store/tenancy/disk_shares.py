@@ -15,6 +15,7 @@ from forebay.store.queueing.publishing.router import DELAYED, Admitted
 from forebay.store.queueing.stored_bytes import size_of
 from forebay.store.quotas import Quota, Reserves
 from forebay.store.tenancy.delayed_bytes import DelayedBytes
+from forebay.store.tenancy.undo_copies import UndoCopies
 from forebay.util.qualified_names import split
 
 log = structlog.stdlib.get_logger(__name__)
@@ -31,6 +32,7 @@ class DiskShares:
         quota: Quota,
         gates: Mapping[str, PublishGate],
         mqtt_bytes: Callable[[], Mapping[str, int]],
+        undo_copies: UndoCopies,
         clock: Clock,
     ) -> None:
         self.free_limit = 0
@@ -41,15 +43,15 @@ class DiskShares:
         self._quota = quota
         self._gates = gates
         self._mqtt_bytes = mqtt_bytes
+        self._undo_copies = undo_copies
         self._clock = clock
         self._delayed = DelayedBytes()
         self._free = 0
         self._reserved = 0
         quota.budget = lambda: quota.total_cost + max(0, self._free - self.free_limit)
 
-    @property
     def shortage(self) -> int:
-        """The bytes that must be freed to clear the disk alarm and to cover all reserves."""
+        """Return the bytes that must be freed to clear the disk alarm and to cover all reserves."""
         return max(0, int((self.free_limit + self._reserved) * (1 + HYSTERESIS)) - self._free)
 
     async def run(self) -> None:
@@ -81,8 +83,10 @@ class DiskShares:
         if (delayed := self._hub.router.internal.get(DELAYED)) and delayed.live:
             sizes.update(self._delayed.measure(int(self._clock.wall() * 1000), size_of(delayed.live)))
         # The queues of a fanout share their bodies, which must not inflate the budget and thereby the reserves.
-        scale = min(1.0, storage.size_bytes / max(1, sizes.total()))
+        scale = min(1.0, storage.size_bytes / max(1, sizes.total() + self._undo_copies.size_bytes))
         self._quota.clear()
+        # The copies stay in the budget, or filling and deleting queues would shrink the reserves.
+        self._quota.add("", 0, int(self._undo_copies.size_bytes * scale))
         for host, size in sizes.items():
             self._quota.add(host, size, int(size * scale))
         self._free = storage.disk.free_bytes()

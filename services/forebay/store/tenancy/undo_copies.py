@@ -15,38 +15,44 @@ ROUND_SECONDS = 2.0
 
 
 class UndoCopies:
-    """`inspect` reads detached data, and `shortage` returns the bytes that must be freed."""
+    """`inspect` reads detached data."""
 
     def __init__(
-        self,
-        lifecycle: LifecycleManager,
-        inspect: Callable[[str], Awaitable[StoredQueue]],
-        shortage: Callable[[], int],
-        clock: Clock,
+        self, lifecycle: LifecycleManager, inspect: Callable[[str], Awaitable[StoredQueue]], clock: Clock
     ) -> None:
+        self.size_bytes = 0
+        """Of all copies, as of the last round."""
         self._lifecycle = lifecycle
         self._inspect = inspect
-        self._shortage = shortage
         self._clock = clock
+        self._sizes: dict[str, int] = {}
 
-    async def run(self) -> None:
-        """Erase copies whenever a shortage has not shrunk for a round, until cancelled."""
+    async def run(self, shortage: Callable[[], int]) -> None:
+        """Erase copies whenever the bytes that must be freed have not decreased for a round, until cancelled."""
         while True:
-            before = self._shortage()
+            await finished(self._measure())
+            before = shortage()
             await self._clock.sleep(ROUND_SECONDS)
-            if 0 < before <= self._shortage():
-                await finished(self._erase(self._shortage()))
+            if 0 < before <= shortage():
+                await finished(self._erase(shortage()))
 
-    async def _erase(self, needed: int) -> None:
-        """Take the largest first: they have caused the shortage, and the fewest copies are lost."""
+    async def _measure(self) -> None:
         sizes = {key: 0 for key, data in self._lifecycle.report.detached.items() if is_undo_copy(data.entry)}
         for data_id in sizes:
             with suppress(ServiceError):  # An unreadable one goes last.
-                sizes[data_id] = (await self._inspect(data_id)).bytes
+                sizes[data_id] = (
+                    self._sizes[data_id] if data_id in self._sizes else (await self._inspect(data_id)).bytes
+                )
+        self._sizes = sizes
+        self.size_bytes = sum(sizes.values())
+
+    async def _erase(self, needed: int) -> None:
+        """Take the largest first: they have caused the shortage, and the fewest copies are lost."""
+        await self._measure()
         chosen = []
-        for data_id in sorted(sizes, key=sizes.__getitem__, reverse=True):
+        for data_id in sorted(self._sizes, key=self._sizes.__getitem__, reverse=True):
             if needed > 0:
                 chosen.append(data_id)
-                needed -= sizes[data_id]
+                needed -= self._sizes[data_id]
         if chosen:
             await self._lifecycle.purge_for_space(chosen, is_undo_copy)
