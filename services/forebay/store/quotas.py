@@ -134,6 +134,7 @@ class Quotas:
         self.tenants = tenants = Tenants()
         self.connections = Quota(tenants, "connections", "max_connections")
         self.descriptors = Quota(tenants, "connections", "", "raise the limit of open files")
+        self.streams = Quota(tenants, "gRPC streams", "")
         self.queues = Quota(tenants, "queues", "max_queues")
         self.definitions = Quota(tenants, "exchanges and bindings", "")
         self.stored_bytes = Quota(tenants, "stored bytes", "max_stored_bytes", "expand the volume")

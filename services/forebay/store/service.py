@@ -122,6 +122,7 @@ class StoreService(BaseService[Store, Selection]):
         self._callers.attach(server)
         self._listeners.grpc = server.settings
         self._streams = server.guard.calls.streams
+        self._connections.quotas.streams.budget = lambda: server.guard.calls.stream_limit
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Add the gRPC services, and return their names."""

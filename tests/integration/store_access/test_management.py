@@ -1,6 +1,7 @@
 """The management routes, as KEDA and Flower request them."""
 
 import asyncio
+import re
 
 import aiohttp
 import pytest
@@ -85,15 +86,31 @@ async def test_raw_requests_are_answered_after_a_half_close_and_never_logged(sto
 
 
 @pytest.mark.slow
+async def test_policies_are_reported_apart_from_the_arguments_and_survive_an_export(store):
+    store.queue("orders", ttl="1s")
+    store.policy("cap", "^ord", applyTo="ClassicQueues", maxLength=9)
+    store.policy("hard", ".", exclude="^tmp", operator=True, maxLength=5)
+    await store.applied()
+    _, queue = await get(store, "queues/%2F/orders")
+    assert (queue["policy"], queue["operator_policy"]) == ("cap", "hard")
+    assert (queue["arguments"], queue["effective_policy_definition"]) == ({"x-message-ttl": 1000}, {"max-length": 5})
+    _, policy = await get(store, "policies/%2F/cap")
+    assert (policy["apply-to"], policy["definition"]) == ("classic_queues", {"max-length": 9})
+    _, export = await get(store, "definitions")
+    assert export["policies"] == [policy]
+    pattern = export["parameters"][0]["value"]["pattern"]
+    assert [bool(re.search(pattern, name)) for name in ("a.tmp", "tmp.a")] == [True, False]
+
+
+@pytest.mark.slow
 async def test_no_route_shows_another_virtual_host_or_a_password(store):
     store.spec["virtualHosts"] = [{"name": "hidden", "limits": {"maxQueues": 5}}]
+    store.policy("cap", ".", virtualHost="hidden", maxLength=1)
     store.queue("private", virtualHost="hidden")
     store.user("hidden", "hidden", permissions=[{"virtualHost": "hidden", "read": ".*"}])
     store.users["guest"]["tags"] = ["administrator"]
     await store.applied()
-    routes = (
-        "overview queues exchanges bindings connections consumers vhosts vhost-limits users permissions definitions"
-    )
+    routes = "overview queues exchanges bindings connections consumers vhosts vhost-limits policies users permissions definitions"
     with connect(store, "hidden", "hidden", "hidden") as connection:
         connection.channel().basic_consume("private", print)
         for route in routes.split():

@@ -5,11 +5,12 @@ import json
 
 import pika
 import pytest
+from grpc.aio import AioRpcError
 
 from forebay.client import NotFoundError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from integration.store_access.clients import assert_ended, connect, connections
+from integration.store_access.clients import assert_ended, connect, connections, secure
 from support.common.eventually import eventually
 
 EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")
@@ -77,6 +78,27 @@ async def test_limits_of_a_user_span_its_connections_and_end_none(server):
             second.channel()
     with shop(server) as again:
         assert again.channel().is_open
+
+
+async def test_leaked_streams_leave_the_reserve_of_another_virtual_host(server, authority, tmp_path):
+    async def open_streams(channel, count):
+        for _ in range(count):
+            streams.append(StoreServiceStub(channel).Publish())
+            await streams[-1].read()
+
+    streams = []
+    secure(server, authority)
+    server.spec |= {"virtualHosts": [{"name": "shop"}], "memory": {"limit": "192MiB"}}
+    server.user("shop", certificateName="shop", permissions=[{"virtualHost": "shop"}])
+    server.user("app", certificateName="app")
+    await server.start()
+    async with (
+        server.open_channel(authority.write(tmp_path / "shop", "shop")) as leaking,
+        server.open_channel(authority.write(tmp_path / "app", "app")) as other,
+    ):
+        with pytest.raises(AioRpcError, match=r"virtual host 'shop' has \d+ gRPC streams"):
+            await open_streams(leaking, 5000)
+        await open_streams(other, 3)
 
 
 async def publish_outcomes(server, *messages):

@@ -27,6 +27,7 @@ from forebay.store.listeners.connections import Connections
 from forebay.store.queueing.publishing.messages import PublishBatch, read_batch
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.tenancy import repairs
+from forebay.store.tenancy.streams import counted_stream
 from forebay.store.tenancy.usage import list_usage
 from forebay.util.qualified_names import DEFAULT_HOST
 
@@ -92,11 +93,12 @@ class StoreServicer(GeneratedServicer):
         session = self._session(context)
         if self._ending.is_set():
             raise shutdown_error()
-        stream = PublishStream(session.broker.open_publisher(), self._blocked, session.broker.intake)
-        with _registered(self._publishing, stream):
-            async with aclosing(stream.run(CheckedBatches(requests, session))) as responses:
-                async for response in responses:
-                    yield response
+        with counted_stream(self._connections, session.principal):
+            stream = PublishStream(session.broker.open_publisher(), self._blocked, session.broker.intake)
+            with _registered(self._publishing, stream):
+                async with aclosing(stream.run(CheckedBatches(requests, session))) as responses:
+                    async for response in responses:
+                        yield response
 
     async def Consume(  # type: ignore[override]  # see `add_to_server`
         self, requests: AsyncIterator[pb.ConsumeRequest], context: Context
@@ -108,12 +110,13 @@ class StoreServicer(GeneratedServicer):
         check_start(first_request)
         start = first_request.start
         budget = session.broker.deliveries
-        stream = ConsumeStream(StreamConsumer(session.queue(start.queue), start, peer_name(context), budget))
-        with _registered(self._consuming, stream):
-            async with aclosing(stream.run(requests)) as responses:
-                async for response in responses:
-                    yield response
-                    del response  # An idle stream must not keep its last response in memory.
+        with counted_stream(self._connections, session.principal):
+            stream = ConsumeStream(StreamConsumer(session.queue(start.queue), start, peer_name(context), budget))
+            with _registered(self._consuming, stream):
+                async with aclosing(stream.run(requests)) as responses:
+                    async for response in responses:
+                        yield response
+                        del response  # An idle stream must not keep its last response in memory.
 
     async def GetPublisher(self, request: pb.GetPublisherRequest, context: Context) -> pb.GetPublisherResponse:
         """Return the last number of a named publisher."""

@@ -56,6 +56,7 @@ MANAGEMENT = "management"
 SPARE_REQUESTS = 16
 """Management requests that are served beyond all limits, so that a full Store can be repaired."""
 DEGRADATIONS = {
+    "TOO_MANY_STREAMS": "StreamLimit",
     "TOO_MANY_CHANNELS": "ChannelLimit",
     "TOO_MANY_CONNECTIONS": "ConnectionLimit",
     "TOO_MANY_HANDSHAKES": "HandshakeLimit",
@@ -346,7 +347,8 @@ class Connections:
         elif connection.user:
             self.usage.add(connection, virtual_host, connection.user, size)
         out_of_files = self._files + files > connection_limit() * OPEN_FILES
-        if (out_of_files or self.reserved_bytes + size > self._budget()) and connection not in self._requests:
+        out_of_memory = self.reserved_bytes + size > self._budget() and not self.usage.has_reserve(virtual_host)
+        if (out_of_files or out_of_memory) and connection not in self._requests:
             self.usage.remove(connection)
             setting = "limit of open files" if out_of_files else "spec.memory.limit"
             problem = f"the Store is at its limit of {len(self._open)} connections: close some, or raise its {setting}"

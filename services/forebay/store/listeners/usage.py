@@ -26,6 +26,10 @@ class ConnectionUsage:
         self._charged[connection] = host, user.name, size
         self._charge(host, user.name, size, 1)
 
+    def has_reserve(self, host: str) -> bool:
+        """Return whether a virtual host is within its reserve, which holds even if streams have shrunk the budget."""
+        return self._memory.reserves().unused(host) > 0
+
     def remove(self, connection: object) -> None:
         """Undo `add`, if it was called."""
         if charged := self._charged.pop(connection, None):

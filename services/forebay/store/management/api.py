@@ -2,7 +2,7 @@
 
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.connections import Connections
-from forebay.store.management import changes, exchanges
+from forebay.store.management import changes, exchanges, policies
 from forebay.store.management.clients import ClientReports
 from forebay.store.management.definitions import Definitions
 from forebay.store.management.overview import Overview
@@ -17,4 +17,4 @@ def management_api(store: str, broker: Broker, connections: Connections) -> Mana
     overview = Overview(store, broker, queues, clients)
     reports = queues, clients, overview, Definitions(overview, queues, clients)
     routes = [route for each in reports for route in each.routes()]
-    return ManagementServer(broker, [*routes, *exchanges.ROUTES, *changes.ROUTES])
+    return ManagementServer(broker, [*routes, *exchanges.ROUTES, *policies.ROUTES, *changes.ROUTES])

@@ -4,7 +4,8 @@ from collections.abc import Iterable
 
 from forebay.store.management.clients import ClientReports
 from forebay.store.management.exchanges import list_bindings, list_exchanges
-from forebay.store.management.overview import Overview, covered_hosts
+from forebay.store.management.overview import Overview, covered_hosts, describe_host
+from forebay.store.management.policies import list_policies
 from forebay.store.management.queues import QueueReports
 from forebay.store.management.routes import Json, Request, Route
 from forebay.store.queueing.publishing.topology import BUILT_IN_EXCHANGES
@@ -29,7 +30,7 @@ class Definitions:
     async def _of_store(self, request: Request) -> Json:
         return {
             **self._overview.product,
-            "vhosts": [{"name": host} for host in covered_hosts(request)],
+            "vhosts": [describe_host(request, host) for host in covered_hosts(request)],
             "users": await self._clients.users(request),
             "permissions": await self._clients.permissions(request),
             "topic_permissions": await self._clients.topic_permissions(request),
@@ -54,8 +55,13 @@ class Definitions:
             if each["destination_type"] == "exchange" or (each["vhost"], each["destination"]) in exported
         ]
         limits = await self._overview.limits(request)
+        parameters = [each | {"component": "vhost-limits", "name": "limits"} for each in limits]
+        for policy in await list_policies(request, operator=True):
+            identity = {"vhost": policy.pop("vhost"), "name": policy.pop("name")}
+            parameters.append(identity | {"component": "operator_policy", "value": policy})
         return {
-            "parameters": [each | {"component": "vhost-limits", "name": "limits"} for each in limits],
+            "parameters": parameters,
+            "policies": await list_policies(request, operator=False),
             "queues": _only(queues, QUEUE_KEYS),
             "exchanges": _only(exchanges, EXCHANGE_KEYS),
             "bindings": _only(bindings, BINDING_KEYS),

@@ -19,7 +19,7 @@ BETWEEN = "bindings/{host}/e/{source}/{kind}/{name}"
 async def list_exchanges(request: Request) -> list[Json]:
     """Describe the exchanges that a request covers."""
     exchanges = request.session.broker.topology.exchanges
-    return [_describe_exchange(exchanges[name]) for name in sorted(filter(request.shows, exchanges))]
+    return [_describe_exchange(request, exchanges[name]) for name in sorted(filter(request.shows, exchanges))]
 
 
 async def list_bindings(request: Request) -> list[Json]:
@@ -52,7 +52,7 @@ def properties_key(binding: Binding) -> str:
 
 
 async def _exchange(request: Request) -> Json:
-    return _describe_exchange(_visible_exchange(request))
+    return _describe_exchange(request, _visible_exchange(request))
 
 
 async def _of_queue(request: Request) -> list[Json]:
@@ -95,9 +95,10 @@ def _implicit(queue: str) -> Binding:
     return Binding(qualify(host, ""), queue, name)
 
 
-def _describe_exchange(spec: ExchangeSpec) -> Json:
+def _describe_exchange(request: Request, spec: ExchangeSpec) -> Json:
     exchange = arguments.exchange_message(spec)
     host, name = split(spec.name)
+    policies = request.session.broker.policies.of_exchange(spec.name)
     return {
         "name": name,
         "vhost": host,
@@ -106,6 +107,7 @@ def _describe_exchange(spec: ExchangeSpec) -> Json:
         "auto_delete": exchange.auto_delete,
         "internal": exchange.internal,
         "arguments": arguments.parse(exchange.arguments),
+        **{"operator_policy" if each.spec.operator else "policy": each.name for each in policies},
     }
 
 

@@ -81,7 +81,7 @@ class Overview:
         for queue in await self._queues.queues(request):
             by_host[queue["vhost"]].append(queue)
         state = {"cluster_state": {self._node: "running"}, "tracing": False}
-        return [{"name": host, **state, **_totals(by_host[host])} for host in covered_hosts(request)]
+        return [{**describe_host(request, host), **state, **_totals(by_host[host])} for host in covered_hosts(request)]
 
     async def _host(self, request: Request) -> Json:
         if found := await self._hosts(request):
@@ -124,6 +124,12 @@ class Overview:
 def covered_hosts(request: Request) -> list[str]:
     """Return the virtual hosts that a request covers."""
     return sorted(filter(request.covers, request.session.broker.hosts))
+
+
+def describe_host(request: Request, host: str) -> Json:
+    """Return the definition of a virtual host."""
+    default = {"default_queue_type": "quorum" if host in request.session.broker.policies.quorum_hosts else "classic"}
+    return {"name": host, **default, "metadata": default}
 
 
 def _totals(queues: Sequence[Json]) -> Json:

@@ -76,6 +76,11 @@ class QueueReports:
             "auto_delete": declaration.auto_delete,
             "exclusive": declaration.exclusive,
             "arguments": arguments.parse(declaration.arguments) if is_declared else _equivalent_arguments(queue.spec),
+            "policy": status.policy or None,
+            "operator_policy": status.operator_policy or None,
+            "effective_policy_definition": self._broker.policies.effective_definition(queue.spec)
+            if queue.spec.inherits
+            else {},
             "consumers": status.consumers,
             "consumer_capacity": status.consumer_capacity,
             "messages": status.ready + status.unacked,
@@ -98,14 +103,11 @@ def visible_queue(request: Request) -> QueueProcess:
 
 def _equivalent_arguments(spec: QueueSpec) -> Json:
     """Return the arguments with which a client would declare a StoreQueue."""
-    found = {
-        name: setting.value.to_argument(value)
+    return {
+        name: setting.value.to_argument(spec.stated[setting.attribute])
         for name, setting in BY_ARGUMENT.items()
-        if (value := getattr(spec, setting.attribute)) != getattr(QueueSpec, setting.attribute)
+        if spec.stated.get(setting.attribute) not in (None, getattr(QueueSpec, setting.attribute))
     }
-    if spec.dead_letter_exchange is not None:
-        found["x-dead-letter-exchange"] = split(spec.dead_letter_exchange)[1]
-    return found
 
 
 def _consumers(request: Request, queue: QueueProcess) -> list[Json]:

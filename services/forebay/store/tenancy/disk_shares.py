@@ -113,6 +113,8 @@ class DiskShares:
             asyncio.get_running_loop().call_soon(gate.resume)
 
     def _screen(self, incoming: IncomingBatch, admitted: Admitted) -> None:
+        if not self.full and DELAYED not in self._hub.router.internal:
+            return
         for queue, admission in admitted:
             # AMQP and MQTT route their own messages, and wait at the gate. A gRPC stream can serve several hosts.
             if self.full and not incoming.messages.targets:
