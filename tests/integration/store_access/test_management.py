@@ -110,7 +110,8 @@ async def test_no_route_shows_another_virtual_host_or_a_password(store):
     store.user("hidden", "hidden", permissions=[{"virtualHost": "hidden", "read": ".*"}])
     store.users["guest"]["tags"] = ["administrator"]
     await store.applied()
-    routes = "overview queues exchanges bindings connections consumers vhosts vhost-limits policies users permissions definitions"
+    routes = "overview queues exchanges bindings connections consumers vhosts"
+    routes += " vhost-limits policies users permissions definitions"
     with connect(store, "hidden", "hidden", "hidden") as connection:
         connection.channel().basic_consume("private", print)
         for route in routes.split():
