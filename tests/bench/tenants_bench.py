@@ -15,7 +15,6 @@ from pathlib import Path
 from pika import frame
 from pika.spec import Basic, BasicProperties, Queue
 
-from forebay.store.queueing.memory.usage import MemoryMonitor
 from forebay.store.tenancy.disk_shares import DiskShares
 from support.peers.amqp_client import connect_amqp
 from support.store.server import StoreServer
@@ -49,7 +48,6 @@ def with_timers(factory, path):
         total = memoryview(mmap.mmap(file.fileno(), 8)).cast("Q")
     DiskShares.check = timed(DiskShares.check)
     DiskShares._screen = timed(DiskShares._screen)
-    MemoryMonitor.changed = timed(MemoryMonitor.changed)
     return factory()
 
 

@@ -1,6 +1,7 @@
 """Adds up the size of the messages in each virtual host's queues, at a cost that idle queues do not raise."""
 
 from collections import Counter
+from collections.abc import Iterable
 
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.util.qualified_names import split
@@ -10,20 +11,18 @@ class StoredBytes:
     """The Store's own queues belong to no virtual host, and are left out."""
 
     def __init__(self) -> None:
-        self.changed: set[LiveQueue] = set()
         self._by_host: Counter[str] = Counter()
         self._by_queue: dict[LiveQueue, tuple[str, int]] = {}
 
-    def measure(self) -> Counter[str]:
-        """Return the bytes by virtual host."""
-        for queue in self.changed:
+    def measure(self, changed: Iterable[LiveQueue]) -> Counter[str]:
+        """Return the bytes by virtual host, given the queues that have changed since the last call."""
+        for queue in changed:
             if before := self._by_queue.pop(queue, None):
                 self._by_host[before[0]] -= before[1]
             if not (queue.ended or queue.core.spec.internal) and (size := size_of(queue)):
                 host = split(queue.core.spec.name)[0]
                 self._by_queue[queue] = host, size
                 self._by_host[host] += size
-        self.changed.clear()
         return self._by_host.copy()
 
 

@@ -78,7 +78,7 @@ class DiskShares:
 
     def _measure(self) -> None:
         storage = self._hub.storage
-        sizes = self._hub.memory.queues.stored.measure()
+        sizes = self._hub.memory.queues.stored_bytes()
         sizes.update(self._mqtt_bytes())
         if (delayed := self._hub.router.internal.get(DELAYED)) and delayed.live:
             sizes.update(self._delayed.measure(int(self._clock.wall() * 1000), size_of(delayed.live)))

@@ -1,5 +1,6 @@
 """Measures the memory of a store's queues, and keeps each kind of use within its share."""
 
+from collections import Counter
 from collections.abc import Sequence
 from heapq import nlargest
 from itertools import chain, islice
@@ -88,14 +89,22 @@ class MemoryMonitor:
         """Bytes that await their commit, counted once for each queue."""
         self.forgotten = 0
         """Number of times that a queue has forgotten a publisher."""
-        self.stored = StoredBytes()
+        self._stored = StoredBytes()
+        self._counted: dict[LiveQueue, None] = {}
+        """Queues that await the next check like `_changed`, but that `stored_bytes` has seen."""
         self._changed: dict[LiveQueue, None] = {}
         self._limited: set[LiveQueue] = set()
 
     def changed(self, queue: LiveQueue) -> None:
         """Include a queue in the next check."""
         self._changed[queue] = None
-        self.stored.changed.add(queue)
+
+    def stored_bytes(self) -> Counter[str]:
+        """Return the size of the messages in memory or on disk, by virtual host."""
+        sizes = self._stored.measure(self._changed)
+        self._counted |= self._changed
+        self._changed = {}
+        return sizes
 
     def used(self) -> int:
         """Return the bytes that the messages of all queues use."""
@@ -104,7 +113,9 @@ class MemoryMonitor:
 
     def check(self, shares: MemoryShares) -> int:
         """Measure the queues that have changed and some others, and enforce the shares. Returns the bytes in use."""
-        queues, self._changed = self._due(), {}
+        self.stored_bytes()
+        queues = self._due()
+        self._counted = {}
         self._set_targets(self._measure(queues), shares.cache)
         # The targets count messages and follow the rates slowly, so large messages or a burst can outrun them.
         if self._cache > shares.cache * OVERSHOOT:
@@ -152,7 +163,7 @@ class MemoryMonitor:
         self._limited = limited
 
     def _due(self) -> list[LiveQueue]:
-        return list(dict.fromkeys(chain(self._changed, islice(self._used, ROTATION))))
+        return list(dict.fromkeys(chain(self._counted, self._changed, islice(self._used, ROTATION))))
 
     def _measure(self, queues: Sequence[LiveQueue]) -> list[LiveQueue]:
         """Update the totals, and return the queues that are still running."""
