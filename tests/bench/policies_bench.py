@@ -81,7 +81,7 @@ async def main() -> None:
                 queues = [{"name": name} for name in names[first : first + MAX_LIST_LENGTH]]
                 server.imports[f"queues-{first}"] = {"storeRef": {"name": "main"}, "queues": queues}
         try:
-            await server.start()
+            await server.start(within=1200)
             await server.applied()
             print(f"  {len(names):,} queues were created in {cpu_seconds(server):.0f} s of CPU time", flush=True)
             for step in STEPS:

@@ -67,7 +67,7 @@ def run_application(connection):
 
 
 async def test_imported_broker_serves_its_application_and_the_console_shows_it(tmp_path):
-    await forebay("import", EXPORT, "--to", tmp_path)
+    await forebay("import", EXPORT, "--to", tmp_path, "--protect")
     async with (
         serving(tmp_path) as site,
         console_session(site.url) as visitor,

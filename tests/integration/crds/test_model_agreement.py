@@ -427,7 +427,7 @@ BAD = [
     ("Store", "virtualHosts", [[{"name": "a:b"}], [{"name": ""}], [{"name": "a"}, {"name": "a"}]]),
     ("StoreExchange", "exchangeName", ["", "amq.topic"]),
     ("StorePolicy", "pattern", ["(", "^(?!a)"]),
-    ("StoreImport", "queues", [[{"name": "amq.a"}], [{"name": "a", "arguments": "1"}]]),
+    ("StoreImport", "queues", [[{"name": "amq.a"}], [{"name": "a", "arguments": {}}]]),
     ("StoreExchange", "exchangeBindings", [[{"exchange": ""}], [{"exchange": "a", "headers": {"a": 1}}]]),
     ("StoreUser", "", [{**STORE_REF, "passwordFrom": FROM_SECRET, "passwordHashFrom": FROM_SECRET}]),
     ("StoreUser", "permissions", [[{}, {"virtualHost": "/"}], [{"read": "a" * 1025}], [{"read": "*"}]]),

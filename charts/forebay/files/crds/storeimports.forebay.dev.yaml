@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1e8191d47af270d286384d0b968df6b33f887caf4be51d6e0beda548a14814f7
+    forebay.dev/checksum: sha256:54ba78d6a6e2cd628530cc0f56989d66e47967baba9fc8d5c4e9ea493d75dcd4
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -115,12 +115,9 @@ spec:
                       type: boolean
                       default: false
                     arguments:
-                      description: Arguments of the declaration.
+                      description: 'Arguments of the declaration: a JSON object, as text.'
                       type: string
                       maxLength: 8192
-                      x-kubernetes-validations:
-                      - rule: self.matches("^\\{[^\\x00]*\\}\\s*$")
-                        message: 'expected a JSON object as text, e.g. ''{"x-max-length": 10}'''
                       default: '{}'
                   required:
                   - name
@@ -148,12 +145,9 @@ spec:
                       type: boolean
                       default: false
                     arguments:
-                      description: Arguments of the declaration.
+                      description: 'Arguments of the declaration: a JSON object, as text.'
                       type: string
                       maxLength: 8192
-                      x-kubernetes-validations:
-                      - rule: self.matches("^\\{[^\\x00]*\\}\\s*$")
-                        message: 'expected a JSON object as text, e.g. ''{"x-max-length": 10}'''
                       default: '{}'
                   required:
                   - name
@@ -195,12 +189,9 @@ spec:
                         message: expected text without control characters
                       default: ''
                     arguments:
-                      description: Arguments of the declaration.
+                      description: 'Arguments of the declaration: a JSON object, as text.'
                       type: string
                       maxLength: 8192
-                      x-kubernetes-validations:
-                      - rule: self.matches("^\\{[^\\x00]*\\}\\s*$")
-                        message: 'expected a JSON object as text, e.g. ''{"x-max-length": 10}'''
                       default: '{}'
                   required:
                   - source

@@ -7,14 +7,12 @@ from forebay.api.model import Items, Model
 from forebay.api.rules import Immutable, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource
 from forebay.api.v1alpha1.storeexchange import AmqpName, ShortText, UnreservedName, VirtualHostName
-from forebay.api.values import Flag, Text
+from forebay.api.values import Flag, PlainText
 from forebay.util.qualified_names import DEFAULT_HOST
 
 MAX_ARGUMENTS_LENGTH = 8192
 # Text, because kubectl removes the null values of an object, and a headers binding gives them a meaning.
-Arguments = Annotated[
-    str, Text(r"^\{[^\x00]*\}\s*$", """a JSON object as text, e.g. '{"x-max-length": 10}'""", MAX_ARGUMENTS_LENGTH)
-]
+Arguments = Annotated[str, PlainText(MAX_ARGUMENTS_LENGTH)]
 
 
 class ImportedQueue(Model):
@@ -27,7 +25,7 @@ class ImportedQueue(Model):
     auto_delete: Flag = False
     """Whether it is deleted when its last consumer leaves."""
     arguments: Arguments = "{}"
-    """Arguments of the declaration."""
+    """Arguments of the declaration: a JSON object, as text."""
 
 
 class ImportedExchange(Model):
@@ -44,7 +42,7 @@ class ImportedExchange(Model):
     internal: Flag = False
     """Whether it receives messages only from other exchanges."""
     arguments: Arguments = "{}"
-    """Arguments of the declaration."""
+    """Arguments of the declaration: a JSON object, as text."""
 
 
 class DestinationType(StrEnum):
@@ -66,7 +64,7 @@ class ImportedBinding(Model):
     routing_key: ShortText = ""
     """Routing key, pattern or weight, according to the type of the exchange."""
     arguments: Arguments = "{}"
-    """Arguments of the declaration."""
+    """Arguments of the declaration: a JSON object, as text."""
 
 
 class StoreImportSpec(Model):
