@@ -1,6 +1,7 @@
 """Finds the manifests in files, directories, kustomizations and Kubernetes lists."""
 
 import os
+import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -48,16 +49,20 @@ CLUSTER_KINDS = (
 """Kubernetes objects that often accompany Forebay's resources, and are skipped."""
 
 
-def find_documents(paths: Iterable[Path], problems: list[str]) -> Iterator[Document]:
-    """Yield one document for each manifest, and append read errors to `problems`."""
+def find_documents(paths: Iterable[Path], problems: list[str], *, salvage: bool = False) -> Iterator[Document]:
+    """Yield one document for each manifest, and append read errors to `problems`.
+
+    With `salvage`, a syntax error spoils only its own document instead of the file, but line numbers are wrong.
+    """
     for path in paths:
-        yield from _Finder(problems).find(path)
+        yield from _Finder(problems, salvage=salvage).find(path)
 
 
 class _Finder:
     """Reads one path, and whatever its kustomizations include."""
 
-    def __init__(self, problems: list[str]) -> None:
+    def __init__(self, problems: list[str], *, salvage: bool) -> None:
+        self._salvage = salvage
         self._problems = problems
         self._included: set[tuple[Path, str]] = set()
 
@@ -70,13 +75,21 @@ class _Finder:
 
     def _read(self, file: Path, namespace: str, depth: int) -> Iterator[Document]:
         try:
-            for document in parse_documents(str(file), read_text(file)):
+            for document in self._parse(file):
                 if file.name in KUSTOMIZATION_FILES or _kind(document) == "Kustomization":
                     yield from self._include(document, file.parent, namespace, depth)
                 else:
                     yield from _manifests(document, namespace)
         except ManifestError as error:
             self._problems += error.problems
+
+    def _parse(self, file: Path) -> Iterator[Document]:
+        text = read_text(file)
+        for part in re.split(r"(?m)^(?=---\s)", text) if self._salvage else [text]:
+            try:
+                yield from parse_documents(str(file), part)
+            except ManifestError as error:
+                self._problems += error.problems
 
     def _include(self, kustomization: Document, directory: Path, namespace: str, depth: int) -> Iterator[Document]:
         _check_kustomization(kustomization, directory)

@@ -1,6 +1,6 @@
 """Applies the restrictions of the NNTP listener from a configuration that cannot be applied whole."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -11,8 +11,9 @@ from forebay.runtime.security.secret import Secret
 
 
 def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
-    """Return the last valid Outfeed with the networks, users and TLS that an invalid `spec` states.
+    """Return the last valid Outfeed restricted to the networks, users and TLS that an invalid `spec` states.
 
+    Nobody new is admitted, because the invalid part may be the restriction that was meant for them.
     An invalid network admits nobody, and an invalid user keeps the previous password. A missing field changes nothing.
     The listener is removed if a stated list admits nobody, or if the spec clearly has none.
     """
@@ -22,9 +23,11 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
         return previous
     names = [_field(user, "username") for user in _items(stated, "users")]
     users = {user.username: user for user in listener.users or () if user.username in names}
-    users |= {user.username: user for user in _valid_items(stated, "users")}
-    lists = {"allow": tuple(_valid_items(stated, "allow")), "users": tuple(users.values())}
-    rules = {name: items for name, items in lists.items() if isinstance(_field(stated, name), list | tuple)}
+    users |= {
+        user.username: user for user in _valid_items(stated, "users") if user.username in users or not listener.users
+    }
+    lists = {"allow": _common_networks(listener.allow, _valid_items(stated, "allow")), "users": tuple(users.values())}
+    rules = {name: items for name, items in lists.items() if _field(stated, name) is not None}
     tls = _validated("tls", _field(stated, "tls")) or listener.tls
     is_removed = not all(rules.values()) or (stated is None and _is_spelled_correctly(spec, previous.spec))
     restricted = None if is_removed else listener.model_copy(update={**rules, "tls": tls})
@@ -47,6 +50,15 @@ def restricted_access(
     return replace(access, networks=networks or access.networks, passwords=kept or access.passwords)
 
 
+def _common_networks(previous: Sequence[str] | None, stated: Sequence[str]) -> tuple[str, ...]:
+    """Return the networks that both lists allow. Of two that overlap, one contains the other."""
+    if not previous or tuple(previous) == tuple(stated):
+        return tuple(stated)
+    networks = {text: parse_network(text) for text in (*previous, *stated)}
+    pairs = [(new, old) for new in stated for old in previous if networks[new].overlaps(networks[old])]
+    return tuple(dict.fromkeys(max(pair, key=lambda text: networks[text].prefixlen) for pair in pairs))
+
+
 def _is_spelled_correctly(spec: Any, valid: OutfeedSpec) -> bool:
     """Return whether a spec has no unknown field that may be a misspelled or misplaced listener."""
     try:
@@ -62,7 +74,7 @@ def _field(parent: Any, name: str) -> Any:
 
 def _items(parent: Any, name: str) -> list[Any]:
     value = _field(parent, name)
-    return list(value) if isinstance(value, list | tuple) else []
+    return list(value) if isinstance(value, list | tuple) else [value]
 
 
 def _valid_items(listener: Any, name: str) -> list[Any]:

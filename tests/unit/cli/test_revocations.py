@@ -48,6 +48,9 @@ def reload(tmp_path):
         ({"listeners": {"nntp": {"alow": NETWORKS[:1]}}}, NETWORKS),
         ({"listeners": {"nttp": {}}}, NETWORKS),
         ({"listners": {}}, NETWORKS),
+        ({"listeners": {"nntp": {"allow": NETWORKS[0]}}}, NETWORKS[:1]),
+        ({"listeners": {"nntp": {"allow": ["0.0.0.0/0"], "user": []}}}, NETWORKS),
+        ({"listeners": {"nntp": {"allow": ["10.1.0.0/16", "::/0"]}}}, ["10.1.0.0/16"]),
         ({}, None),
     ],
 )
@@ -77,3 +80,14 @@ def test_user_is_removed_unless_it_may_be_in_an_unreadable_file(reload, other_fi
     _, after = reload(store("old", "a", "b"), store("new", "a"), other_file)
     assert [each["metadata"]["name"] for each in after.manifests[1:]] == users
     assert after.secrets["default/login"]["key"].reveal() == "new"
+
+
+def test_outdated_copy_does_not_undo_a_revocation(reload):
+    before, after = reload(store("new", "a"), store("old", "a") + store("new", "a") + store("old", "a"))
+    assert after == before
+
+
+def test_syntax_error_in_another_document_does_not_delay_a_revocation(reload):
+    changed = json.dumps(outfeed(listeners={"nntp": {"allow": NETWORKS[:1]}})[0])
+    _, after = reload(outfeed(listeners={"nntp": {"allow": NETWORKS}}), [], f"{{\n---\n{changed}\n---\n[")
+    assert after.manifests[0]["spec"]["listeners"]["nntp"]["allow"] == NETWORKS[:1]

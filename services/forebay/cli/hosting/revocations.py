@@ -9,7 +9,7 @@ from typing import Any
 from forebay.api.errors import SecretError
 from forebay.api.manifest_files import find_documents
 from forebay.api.manifests import identify, read_object
-from forebay.api.secrets import add_secret, is_secret, references, secret_value
+from forebay.api.secrets import is_secret, read_secret, references, secret_value
 from forebay.api.v1alpha1 import KINDS, Outfeed, Resource, StoreUser
 from forebay.outfeed.revocation import with_stated_listener_rules
 from forebay.runtime import ConfigDocument, Secret
@@ -23,17 +23,21 @@ class StatedRules:
 
     def __init__(self, paths: Iterable[Path]) -> None:
         self._manifests: dict[Identity, Manifest] = {}
+        """Empty for a resource with conflicting copies, because the outdated one could undo a revocation."""
         self._secrets: dict[str, dict[str, str]] = {}
         problems: list[str] = []
-        for document in find_documents(paths, problems):
+        for document in find_documents(paths, problems, salvage=True):
             if is_secret(document.value):
                 with suppress(SecretError):
-                    add_secret(self._secrets, document.value)
+                    _add_unless_conflicting(self._secrets, *read_secret(document.value))
             else:
                 manifest = document.value if isinstance(document.value, dict) else {}
-                self._manifests[identify(manifest).identity] = manifest
+                _add_unless_conflicting(self._manifests, identify(manifest).identity, manifest)
         self._is_complete = not problems and all(kind in KINDS and name for kind, _, name in self._manifests)
         """Whether a resource that is not among them has really been removed."""
+
+    def __contains__(self, resource: Identity) -> bool:
+        return bool(self._manifests.get(resource))
 
     def applied_to(self, document: ConfigDocument, service: Identity, fields: Sequence[str]) -> ConfigDocument:
         """Return a service's configuration with the stated users, and the stated `fields` of its own spec."""
@@ -62,6 +66,11 @@ class StatedRules:
                 with suppress(SecretError):
                     value = secret_value(self._secrets, name, reference.key)
                     secrets.setdefault(name, {})[reference.key] = Secret(value)
+
+
+def _add_unless_conflicting(found: dict[Any, dict[str, Any]], name: object, value: dict[str, Any]) -> None:
+    if found.setdefault(name, value) != value:
+        found[name] = {}
 
 
 def _with_rules(manifest: Manifest, spec: Any, fields: Sequence[str]) -> Resource | None:

@@ -154,6 +154,8 @@ class ServiceGroup:
     async def _apply_access_rules(self) -> None:
         stated = await asyncio.to_thread(StatedRules, self._config.files)
         for identity, host in self.hosts.items():
+            if identity not in stated:
+                log.error("access rules unchanged: the manifest is unreadable or repeated", resource="/".join(identity))
             fields = host.service.rule_fields if isinstance(host.service, BaseService) else ()
             document = stated.applied_to(host.document, identity, ("access", *fields))
             if document != host.document:
