@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import MAX_ADDRESS_LENGTH, MAX_NAME_LENGTH, check_name, split
+from forebay.protocols.router.endpoint.request_buffer import MAX_ITEMS
 from forebay.protocols.router.errors import BadNameError
 from forebay.protocols.router.liveness import HeartbeatTerms, transfer_seconds
 from forebay.protocols.router.message import ENVELOPE_BYTES, MAX_MESSAGE_BYTES
@@ -70,6 +71,8 @@ class Attachment:
         self._domain = switch.settings.domain
         self._joined: set[tuple[str, str]] = set()
         """(group, thread) pairs."""
+        self._rejoining: list[pb.Membership] = []
+        """The first memberships of a returning process that needs several requests for them."""
         self._registrations: list[pb.Registration] = []
         self._holds_broadcasts = switch.has_spill
         self._beat = False
@@ -98,6 +101,8 @@ class Attachment:
     def handle(self, request: pb.AttachRequest) -> None:
         """Handle a request from the process."""
         self.last_heard = self._switch.clock.monotonic()
+        if self._rejoining and not request.memberships:
+            self._memberships(())
         # ListFields returns only the fields that are set, in field number order.
         for part, value in request.ListFields():
             if handle := self._parts.get(part.name):
@@ -107,9 +112,23 @@ class Attachment:
         for birth in births:
             self._birth(birth)
 
-    def _memberships(self, memberships: Iterable[pb.Membership]) -> None:
-        for membership in memberships:
+    def _memberships(self, memberships: Sequence[pb.Membership]) -> None:
+        """Apply changes of membership. A process rejoins at once, because one replay has to serve all its threads."""
+        switch = self._switch
+        changes = [*self._rejoining, *memberships]
+        may_continue = len(memberships) == MAX_ITEMS and memberships[-1].rejoin
+        if may_continue and switch.unknown_recipients.is_recovering and len(changes) < switch.settings.max_groups:
+            self._rejoining = changes
+            return
+        self._rejoining = []
+        rejoined = {each.group for each in changes if each.rejoin and not self._has_members(each.group)}
+        for membership in changes:
             self._membership(membership)
+        for group in filter(self._has_members, rejoined):
+            switch.replay_broadcasts(group, self.outlet)
+
+    def _has_members(self, group: str) -> bool:
+        return self._switch.groups.members_at(group, self.outlet) > 0
 
     def _alarms(self, alarms: Iterable[pb.Alarm]) -> None:
         for alarm in alarms:
@@ -229,8 +248,6 @@ class Attachment:
         elif is_group(group) and len(self._joined) < switch.settings.max_groups:
             switch.join(group, thread, self.outlet)
             self._joined.add((group, thread))
-            if membership.rejoin and switch.groups.members_at(group, self.outlet) == 1:
-                switch.replay_broadcasts(group, self.outlet)
         else:
             comment = (
                 f"{thread}@{self._domain} cannot join {group[:MAX_NAME_LENGTH]!r}: invalid name or too many groups"

@@ -108,9 +108,9 @@ class HeldBroadcasts:
         return [each.backlog for each in self.detached.values() if group in each.groups]
 
     def is_congested(self, group: str) -> bool:
-        """Return whether a group's broadcasts arrive faster than the Spill takes them."""
+        """Return whether a group's broadcasts arrive faster than the Spill takes them for a connected member."""
         members = [each for each in self.queues() if self._groups.is_member(group, each.thread.name)]
-        return any(backlog.is_congested for backlog in members + self.absent_members(group))
+        return any(backlog.is_congested for backlog in members)
 
     def forward(self, process: Outlet) -> None:
         """Pass on the next broadcasts for threads that want them, and end the backlogs that are empty."""

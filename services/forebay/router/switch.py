@@ -236,27 +236,35 @@ class Switch:
     def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
         """Forward to every process with members, and to peer routers unless the parcel came from one."""
         outlets = self.groups.outlets(group)
-        accepted = False
-        if self.held_broadcasts.detached and parcel.count:
-            accepted = self._add_to_backlogs(parcel, self.held_broadcasts.absent_members(group))
+        is_held = bool(self.held_broadcasts.detached) and self._keep_for_absent_members(parcel, group)
         is_kept = self.unknown_recipients.is_recovering and self._keep_for_returning_members(
-            parcel, group, was_forwarded=accepted or bool(outlets) or source in self.peers
+            parcel, group, was_forwarded=is_held or bool(outlets) or source in self.peers
         )
         if source in self.peers:
-            for outlet in outlets:
-                if outlet not in self.peers:
-                    self._broadcast(parcel, group, outlet)
-        elif outlets or accepted:
+            for outlet in [each for each in outlets if each not in self.peers]:
+                self._broadcast(parcel, group, outlet)
+        elif outlets:
+            accepted = False
             for outlet in outlets:
                 accepted |= self._broadcast(parcel, group, outlet)
             if accepted and parcel.flags & CONFIRM:
                 self.receipts([receipt_for(parcel, pb.OUTCOME_RECEIVED)])
-            elif not (accepted or is_kept) and parcel.count and parcel.flags & (NOTIFY_DROP | CONFIRM):
+            elif not (accepted or is_kept or is_held) and parcel.count and parcel.flags & (NOTIFY_DROP | CONFIRM):
                 extra = f"the queues of router {self._here()} to all members of {parcel.recipient} are full"
                 self.receipts([receipt_for(parcel, pb.OUTCOME_NO_RECIPIENT, Failure(DROP_FULL, extra))])
+        elif is_held:
+            self._report_absent_members(parcel)
         elif not is_kept and (parcel.count or not self.unknown_recipients.is_open):
             # A probe gets no answer while members may still be attaching.
             self._drop_unroutable(parcel)
+
+    def _keep_for_absent_members(self, parcel: pb.Parcel, group: str) -> bool:
+        return parcel.count > 0 and self._add_to_backlogs(parcel, self.held_broadcasts.absent_members(group))
+
+    def _report_absent_members(self, parcel: pb.Parcel) -> None:
+        if parcel.flags & (NOTIFY_DROP | CONFIRM):
+            extra = f"the members of {parcel.recipient} are disconnected, and get the message only if they return"
+            self.drop(parcel, pb.OUTCOME_NO_RECIPIENT, extra, OUTCOME_UNKNOWN)
 
     def _keep_for_returning_members(self, parcel: pb.Parcel, group: str, *, was_forwarded: bool) -> bool:
         if not parcel.count:

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from forebay.client.router import Flag, Process, ProcessSettings, QueueLimits
-from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_GROUP_FULL
+from forebay.client.router import Flag, OutcomeUnknownError, Process, ProcessSettings, QueueLimits
+from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_GROUP_FULL, OUTCOME_UNKNOWN
 from forebay.router import held_broadcasts
 from forebay.router.links.settings import LinksSettings
 from forebay.router.settings import OutletLimits
@@ -31,6 +31,8 @@ class Domain:
         self.stack = stack
         self.valkey = valkey
         self.inbox = Inbox(stalled=True)
+        self.sibling = None
+        """The inbox of a fast member in the same process, if there is one."""
         self.sent = 0
 
     async def start_router(self, name, peers=()):
@@ -46,12 +48,17 @@ class Domain:
         enter = self.stack.enter_async_context
         self.process = await enter(Process.connect(addresses, "viewer", settings=PROCESS))
         (await self.process.thread("slow", self.inbox, queue=QueueLimits(group_messages=4))).join("viewers")
+        if self.sibling:
+            (await self.process.thread("fast", self.sibling)).join("viewers")
+            await eventually(lambda: routers[0].switch.groups.of("fast"))
         self.sender = await (await enter(Process.connect(addresses, "camera", settings=PROCESS))).thread("camera")
         await self.wait_until_attached(routers[0])
         await self.broadcast(6)
         (backlog,) = await eventually(routers[0].switch.held_broadcasts.queues)
         await self.broadcast(BACKLOG)
         await eventually(lambda: not backlog.unwritten)
+        if self.sibling:
+            await self.sibling.wait_for_messages(self.sent)
         return backlog
 
     async def wait_until_attached(self, router):
@@ -101,7 +108,10 @@ async def test_backlog_grows_while_the_process_is_disconnected(domain, router, m
         patch.setattr(router.switch, "settings", replace(router.switch.settings, max_processes=1))
         domain.process._stream.cut()
         await eventually(lambda: router.switch.held_broadcasts.detached)
-        await domain.broadcast(5)
+        with pytest.raises(OutcomeUnknownError, match="disconnected"):
+            await domain.broadcast(1)
+        domain.sent += 1
+        await eventually(lambda: router.switch.dropped.pop(OUTCOME_UNKNOWN, 0))
     await domain.assert_all_arrive(router)
 
 
@@ -140,7 +150,16 @@ async def test_backlog_of_a_thread_that_does_not_return_is_deleted_and_counted(d
     assert router.switch.dropped == {DROP_GROUP_FULL: messages}
 
 
-async def test_broadcasts_that_are_missing_after_a_restart_are_counted(domain, router):
+async def test_backlog_of_a_thread_that_leaves_its_group_is_counted(domain, router):
+    messages = (await domain.fall_behind(router)).messages
+    domain.process.threads["slow"].leave("viewers")
+    domain.inbox.open.set()
+    await eventually(lambda: router.switch.dropped == {DROP_GROUP_FULL: messages})
+
+
+@pytest.mark.parametrize("has_sibling", [False, True])
+async def test_broadcasts_that_are_missing_after_a_restart_are_counted(domain, router, has_sibling):
+    domain.sibling = Inbox() if has_sibling else None
     messages = (await domain.fall_behind(router)).messages
     await router.stop()
     await domain.valkey.command("FLUSHALL")

@@ -116,7 +116,7 @@ def router_labels() -> Labels:
     """A router with a link."""
     registry, switch = make_registry(), Switch(RouterSettings(), FakeClock())
     link = SimpleNamespace(settings=SimpleNamespace(name="west"), up=True)
-    node = SimpleNamespace(switch=switch, processes=[], dialers=[link], overflow_pump=None)
+    node = SimpleNamespace(switch=switch, processes=[], dialers=[link], spilled_bytes=0, overflow_pump=None)
     registry.register(LoopCollector(lambda: router_metrics(node)))
     return exported_labels(registry)
 

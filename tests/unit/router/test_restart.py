@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.endpoint.request_buffer import MAX_ITEMS
 from forebay.protocols.router.flags import MULTICAST
 from forebay.router.processes import ProcessTable
 from forebay.router.settings import RouterSettings
@@ -45,6 +46,21 @@ def test_broadcast_reaches_members_that_return_later_but_no_new_ones(switch):
     members = [attach(switch, "b", "news"), attach(switch, "c", "news"), attach(switch, "d", "news", returning=False)]
     wait(switch, 60)
     assert ([len(each.take().freight.parcels) for each in members], switch.dropped) == ([1, 1, 0], {})
+
+
+@pytest.mark.parametrize("names", [("slow", "fast"), ("fast", "slow")])
+@pytest.mark.parametrize("other_groups", [0, MAX_ITEMS - 1])
+def test_replay_reaches_a_fast_thread_and_the_backlog_of_its_slow_sibling(switch, names, other_groups):
+    switch.has_spill = True
+    switch.parcels([parcel("news@x", flags=MULTICAST)], attach(switch, "a").outlet)
+    process = attach(switch, "fast")
+    process.handle(pb.AttachRequest(births=[pb.Birth(name="slow", has_backlog=True)]))
+    memberships = [pb.Membership(thread="fast", group=f"g{index}", rejoin=True) for index in range(other_groups)]
+    memberships += [pb.Membership(thread=name, group="news", rejoin=True) for name in names]
+    for part in (memberships[:MAX_ITEMS], memberships[MAX_ITEMS:]):
+        process.handle(pb.AttachRequest(memberships=part))
+    assert [each.except_threads for each in process.take().freight.parcels] == [["slow"]]
+    assert [each.messages for each in switch.held_broadcasts.queues()] == [1]
 
 
 def test_sender_of_many_broadcasts_pauses_until_all_members_can_be_back(switch):

@@ -1,6 +1,7 @@
 """Moves the broadcasts of one slow thread to and from Redis."""
 
 import asyncio
+import time
 from contextlib import suppress
 
 import structlog
@@ -9,6 +10,7 @@ from google.protobuf.message import DecodeError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.backlog import Backlog, Fate
 from forebay.router.overflow.batches import next_batch, read_batch
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.spill import Kind, Spool
 from forebay.spill.errors import SpillError, SpillFullError
 from forebay.spill.pump import RETRY_DELAY
@@ -27,6 +29,7 @@ class BacklogWorker:
     def __init__(self, backlog: Backlog, spool: Spool) -> None:
         self._backlog = backlog
         self._spool = spool
+        self._log = ThrottledLog("the backlog of a slow thread cannot use Redis", time.monotonic)
         self._is_loaded = False
         self._work = asyncio.Event()
         backlog.wake = self._work.set
@@ -48,10 +51,14 @@ class BacklogWorker:
                 if fate:
                     return
             except SpillError as error:
-                backlog.problem = str(error)
+                self._report(str(error))
             if backlog.process:
                 backlog.process.wake()
             await self._pause()
+
+    def _report(self, problem: str) -> None:
+        self._backlog.problem = problem
+        self._log.warn(thread=self._backlog.thread.name, problem=problem)
 
     async def _pause(self) -> None:
         backlog = self._backlog
@@ -70,7 +77,7 @@ class BacklogWorker:
             async with asyncio.timeout(LOAD_SECONDS):
                 await self._spool.load()
         except TimeoutError:
-            self._backlog.problem = f"Redis is slow, or another router holds the backlog of {self._backlog.thread.name}"
+            self._report(f"Redis is slow, or another router holds the backlog of {self._backlog.thread.name}")
             return False
         self._is_loaded = True
         self._backlog.forget_read()

@@ -60,6 +60,14 @@ class InboundDispatcher:
             "obituaries": self._obituaries,
         }
 
+    def reconnected(self, *, router_holds: bool) -> None:
+        """Begin a new attachment. `router_holds` is False for a router that cannot continue any backlog."""
+        slow = [thread.name for thread in self.broadcasts.with_backlog]
+        self.gaps.reconnected(slow)
+        self.broadcasts.restart(router_holds=router_holds)
+        if not router_holds:
+            self._report_missed(sum(map(self.gaps.backlog_ended, slow)))
+
     def freight(self, freight: pb.Freight) -> None:
         """Dispatch the contents of one response."""
         # ListFields returns only the fields that are set, in field number order.
@@ -170,21 +178,35 @@ class InboundDispatcher:
         held_for = parcel.held_for
         if held_for in process.threads:
             self.broadcasts.received_held(parcel, process.threads[held_for])
+        if held_for and not messages:
+            self._report_missed(self.gaps.backlog_ended(held_for), thread=held_for)
+            return
         if not messages:
             for name in process.filters.matching_threads(group, parcel.probe_name):
                 self._answer_as_member(parcel, process.threads[name])
             return
         disposition, skip, _ = self._sequences.check(parcel, held_for and f"{held_for}@{process.domain}")
-        if disposition is Disposition.TAKE:
+        if disposition is not Disposition.TAKE:
+            return
+        if held_for and not process.filters.is_member(group, held_for):
+            process.outgoing.count(DROP_GROUP_FULL, len(messages) - skip)  # The thread has left meanwhile.
+        else:
             self._check_gap(parcel, group)
             self._share(parcel, group, messages[skip:])
 
     def _check_gap(self, parcel: pb.Parcel, group: str) -> None:
-        missed = self.gaps.missed_before(parcel, group)
-        # An urgent broadcast overtakes a backlog.
-        if missed and not (parcel.flags & URGENT and self.broadcasts.with_backlog):
-            log.warning("missed group messages while reconnecting", group=group, sender=parcel.sender, messages=missed)
-            self._process.outgoing.count(DROP_DISCONNECTED, missed)
+        if parcel.flags & URGENT and not parcel.held_for and self._has_slow_member(group):
+            self.gaps.overtook(parcel, group)
+        elif missed := self.gaps.missed_before(parcel, group):
+            self._report_missed(missed, group=group, sender=parcel.sender)
+
+    def _has_slow_member(self, group: str) -> bool:
+        return any(self._process.filters.is_member(group, thread.name) for thread in self.broadcasts.with_backlog)
+
+    def _report_missed(self, messages: int, **context: str) -> None:
+        if messages:
+            log.warning("missed group messages while reconnecting", messages=messages, **context)
+            self._process.outgoing.count(DROP_DISCONNECTED, messages)
 
     def _share(self, parcel: pb.Parcel, group: str, messages: list[Message]) -> None:
         process = self._process

@@ -249,8 +249,7 @@ class BaseProcess:
         """Register all threads and groups with a new router, and retransmit. Internal."""
         self.domain = welcome.domain
         self.outgoing.restart()
-        self.incoming.broadcasts.restart(router_holds=welcome.holds_broadcasts)
-        self.incoming.gaps.reconnected()
+        self.incoming.reconnected(router_holds=welcome.holds_broadcasts)
         for thread in self.threads.values():
             has_backlog = thread in self.incoming.broadcasts.with_backlog
             self.outgoing.birth(thread.name, thread.incarnation, has_backlog=has_backlog)
