@@ -1,4 +1,4 @@
-"""One seeded workload for each service but the Store, which has its own; see `support.workload`."""
+"""One workload for each service but the Store, which has its own; see `support.workload`."""
 
 import os
 import subprocess
@@ -10,16 +10,14 @@ from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
 
-SEEDS = {"announcer": 3, "conduit": 7, "outfeed": 5, "router": 3}
-
 
 @pytest.mark.slow
 @pytest.mark.external
-@pytest.mark.parametrize(("service", "seed"), SEEDS.items())
-def test_a_service_with_default_settings_works_through_bursts_and_faults(service, seed):
+@pytest.mark.parametrize("service", ["announcer", "conduit", "outfeed", "router"])
+def test_a_service_with_default_settings_works_through_bursts_and_faults(service):
     if os.geteuid():
         missing("mounting a tmpfs needs root")
-    command = [sys.executable, "-m", "support.workload", service, str(seed), "1"]
+    command = [sys.executable, "-m", "support.workload", service]
     result = subprocess.run(
         command, cwd=CHECKOUT / "tests", capture_output=True, text=True, check=False, preexec_fn=die_with_parent
     )

@@ -1,4 +1,4 @@
-"""Runs workloads, as root: `python -m support.workload SERVICE FIRST COUNT`."""
+"""Runs workloads, as root: `python -m support.workload SERVICE [FIRST COUNT]`. Without seeds, it runs CI's plan."""
 
 import os
 import sys
@@ -15,8 +15,10 @@ from support.workload.seeds import run_seeds
 
 if __name__ == "__main__":
     enter_mount_namespace()
-    service, first, count = sys.argv[1:]
+    service, *seeds = sys.argv[1:]
     module = import_module(f"support.workload.{service}")
     processes.PRELOADED[:] = [module.__name__]
     workload = getattr(module, f"{service.capitalize()}Workload")
-    sys.exit(uvloop.run(run_seeds(workload.make_plan, workload.run, int(first), int(count))))
+    make_plan = workload.make_plan if seeds else lambda _: workload.fixed_plan
+    first, count = seeds or (0, 1)
+    sys.exit(uvloop.run(run_seeds(make_plan, workload.run, int(first), int(count))))

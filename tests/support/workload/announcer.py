@@ -16,7 +16,7 @@ from support.announcer.trackers import V4, HttpTracker, Reply, bencoded_reply
 from support.common.eventually import eventually
 from support.common.mounts import small_volume
 from support.common.ports import free_port
-from support.workload.base import Workload
+from support.workload.base import Round, Workload
 
 VOLUME = 1 << 20
 CONCURRENT_CLIENTS = 30
@@ -42,6 +42,12 @@ class Upstream(HttpTracker):
 class AnnouncerWorkload(Workload):
     bursts = ((1, 2), (100, 2), (3, 40))
     faults = ("stall_upstream", "fill_volume", "idle_clients", "restart_with_upstream_error")
+    fixed_plan = (
+        Round(100, 2, "kill", 0.2),
+        Round(1, 2, "restart_with_upstream_error", 0),
+        Round(3, 40, "start_without_redis", 0),
+        Round(1, 2, "fill_volume", 0),
+    )
     lasting = frozenset({"ForwarderUnavailable", "SpillDataLost", "SnapshotFailed"})
 
     async def start(self):

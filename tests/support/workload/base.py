@@ -37,6 +37,8 @@ class Workload:
     """Those that are special to the service."""
     lasting: ClassVar[frozenset[str]]
     """Degradations that may outlast the faults, because they report the past."""
+    fixed_plan: ClassVar[tuple[Round, ...]]
+    """The plan for CI. Unlike that of a seed, it does not change when a fault is added."""
     server: ServiceHarness
 
     def __init__(self, directory: Path, redis: Valkey, stack: AsyncExitStack) -> None:

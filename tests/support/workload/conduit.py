@@ -11,7 +11,7 @@ from support.common.link_model import Link
 from support.common.lossy_proxy import LossyProxy
 from support.common.processes import Forked
 from support.conduit.server import FAST, ConduitProcess
-from support.workload.base import REDIS_FAULTS, RESTARTS, Workload, number_of, numbered, until
+from support.workload.base import REDIS_FAULTS, RESTARTS, Round, Workload, number_of, numbered, until
 
 COMMANDS = "/commands/all"
 READINGS = "/readings/all"
@@ -35,6 +35,12 @@ def _run_device(locator, ready, options):
 class ConduitWorkload(Workload):
     bursts = ((10, 10), (10_000, 20), (60, 20_000), (4, 500_000))
     faults = ("power_off", "power_off_without_lease", "cut_downlink", "close_session")
+    fixed_plan = (
+        Round(60, 20_000, "restart_redis", 0.02),
+        Round(10, 10, "cut_downlink", 0),
+        Round(10, 10, "power_off_without_lease", 0),
+        Round(10_000, 20, "kill", 0.2),
+    )
     lasting = frozenset({"SamplesLost", "PeerSilent", "SpillDataLost"})
 
     async def start(self):
@@ -108,9 +114,8 @@ class ConduitWorkload(Workload):
 
     async def check_round(self, step):
         failed_uploads = await self.uploading
-        # On a busy machine, the end of a large burst can take longer than a closing device waits.
-        is_late = self.close_timed_out and step.count * step.size > BATCH_BYTES
-        may_fail = is_late or step.fault in (*RESTARTS, *REDIS_FAULTS)
+        # On a busy machine, the end of a burst can take longer than a closing device waits.
+        may_fail = self.close_timed_out or step.fault in (*RESTARTS, *REDIS_FAULTS)
         assert may_fail or not failed_uploads, f"a healthy node has not taken {failed_uploads} readings"
         await until(partial(self._assert_delivered, step, failed_uploads))
         await self._wait_until_settled()

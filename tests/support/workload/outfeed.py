@@ -50,6 +50,12 @@ def _create(data):
 class OutfeedWorkload(Workload):
     bursts = ((10, 500), (4000, 500), (400, 20_000), (80, 900_000))
     faults = ("toggle_peer", "cut_connections", "compact", "compact")
+    fixed_plan = (
+        Round(400, 20_000, "compact", 0.2),
+        Round(80, 900_000, "start_without_redis", 0),
+        Round(10, 500, "toggle_peer", 0),
+        Round(10, 500, "flush_redis", 0),
+    )
     lasting = frozenset({"ArticlesDropped"})
 
     async def start(self):

@@ -1,21 +1,26 @@
 """A Router with direct messages, load-balanced requests and broadcasts, a slow member, and workers that die."""
 
 import asyncio
+import math
 import time
+from collections import Counter
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
 from forebay.client.router import Crashed, DroppedError, OutcomeUnknownError, Process
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_FULL
 from forebay.router.attachment import LINK_CLOSED, NO_HEARTBEAT
 from support.common.processes import Forked
 from support.router.server import RouterProcess
-from support.workload.base import REDIS_FAULTS, RESTARTS, Workload, number_of, numbered, until
+from support.workload.base import REDIS_FAULTS, RESTARTS, ROUNDS, Round, Workload, number_of, numbered, until
 
 REQUESTS = 40
 PROBE = "probe"
 MARKER = "marker"
+VIEWERS = ("fast", "slow", "sibling")
+"""The last is a fast thread in the process of the slow one."""
 BACKLOG_FAULTS = ("restart_with_backlog", "kill_with_backlog", "disconnect_with_backlog")
 WORKER_FAULTS = ("kill_worker", "freeze_worker", "kill_worker_during_restart")
 ROUTER_RESTARTS = (*RESTARTS, "long_restart", "kill_worker_during_restart")
@@ -23,6 +28,8 @@ ROUTER_RESTARTS = (*RESTARTS, "long_restart", "kill_worker_during_restart")
 OVERFLOWING = {"count": 200, "size": 500_000}
 """More than the queue of a thread holds."""
 STALL_SECONDS = 1.0
+NOTICE_SECONDS = 10.0
+"""Time for which a crash notice may follow its cause."""
 LONG_OUTAGE_SECONDS = 6.0
 
 
@@ -59,6 +66,12 @@ def _run_stuck_worker(address, name):
 class RouterWorkload(Workload):
     bursts = ((10, 10), (20_000, 100), tuple(OVERFLOWING.values()), (3, 12_000_000))
     faults = (*WORKER_FAULTS, *BACKLOG_FAULTS, "long_restart", "drain_subscriber")
+    fixed_plan = (
+        Round(200, 500_000, "kill_with_backlog", 0),
+        Round(10, 10, "drain_subscriber", 0),
+        Round(10, 10, "kill_worker_during_restart", 0),
+        Round(20_000, 100, "long_restart", 0.02),
+    )
     lasting = frozenset({"GroupMessagesLost", "SpillDataLost"})
 
     @classmethod
@@ -76,7 +89,8 @@ class RouterWorkload(Workload):
         """This round's crash notices for live processes. An overloaded machine causes them, and then losses."""
         self.expected_crash = None
         self.stalled_rounds = 0
-        self.has_loop_stalled = False
+        self.stalled_at = -math.inf
+        """When this event loop, which all live processes share, was last delayed."""
         self.stack.callback(asyncio.create_task(self._watch_loop()).cancel)
         self.earlier_drops = {}
         """By the router's process ID."""
@@ -87,6 +101,8 @@ class RouterWorkload(Workload):
             thread = await self.processes[name].thread(name, recorder, on_event=self._on_event)
             if name != "direct":
                 thread.join("workers" if name == "worker" else "viewers")
+        self.recorders["sibling"] = Recorder()
+        (await self.processes["slow"].thread("sibling", self.recorders["sibling"])).join("viewers")
         self.sender = await self.processes["sender"].thread("sender", on_event=self._on_event)
         await self._wait_until_settled()
 
@@ -94,10 +110,11 @@ class RouterWorkload(Workload):
         return await self.stack.enter_async_context(Process.connect(self.server.address, name))
 
     async def _watch_loop(self):
-        while not self.has_loop_stalled:
+        while True:
             before = time.monotonic()
             await asyncio.sleep(STALL_SECONDS / 4)
-            self.has_loop_stalled = time.monotonic() - before > STALL_SECONDS
+            if time.monotonic() - before > STALL_SECONDS:
+                self.stalled_at = time.monotonic()
 
     def _on_event(self, thread, event):
         if not isinstance(event, Crashed):
@@ -113,7 +130,7 @@ class RouterWorkload(Workload):
             assert "SpillUnavailable" not in await self.reasons(), "the router has not returned to Redis"
             # It follows the burst, and so lets the members notice what they have missed.
             self.sender.multicast("viewers", MARKER, numbered(self.sent, 4))
-            assert self.recorders["fast"].marker == self.recorders["slow"].marker == self.sent, "broadcasts are stuck"
+            assert all(self.recorders[name].marker == self.sent for name in VIEWERS), "broadcasts are stuck"
 
         await until(is_settled)
 
@@ -125,6 +142,7 @@ class RouterWorkload(Workload):
                 self.reported.append(error)
 
     async def burst(self, step):
+        self.round_began = time.monotonic()
         self.recorders["slow"].open.clear()
         may_fail = step.fault in WORKER_FAULTS
         async with asyncio.TaskGroup() as requests:
@@ -147,7 +165,8 @@ class RouterWorkload(Workload):
             assert recorder.numbers == sorted(set(recorder.numbers)), f"{name} got duplicates, or the wrong order"
         await until(self._assert_space_returns)
         silent = [event for event in self.crashes if event.reason == NO_HEARTBEAT]
-        assert self.has_loop_stalled or not silent, f"a process that sent its heartbeats was declared dead: {silent}"
+        has_stalled = self.stalled_at > self.round_began - NOTICE_SECONDS
+        assert has_stalled or not silent, f"a process that sent its heartbeats was declared dead: {silent}"
         self.stalled_rounds += bool(self.crashes)
         self.earlier_drops[self.server.pid] = await self._dropped()
         self.expected_crash = None
@@ -159,19 +178,23 @@ class RouterWorkload(Workload):
         return len(set(range(self.sent - step.count, self.sent)).difference(self.recorders[name].numbers))
 
     async def _dropped(self):
-        return sum(each.value for each in await self.server.scrape() if each.name == "forebay_router_dropped_total")
+        samples = [each for each in await self.server.scrape() if each.name == "forebay_router_dropped_total"]
+        return Counter({each.labels["notice"]: each.value for each in samples})
 
     async def _assert_delivered(self, step):
         assert self.crashes or not self.reported, f"messages between live processes failed: {self.reported[0]}"
         assert self._missing("direct", step) <= len(self.reported), "direct messages are missing without a report"
-        missing = {name: self._missing(name, step) for name in ("fast", "slow")}
+        missing = {name: self._missing(name, step) for name in VIEWERS}
         if self.crashes or not any(missing.values()):
             return
         assert step.fault in (*ROUTER_RESTARTS, *REDIS_FAULTS), f"broadcasts are missing: {missing}"
         if step.fault in REDIS_FAULTS and not missing["fast"] and "SpillDataLost" in await self.new_reasons():
             return
-        counted = await self._dropped() - self.earlier_drops.get(self.server.pid, 0)
-        assert sum(missing.values()) <= counted, f"broadcasts are missing: {missing}; the router counts {counted}"
+        drops = await self._dropped() - self.earlier_drops.get(self.server.pid, Counter())
+        counted = drops[DROP_DISCONNECTED] + (drops[DROP_FULL] if "redis" in step.fault else 0)
+        # What a whole process misses is counted once.
+        lost = missing["fast"] + max(missing["slow"], missing["sibling"])
+        assert lost <= counted, f"broadcasts are missing: {missing}; the router counts {drops}"
         await self.assert_reported("GroupMessagesLost")
 
     async def _assert_space_returns(self):
@@ -180,6 +203,7 @@ class RouterWorkload(Workload):
             assert not value, f"{name} is still {value}"
 
     async def check_end(self):
+        assert self.stalled_rounds < ROUNDS, "live processes have lost their connections in every round"
         await until(self.assert_redis_is_empty)
         return f"{self.sent} messages, {self.stalled_rounds} rounds with a stalled process"
 
@@ -258,7 +282,7 @@ class RouterWorkload(Workload):
         self.stack.callback(worker.kill)
 
         async def has_attached():
-            assert await self.server.metric("forebay_router_threads") > len(self.processes), "no worker has come"
+            assert await self.server.metric("forebay_router_threads") > len(self.recorders) + 1, "no worker has come"
 
         await until(has_attached)
         async with asyncio.TaskGroup() as requests:
