@@ -12,6 +12,7 @@ from forebay.api.v1alpha1.shovel import StoreSource
 from forebay.client import Store
 from forebay.client.channels import service_errors
 from forebay.client.shovel import HOPS_HEADER
+from forebay.client.store.messages import mark_forwarded
 from forebay.client.store.primary_discovery import cut_off
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import Clock
@@ -134,6 +135,7 @@ class QueueReader(Source):
             # The copy is routed at once, and by its address: exchanges are local to their Store.
             message.ClearField("exchange")
             message.delay_ms = 0
+            mark_forwarded(message)
             if HOPS_HEADER in message.headers:
                 hops = parse_hops(message.headers[HOPS_HEADER])
                 message.headers[HOPS_HEADER] = str(hops + 1)

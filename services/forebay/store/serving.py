@@ -23,6 +23,7 @@ from forebay.store.listeners.connections import Connections
 from forebay.store.management.api import management_api
 from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
+from forebay.store.mqtt.gateway import Gateway
 from forebay.store.mqtt.retained import TOPIC_BYTES
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.sessions import SESSION_BYTES
@@ -48,6 +49,7 @@ class ServingStore:
         self.hub = hub
         self.broker = Broker(hub, lifecycle, clock, connections.quotas)
         self.mqtt = MqttServer(self.broker, clock, connections.authenticator.principal, connections.refusals.record)
+        self.broker.mqtt = Gateway(self.mqtt)
         self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
         self.imports = Imports(self.broker)
         self.started = False

@@ -11,7 +11,7 @@ from forebay.cli.options import Output
 from forebay.cli.shovel.views import show_status
 from forebay.client import Message, Store, make_message
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
-from forebay.pb.store.v1.store_pb2 import Origin
+from forebay.pb.store.v1.store_pb2 import MqttOrigin, Origin
 from forebay.runtime import InvalidArgumentError
 from forebay.shovel import reporting
 from forebay.shovel.store_source import PREFETCH, QueueReader
@@ -28,6 +28,7 @@ from integration.shovel.conftest import (
 )
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
+from support.peers.mqtt_client import connect_mqtt
 
 SMALL = {"messages": {"maxSize": "1KB"}}
 
@@ -44,6 +45,17 @@ async def test_amqp_properties_are_copied_but_neither_route_nor_delay_the_copy(d
     await deployment.shovel(destination={"store": {"name": "target"}})
     [moved] = await messages(target, "out", 1)
     assert (moved.amqp_properties, moved.headers["x-shovel-hops"]) == (amqp, "1")
+
+
+async def test_mqtt_sender_and_properties_are_forwarded_but_not_retained(deployment, source, target):
+    source.enable_mqtt()
+    await source.applied()
+    async with connect_mqtt(source.mqtt_port, "oven") as device:
+        device.publish(1, "in", b"180", 1, headers={"a": "b"}, retain=True)
+        await device.read()
+    await deployment.shovel()
+    [moved] = await messages(target, "out", 1)
+    assert moved.mqtt == MqttOrigin(client_id="oven", user="guest", qos=1, properties=b"&\0\1a\0\1b", forwarded=True)
 
 
 async def test_bodies_and_properties_arrive_unchanged(deployment, source, capsys):

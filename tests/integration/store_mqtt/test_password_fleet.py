@@ -93,7 +93,10 @@ async def test_user_name_with_a_dot_stays_one_level_in_a_pattern(server, paho):
     assert await queued(server) == [b"plant/a.b/t"]
 
 
-async def test_unknown_login_can_count_as_anonymous(server, device):
+async def test_unknown_login_can_count_as_anonymous_on_listed_listeners(server, device):
     server.spec["mqtt"]["ignoreUnknownLogins"] = True
     await server.applied()
     assert [device("stranger").code, device("a", "wrong").code, device("guest", "wrong").code] == [0, 0x86, 0x86]
+    server.spec["mqtt"]["anonymousListeners"] = ["ws"]
+    await server.applied()
+    assert [device("stranger").code, device("", "").code] == [0x86, 0x87]

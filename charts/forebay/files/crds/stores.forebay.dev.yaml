@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:45be6e1f0a39ae1e95e196b07453a402bcbcd42a23d0bb82a7b1461a836819c0
+    forebay.dev/checksum: sha256:ec23ab2e8e6c3a2598f823ed8e4931e371e88a14624d0b92a5886fd80b2130e1
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1778,6 +1778,18 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                       message: expected a name without control characters
+                  anonymousListeners:
+                    description: 'Listeners on which `anonymousUser` applies. Default: all.'
+                    type: array
+                    items:
+                      type: string
+                      enum:
+                      - mqtt
+                      - mqtts
+                      - ws
+                      - wss
+                    maxItems: 4
+                    x-kubernetes-list-type: atomic
                   ignoreUnknownLogins:
                     description: Whether a client whose user name has no password in the Store counts as one without credentials.
                     type: boolean

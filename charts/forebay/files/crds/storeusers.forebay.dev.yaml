@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:fa18a6a51e40cddfd280a08fa8abe29b479779884b2e49ac616ba481efe8e4e9
+    forebay.dev/checksum: sha256:5caaf8a583cfcbd8996893803c981eb57f4774556223b13fda080eaa51465697
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -397,14 +397,16 @@ spec:
                 - virtualHost
               tags:
                 description: '`monitoring` lists all objects and connections of the user''s virtual hosts. `administrator`
-                  can also close those connections. Neither gives access to messages.'
+                  can also close those connections. Neither gives access to messages. `impersonator` may state another sender
+                  in the messages that it publishes, as a Shovel or a replay does.'
                 type: array
                 items:
                   type: string
                   enum:
                   - monitoring
                   - administrator
-                maxItems: 2
+                  - impersonator
+                maxItems: 3
                 x-kubernetes-list-type: atomic
               limits:
                 description: Limits on connections and channels. A change ends none of them.

@@ -259,11 +259,22 @@ class VirtualHost(Model):
     """Type of a new durable queue that is declared without `x-queue-type`, and is neither exclusive nor auto-delete."""
 
 
+class MqttListenerName(StrEnum):
+    """A listener for MQTT."""
+
+    MQTT = "mqtt"
+    MQTTS = "mqtts"
+    WS = "ws"
+    WSS = "wss"
+
+
 class MqttSettings(Model):
     """Logins and limits of MQTT clients."""
 
     anonymous_user: AmqpName | None = None
     """Login name of the StoreUser that clients without credentials become. If omitted, they are refused."""
+    anonymous_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] | None = None
+    """Listeners on which `anonymousUser` applies. Default: all."""
     ignore_unknown_logins: Flag = False
     """Whether a client whose user name has no password in the Store counts as one without credentials."""
     max_session_expiry: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)

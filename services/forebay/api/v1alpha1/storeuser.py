@@ -114,6 +114,7 @@ class UserTag(StrEnum):
 
     MONITORING = "monitoring"
     ADMINISTRATOR = "administrator"
+    IMPERSONATOR = "impersonator"
 
 
 class StoreUserSpec(Model):
@@ -145,7 +146,8 @@ class StoreUserSpec(Model):
     """Permissions by virtual host. The user has no access to other virtual hosts."""
     tags: Annotated[Items[UserTag], Field(max_length=len(UserTag))] = ()
     """`monitoring` lists all objects and connections of the user's virtual hosts. `administrator` can also close those
-    connections. Neither gives access to messages."""
+    connections. Neither gives access to messages. `impersonator` may state another sender in the messages that it
+    publishes, as a Shovel or a replay does."""
     limits: UserLimits = UserLimits()
     """Limits on connections and channels. A change ends none of them."""
 

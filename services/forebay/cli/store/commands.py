@@ -61,6 +61,9 @@ def publish(
             "--priority", metavar="NUMBER", min=0, max=255, help="Message priority; higher is delivered first."
         ),
     ] = 0,
+    retain: Annotated[
+        bool, typer.Option("--retain", help="Keep the last message for MQTT clients that subscribe later.")
+    ] = False,
     transient: Annotated[
         bool, typer.Option("--transient", help="Do not persist the messages; a store restart loses them.")
     ] = False,
@@ -115,7 +118,7 @@ def publish(
 
     if not body and not paths:
         raise InputError("there is nothing to publish", "Specify files, - for standard input, or --body.")
-    template = MessageTemplate(to, parse_headers(header or []), ttl, priority, transient, exchange, delay)
+    template = MessageTemplate(to, parse_headers(header or []), ttl, priority, transient, exchange, delay, retain)
     bodies = read_batches(body or [], paths or [], lines)
     timeout = retry_timeout if former_timeout is None else former_timeout
     identity, reads_stdin = PublisherIdentity(publisher, first), Path("-") in (paths or [])

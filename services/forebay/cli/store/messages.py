@@ -49,6 +49,10 @@ def _plain_properties(message: pb.Message) -> dict[str, Any]:
         found["amqp_properties_base64"] = base64.b64encode(message.amqp_properties).decode()
     if message.HasField("mqtt"):
         found["mqtt"] = {name: getattr(message.mqtt, name) for name in ("client_id", "user", "device", "qos", "retain")}
+        if message.mqtt.forwarded:
+            found["mqtt"]["forwarded"] = True
+    if message.retain:
+        found["retain"] = True
     return found
 
 

@@ -35,6 +35,7 @@ class MessageTemplate:
     transient: bool = False
     exchange: str | None = None
     delay: float | None = None
+    retain: bool = False
 
     def build(self, body: bytes) -> Message:
         """Return a message with this body."""
@@ -45,6 +46,7 @@ class MessageTemplate:
             ttl=self.ttl,
             priority=self.priority,
             transient=self.transient,
+            retain=self.retain,
             exchange=self.exchange,
             delay=self.delay,
         )

@@ -64,6 +64,7 @@ def make_message(
     correlation_id: Body = b"",
     reply_to: str = "",
     message_id: str = "",
+    retain: bool = False,
 ) -> pb.Message:
     """Build a message for `Publisher.send` or `Publisher.publish`.
 
@@ -82,6 +83,7 @@ def make_message(
         correlation_id: Relates a reply to its request. Text is encoded as UTF-8.
         reply_to: Name of the queue for replies.
         message_id: The application's identifier. It is not used for deduplication.
+        retain: If true, MQTT clients that subscribe later receive it too. An empty body deletes the retained one.
 
     Returns:
         The message.
@@ -103,8 +105,9 @@ def make_message(
         message.ttl_ms = max(round(min(seconds, MAX_TTL_SECONDS) * 1000), int(seconds > 0))
     if priority:
         message.priority = as_integer("priority", priority, 0, MAX_UINT32)
-    if transient:
-        message.transient = transient
+    if transient or retain:
+        message.transient = bool(transient)
+        message.retain = bool(retain)
     if exchange is not None:
         message.exchange = as_name("exchange", exchange)
     if delay is not None:
@@ -237,6 +240,7 @@ class Store(TopologyCalls, Closing):
         correlation_id: Body = b"",
         reply_to: str = "",
         message_id: str = "",
+        retain: bool = False,
     ) -> None:
         """Publish one message, and wait until every queue bound to its address has stored it.
 
@@ -257,6 +261,7 @@ class Store(TopologyCalls, Closing):
             correlation_id: Relates a reply to its request. Text is encoded as UTF-8.
             reply_to: Name of the queue for replies.
             message_id: The application's identifier. It is not used for deduplication.
+            retain: If true, MQTT clients that subscribe later receive it too. An empty body deletes the retained one.
 
         Raises:
             NotStoredError: No queue is bound to the address, or the message was refused.
@@ -276,6 +281,7 @@ class Store(TopologyCalls, Closing):
             correlation_id=correlation_id,
             reply_to=reply_to,
             message_id=message_id,
+            retain=retain,
         )
         await self.publish_message(message)
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from weakref import WeakSet
 
 from forebay.client.errors import SettledError
-from forebay.client.store.messages import as_delay_ms, exchange_of
+from forebay.client.store.messages import MqttProperties, as_delay_ms, exchange_of, read_mqtt_properties
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Seconds
 from forebay.util.library_log import LibraryLogger
@@ -251,9 +251,17 @@ class Delivery:
 
     @property
     def mqtt(self) -> pb.MqttOrigin | None:
-        """The MQTT publisher, or None for other protocols. The store has authenticated its `user` and `device`."""
+        """The MQTT publisher, or None for other protocols.
+
+        The store has authenticated its `user` and `device` or, if it is `forwarded`, trusts the caller that said so.
+        """
         message = self._delivery.message
         return message.mqtt if message.HasField("mqtt") else None
+
+    @property
+    def mqtt_properties(self) -> MqttProperties:
+        """The payload format and all user properties of an MQTT 5 message."""
+        return read_mqtt_properties(self._delivery.message.mqtt.properties)
 
     @property
     def settled(self) -> bool:

@@ -189,6 +189,7 @@ class SyncStore(SyncClient[Store]):
         correlation_id: Body = b"",
         reply_to: str = "",
         message_id: str = "",
+        retain: bool = False,
     ) -> None:
         """Publish one message and wait until it is stored. Concurrent calls share syncs. See `Store.publish`."""
         self._call(
@@ -206,6 +207,7 @@ class SyncStore(SyncClient[Store]):
                 correlation_id=correlation_id,
                 reply_to=reply_to,
                 message_id=message_id,
+                retain=retain,
             )
         )
 

@@ -7,22 +7,12 @@ from typing import NamedTuple
 
 from forebay.api.v1alpha1.storeuser import MqttRule
 from forebay.store.access.principal import Permission
+from forebay.util.topics import is_plain_name, swap_separators
 
 Levels = Sequence[str]
 """A topic or a filter, split at its slashes."""
 
 _PLACEHOLDER = re.compile(r"\{(username|clientId)\}")
-_SWAP = str.maketrans("/.", "./")
-
-
-def swap_separators(text: str) -> str:
-    """Convert a topic to its address, or an address to its topic."""
-    return text.translate(_SWAP)
-
-
-def is_plain_name(name: str) -> bool:
-    """Return whether a name can stand in a topic without reaching those of other names, or the Store's own."""
-    return bool(name) and not name.startswith("$") and set(name).isdisjoint("/+#*")
 
 
 def covers(wide: Levels, narrow: Levels) -> bool:

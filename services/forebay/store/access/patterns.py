@@ -28,6 +28,13 @@ def compile_pattern(pattern: str) -> Any:
         raise ValueError(f"the pattern {pattern!r} is not in RE2 syntax, or too complex: simplify it") from None
 
 
+def compile_once(pattern: str) -> Any:
+    """Like `compile_pattern`, for a client's pattern, which must not occupy this module's cache or that of RE2."""
+    compiled = compile_pattern.__wrapped__(pattern)
+    re2.purge()
+    return compiled
+
+
 def _search(pattern: str, text: str) -> bool:
     return bool(pattern) and compile_pattern(pattern).search(text.encode(errors="replace")) is not None
 

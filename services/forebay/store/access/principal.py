@@ -45,6 +45,11 @@ class Principal:
         """Return whether it may close the connections of other users in a virtual host."""
         return not self.restricted
 
+    @property
+    def may_impersonate(self) -> bool:
+        """Whether its messages may name another sender."""
+        return not self.restricted
+
     def may_see(self, resource: str) -> bool:
         """Return whether listings show it the queue or exchange with this qualified name."""
         return self.may_monitor(split(resource)[0]) or any(self.may(each, resource) for each in Permission)

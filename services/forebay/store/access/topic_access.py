@@ -2,10 +2,11 @@
 
 from collections.abc import Mapping
 
-from forebay.store.access.filters import TopicFilters, filter_of_binding, is_plain_name, swap_separators
+from forebay.store.access.filters import TopicFilters, filter_of_binding
 from forebay.store.access.patterns import matches_with_names
 from forebay.store.access.principal import Permission, Principal
 from forebay.util.qualified_names import split
+from forebay.util.topics import is_plain_name, swap_separators
 
 TOPIC_EXCHANGE = "amq.topic"
 CACHED_TOPICS = 16

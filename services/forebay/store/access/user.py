@@ -5,7 +5,6 @@ from base64 import b64decode
 from dataclasses import dataclass, field
 from functools import reduce
 from hmac import compare_digest
-from typing import Any
 
 import re2
 
@@ -154,7 +153,12 @@ class User(TopicAccess):
 
     def may_monitor(self, host: str) -> bool:
         """See `Principal`."""
-        return bool(self.spec.tags) and host in self.hosts
+        return bool({UserTag.MONITORING, UserTag.ADMINISTRATOR} & {*self.spec.tags}) and host in self.hosts
+
+    @property
+    def may_impersonate(self) -> bool:
+        """See `Principal`."""
+        return UserTag.IMPERSONATOR in self.spec.tags
 
     def may_administer(self, host: str) -> bool:
         """See `Principal`."""
@@ -188,10 +192,3 @@ class MqttClient(TopicAccess):
     def for_client(self, client_id: str) -> Principal:
         """See `Principal`."""
         return MqttClient(self._user, self.device, client_id) if self._filters else self
-
-
-def compile_once(pattern: str) -> Any:
-    """Like `compile_pattern`, for a client's pattern, which must not occupy this module's cache or that of RE2."""
-    compiled = compile_pattern.__wrapped__(pattern)
-    re2.purge()
-    return compiled

@@ -137,7 +137,7 @@ class Channel:
     # Publishing
     def _header(self, payload: bytes) -> Pending:
         envelope = self.publishing.header(payload)
-        if self.publishing.size >= LARGE_BYTES or (envelope.delayed and not self._link.session.can_delay):
+        if self.publishing.size >= LARGE_BYTES or self.publishing.must_wait(envelope):
             return self._send_later(self._prepare(envelope))
         if not self.publishing.size:
             self._body(b"")
@@ -146,6 +146,8 @@ class Channel:
     async def _prepare(self, envelope: Envelope) -> None:
         if envelope.delayed:
             await self._link.session.prepare_delay()
+        if envelope.retained:
+            await self._broker.mqtt.open()
         if self.publishing.size >= LARGE_BYTES:
             await self._broker.intake.begin_read(self, self.publishing.size, self._out_of_memory)
         elif not (self.publishing.size or self.closed):

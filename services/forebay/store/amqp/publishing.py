@@ -16,7 +16,7 @@ from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import short_string
 from forebay.store.amqp_codec.frames import BASIC, BODY, BODY_START, CONTENT, END, FRAME, HEADER, HEADER_START, Method
 from forebay.store.amqp_codec.properties import Properties, exchange_of, milliseconds
-from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, translate
+from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, RETAIN_HEADER, translate
 from forebay.store.broker.arguments import short_text
 from forebay.store.broker.broker import Broker
 from forebay.store.copy_keys import MAX_COPIES, record_copies
@@ -40,6 +40,7 @@ class Envelope:
     copies: Sequence[str] = ()
     """Further routing keys."""
     delayed: bool = False
+    retained: bool = False
 
 
 class Publishing:
@@ -91,7 +92,7 @@ class Publishing:
         ):
             return 0
         envelope = self._read_envelope(data[at + FRAME.size : method_end], data[properties_at:properties_end], size)
-        if envelope.delayed and not self._link.session.can_delay:
+        if (envelope.delayed or envelope.retained) and self.must_wait(envelope):
             return 0
         bodies = [data[body_at:end]]
         # Messages that repeat every byte up to the body need no further checks.
@@ -102,6 +103,12 @@ class Publishing:
             bodies.append(data[end - size : end])
         self.publish(envelope, bodies)
         return end + 1
+
+    def must_wait(self, envelope: Envelope) -> bool:
+        """Return whether a message needs an internal queue that is not open yet."""
+        if envelope.retained:
+            return not self._broker.mqtt.is_open
+        return envelope.delayed and not self._link.session.can_delay
 
     def begin(self, method: bytes) -> None:
         """Handle `basic.publish`."""
@@ -165,20 +172,29 @@ class Publishing:
         copies = [*_keys(headers, "CC"), *_keys(headers, "BCC")]
         for copy in copies:
             self._link.session.check_publish(route.exchange.name, copy)
-        if "BCC" in headers:
-            properties.change_headers({}, ["BCC"])
+        if "BCC" in headers or RETAIN_HEADER in headers:
+            properties.change_headers({}, ["BCC", RETAIN_HEADER])
             fields = translate(properties.encode())[0]
         message = pb.Message.FromString(route.fields + fields)
         record_copies(message, copies)
         message.delay_ms = _delay(headers)
-        return Envelope(route, message.SerializeToString(), message, copies, delayed=message.delay_ms > 0)
+        message.retain = _is_retained(headers)
+        if message.retain:
+            self._broker.mqtt.check_retained(message)
+        return Envelope(route, message.SerializeToString(), message, copies, message.delay_ms > 0, message.retain)
 
     def publish(self, envelope: Envelope, bodies: Sequence[bytes]) -> None:
         """Route messages, and pass them on for the next commit."""
         broker = self._broker
         route = envelope.route
         targets = route.targets
-        if targets is None or route.version != broker.topology.version or envelope.copies or envelope.delayed:
+        if (
+            targets is None
+            or route.version != broker.topology.version
+            or envelope.copies
+            or envelope.delayed
+            or envelope.retained
+        ):
             targets = broker.route(pb.Message.FromString(envelope.serialized))
         self._link.published += len(bodies)
         self._unconfirmed += len(bodies)
@@ -235,6 +251,13 @@ def _keys(headers: dict[str, Any], name: str) -> list[str]:
     if not isinstance(keys, list) or len(keys) > MAX_COPIES:
         raise AmqpError(Code.PRECONDITION_FAILED, f"the header {name} must be an array of at most {MAX_COPIES} strings")
     return [short_text(name, key) for key in keys if isinstance(key, str)]
+
+
+def _is_retained(headers: dict[str, Any]) -> bool:
+    value = str(headers.get(RETAIN_HEADER, False)).lower()
+    if value not in ("true", "false", "1", "0"):
+        raise AmqpError(Code.PRECONDITION_FAILED, f"the header {RETAIN_HEADER} is {value!r:.40}: use true or false")
+    return value in ("true", "1")
 
 
 def _delay(headers: dict[str, Any]) -> int:

@@ -20,7 +20,7 @@ from forebay.store.amqp_codec.frames import (
     Method,
     body_frames,
 )
-from forebay.store.amqp_codec.properties import exchange_of, for_delivery
+from forebay.store.amqp_codec.properties import SENDER_PREFIX, exchange_of, for_delivery
 
 _TAG = Struct(">Q?")
 """The delivery tag, and whether it is a redelivery."""
@@ -64,7 +64,7 @@ class DeliveryEncoder:
                 self._origin = origin
                 self._prepare_method(message)
             properties = message.amqp_properties
-            if not properties or message.death or (counted and count > 0):
+            if not properties or message.death or (counted and count > 0) or SENDER_PREFIX in properties:
                 limit = self._frame_max - OVERHEAD - CONTENT.size
                 properties = for_delivery(pb.Message.FromString(content), max(count, 0) if counted else 0, limit)
             body = message.body

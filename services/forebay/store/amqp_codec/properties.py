@@ -19,6 +19,11 @@ FLAGS = {name: 0x8000 >> index for index, name in enumerate(NAMES)}
 SIZES = {"delivery_mode": 1, "priority": 1, "timestamp": 8}
 _TEXTS = ("content_type", "content_encoding", "reply_to", "message_id")
 """Properties that are text fields of a `Message`, with the same names."""
+SENDER_PREFIX = b"x-forebay-mqtt-"
+_SENDER_HEADERS = {
+    SENDER_PREFIX.decode() + name.replace("_", "-"): name for name in ("user", "device", "client_id", "forwarded")
+}
+"""The headers that only the Store sets, with their fields of `MqttOrigin`."""
 _TRANSIENT = b"\1"
 PERSISTENT = b"\2"
 _NO_HEADERS = fields.table({})
@@ -96,6 +101,10 @@ def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> by
     """Encode the properties of a message, with its dead-letter history and, unless that is 0, its delivery count."""
     found = Properties.of(message)
     added: dict[str, Any] = {"x-delivery-count": delivery_count} if delivery_count else {}
+    sender = _sender_headers(message.mqtt) if message.HasField("mqtt") else {}
+    added |= sender
+    if SENDER_PREFIX in found.get("headers", b""):
+        found.change_headers({}, _SENDER_HEADERS)
     if message.deaths:
         found.pop("expiration", None)
         added |= _death_headers(message, found.headers().get("CC"))
@@ -105,9 +114,13 @@ def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> by
     encoded = found.encode()
     if len(encoded) > max_bytes and not message.amqp_properties:
         # gRPC allows headers that no frame holds, and the client would close its connection at each delivery.
-        found["headers"] = fields.table({"x-forebay-headers-omitted": True})
+        found["headers"] = fields.table({"x-forebay-headers-omitted": True} | sender)
         return found.encode()
     return encoded
+
+
+def _sender_headers(origin: pb.MqttOrigin) -> dict[str, Any]:
+    return {header: value for header, field in _SENDER_HEADERS.items() if (value := getattr(origin, field))}
 
 
 def _death_headers(message: pb.Message, copies: object) -> dict[str, Any]:

@@ -16,7 +16,8 @@ from forebay.store.amqp_codec.properties import FLAGS, PERSISTENT, SIZES, millis
 from forebay.store.copy_keys import COPIES_HEADER
 
 DELAY_HEADER = "x-forebay-delay"
-ROUTING_HEADERS = frozenset({b"CC", b"BCC", DELAY_HEADER.encode(), COPIES_HEADER.encode()})
+RETAIN_HEADER = "x-forebay-retain"
+ROUTING_HEADERS = frozenset({b"CC", b"BCC", DELAY_HEADER.encode(), RETAIN_HEADER.encode(), COPIES_HEADER.encode()})
 SHORT_NAME_BYTES = 32
 SHORT_VALUE_BYTES = 89
 """A header within both has lengths of one byte in protobuf, and is cached, because most repeat in the next message."""

@@ -21,6 +21,7 @@ from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.loop_pass import LoopPass
+from forebay.store.broker.mqtt_gateway import MqttGateway
 from forebay.store.broker.payloads import Payloads
 from forebay.store.broker.publish_gate import PublishGate
 from forebay.store.broker.quorum_queues import QuorumQueues
@@ -58,6 +59,9 @@ CLOSE_SECONDS = 5.0
 
 class Broker:
     """The core of a Store that serves clients. They act through a `Session`."""
+
+    mqtt: MqttGateway
+    """Set by the owner of the MQTT server."""
 
     def __init__(self, hub: QueueHub, lifecycle: LifecycleManager, clock: Clock, quotas: Quotas) -> None:
         self._hub = hub

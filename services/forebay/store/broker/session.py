@@ -78,7 +78,7 @@ class Session:
 
     def check_user_id(self, user_id: str | None) -> None:
         """Raise `PermissionDeniedError` if a message claims to be from another user."""
-        if self.principal.restricted and user_id not in (None, self.principal.name):
+        if user_id not in (None, self.principal.name) and not self.principal.may_impersonate:
             raise PermissionDeniedError(f"user_id is '{user_id}', but the login is '{self.principal.name}': omit it")
 
     @property

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import MAX_DELAY_MS
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
 from forebay.store.amqp_codec.properties import Properties
@@ -29,15 +30,21 @@ class CheckedBatches:
         batch = await anext(self._batches)
         try:
             if batch.messages and self._check(batch.messages):
-                await self._session.prepare_delay()
+                await self._prepare(batch.messages)
         except DecodeError:
             pass  # The publisher's session reports it.
         if origin := batch.messages.origin:
             origin.publisher = self._session.publisher_name(origin.publisher)
         return batch._replace(publisher=self._session.publisher_name(batch.publisher)) if batch.publisher else batch
 
+    async def _prepare(self, messages: Messages) -> None:
+        if any(each.delay_ms for each in messages.read):
+            await self._session.prepare_delay()
+        if any(each.retain for each in messages.read):
+            await self._session.broker.mqtt.open()
+
     def _check(self, messages: Messages) -> bool:
-        """Raise `ServiceError` for a message that is not allowed. Returns whether any is delayed."""
+        """Raise `ServiceError` for a message that is not allowed. Returns whether any is delayed or retained."""
         session = self._session
         restricted = self._session.principal.restricted
         if messages.plain_address is not None:
@@ -54,7 +61,21 @@ class CheckedBatches:
             self._check_properties(encoded)
         if (delay_ms := max(each.delay_ms for each in messages.read)) > MAX_DELAY_MS:
             raise invalid("messages.delay_ms", delay_ms, f"at most {MAX_DELAY_MS}")
-        return delay_ms > 0
+        for_mqtt = [each for each in messages.read if each.retain or each.HasField("mqtt")]
+        for message in for_mqtt:
+            self._check_mqtt(message)
+        return delay_ms > 0 or any(each.retain for each in for_mqtt)
+
+    def _check_mqtt(self, message: pb.Message) -> None:
+        """Remove a sender that the caller may not state. A message with an origin is stored from its parsed form."""
+        gateway = self._session.broker.mqtt
+        if message.retain:
+            gateway.check_retained(message)
+        if (origin := message.mqtt).forwarded:
+            gateway.check_origin(origin)
+            origin.retain = False
+            if not self._session.principal.may_impersonate:
+                origin.user = origin.device = origin.client_id = ""
 
     def _check_properties(self, encoded: bytes) -> None:
         """Refuse bytes that would break the connection of an AMQP consumer, or that claim another user."""

@@ -12,6 +12,8 @@ from forebay.store.access.principal import Principal
 class Client(Protocol):
     """The listener's side of a connection."""
 
+    listener: str
+    """Its name in `spec.listeners`."""
     peer: str
     """The client's own network address, also if a mirror relays it."""
     client_id: str

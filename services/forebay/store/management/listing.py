@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from forebay.runtime.errors import InvalidArgumentError, invalid_field
-from forebay.store.access.user import compile_once
+from forebay.store.access.patterns import compile_once
 from forebay.store.management.routes import Json, flag
 
 PAGE_SIZE, MAX_PAGE_SIZE = 100, 500

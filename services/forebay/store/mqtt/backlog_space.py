@@ -70,9 +70,7 @@ class BacklogSpace:
             if refused := {
                 at: why for at in foreign if (why := self.problem(pb.Message.FromString(incoming.contents[at])))
             }:
-                admission.kept = [at for at in admission.kept if at not in refused]
-                admission.refused = sorted([*admission.refused, *refused])
-                admission.reason = next(iter(refused.values()))
+                admission.refuse(refused)
         if messages.targets:
             return frozenset()  # Only gRPC reports that nothing has stored a message.
 
@@ -81,7 +79,7 @@ class BacklogSpace:
             return any(feed.key.persistent and feed.key.acknowledged for feed in self._matching(exchange, address))
 
         read = messages.read
-        return {at for at in admission.kept if not is_kept(read[at].exchange, read[at].address)}
+        return {at for at in admission.kept if not (read[at].retain or is_kept(read[at].exchange, read[at].address))}
 
 
 def _accumulates(feed: Feed) -> bool:

@@ -203,7 +203,7 @@ class MqttConnection(ClientProtocol):
     def _read_length(self, data: bytes, at: int) -> tuple[int, int]:
         if not self._started and data[at] != CONNECT:
             problem = (
-                "the first packet is not CONNECT: check the client's port and TLS setting; WebSocket is not supported"
+                "the first packet is not CONNECT: check the client's port and TLS setting; WebSocket needs ws or wss"
             )
             raise MqttError(Reason.PROTOCOL_ERROR, problem, "WRONG_PROTOCOL")
         size, start = read_varint(data, at + 1)

@@ -4,6 +4,7 @@ import secrets
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import MqttSettings
+from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.default_hosts import default_host
@@ -16,6 +17,7 @@ from forebay.store.mqtt.publishing import TOPIC_ALIAS_MAXIMUM
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM
 from forebay.store.mqtt.session import SessionConnection
 from forebay.store.mqtt.sessions import Sessions
+from forebay.store.mqtt.topics import is_bridge_state
 
 if TYPE_CHECKING:
     from forebay.store.access.principal import Principal
@@ -32,15 +34,16 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         host = ""
         name = connect.username
     user: Principal
-    ignored = settings.ignore_unknown_logins and not client.has_password(name)
+    is_listed = settings.anonymous_listeners is None or client.listener in settings.anonymous_listeners
+    ignored = is_listed and settings.ignore_unknown_logins and not client.has_password(name)
     if client.has_certificate and (ignored or not connect.password):
         user = await client.login("", None)
     elif (name or connect.password) and not ignored:
         user = await client.login(name, connect.password or b"")
-    elif settings.anonymous_user:
+    elif settings.anonymous_user and is_listed:
         user = await client.login_anonymously(settings.anonymous_user)
     else:
-        problem = "the client has no credentials: log in as a StoreUser, or set spec.mqtt.anonymousUser"
+        problem = "the client has no credentials: log in as a StoreUser, or set spec.mqtt.anonymousUser for this port"
         raise MqttError(Reason.NOT_AUTHORIZED, problem, "LOGIN_FAILED")
     client_id = connect.client_id or f"auto-{secrets.token_hex(9)}"
     link.access = Session(broker, user.for_client(client_id))
@@ -69,9 +72,15 @@ def open_session(
         will = stored_message(publish, key)
         delay = publish.properties.get(P.WILL_DELAY, 0)
         will.body = payload
-        link.access.check_publish(key.exchange, will.address)
         if problem := broker.size_problem(will.ByteSize()):
             raise MqttError(Reason.PACKET_TOO_LARGE, f"the will is refused: {problem}")
+        try:
+            link.access.check_publish(key.exchange, will.address)
+        except PermissionDeniedError as error:
+            if not (settings.drop_refused_messages or is_bridge_state(publish.topic)):
+                raise
+            link.client.refused(error.reason, f"the will is ignored: {error.message}")
+            will = None
     wanted = connect.properties.get(P.SESSION_EXPIRY, 0 if connect.clean or link.codec.version == 5 else FOREVER)
     expiry = limit_expiry(settings, wanted)
     present = sessions.prepare(key, clean=connect.clean)

@@ -59,7 +59,7 @@ def stored_message(publish: Publish, sender: ClientKey) -> pb.Message:
 
 def sender_of(message: pb.Message) -> ClientKey:
     """Return the session that published a message. For other protocols, only the virtual host is set."""
-    origin = message.mqtt
+    origin = pb.MqttOrigin() if message.mqtt.forwarded else message.mqtt
     return ClientKey(split(message.exchange)[0], origin.user, origin.device, origin.client_id)
 
 
@@ -82,17 +82,18 @@ class Publication:
 
     def __init__(self, content: bytes) -> None:
         message = pb.Message.FromString(content)
-        native = message.HasField("mqtt")
+        has_origin = message.HasField("mqtt")
+        native = has_origin and not message.mqtt.forwarded
         self.address, self.payload, self.taken_ms = message.address, message.body, message.taken_ms
         topic = swap_separators(self.address)
         self.topic = topic if is_topic(topic) else ""
         """Empty if the address is not a valid topic."""
-        self.qos, self.retain = (min(message.mqtt.qos, 2), message.mqtt.retain) if native else (2, False)
+        self.qos, self.retain = (min(message.mqtt.qos, 2), message.mqtt.retain) if native else (2, message.retain)
         self.sender, self.sent = sender_of(message), False
         # MQTT counts whole seconds, and an interval of 0 must still reach the connected subscribers.
         self.expires_ms = self.taken_ms + max(message.ttl_ms, 1000) if message.HasField("ttl_ms") else 0
         self._topic = string(self.topic)
-        self._properties = message.mqtt.properties if native else encode_properties(_mapped_properties(message))
+        self._properties = message.mqtt.properties if has_origin else encode_properties(_mapped_properties(message))
 
     def header(self, version: int, flags: int, packet_id: int, identifiers: Sequence[int], now_ms: int) -> bytes:
         """Encode a PUBLISH packet up to its payload. A packet identifier of 0 is omitted."""

@@ -22,6 +22,7 @@ from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN,
 from forebay.store.mqtt.presence import check_not_reserved
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts
 from forebay.store.mqtt.routes import Envelope, Routes
+from forebay.store.mqtt.topics import is_bridge_state, swap_separators
 from forebay.store.queueing.publishing.pending_confirm import TooLarge
 
 TOPIC_ALIAS_MAXIMUM = 16
@@ -175,8 +176,8 @@ class Publishing:
         if envelope.denial:
             if not self._link.client.is_current:  # Its new permissions may well allow the message.
                 raise MqttError(Reason.ADMINISTRATIVE_ACTION, "the user has changed: connect again", "USER_CHANGED")
-            is_bridge_state = envelope.message.address.startswith("$SYS.broker.connection.")
-            self.reject(envelope.qos, packet_id, envelope.denial, drop=is_bridge_state)
+            topic = swap_separators(envelope.message.address)
+            self.reject(envelope.qos, packet_id, envelope.denial, drop=is_bridge_state(topic))
             return False
         try:
             if envelope.retain and payload:

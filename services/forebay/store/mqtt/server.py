@@ -1,7 +1,7 @@
 """Starts, runs and stops the MQTT state of a Store."""
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from itertools import count
 
@@ -31,6 +31,8 @@ from forebay.store.mqtt.subscriptions import Subscriptions
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN
 from forebay.store.mqtt.wills import Wills
+from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 
 SAVE_SECONDS, SAVES_PER_SWEEP = 0.5, 120
 """Interval at which the acknowledgements of QoS 1 are stored."""
@@ -93,7 +95,25 @@ class MqttServer:
             self.in_use.set()
             self._broker.topology.subscribers = self.sessions.subscriptions.targets
             self._broker.topology.changed()
-            self._broker.screen_mqtt(self.space.screen)
+            self._broker.screen_mqtt(self._screen)
+
+    def _screen(self, incoming: IncomingBatch, admission: Admission) -> Set[int]:
+        """Like `BacklogSpace.screen`, and also apply the limits of retained messages to gRPC and AMQP."""
+        passing = self.space.screen(incoming, admission)
+        read = incoming.messages.read
+        retained = (at for at in admission.kept if read[at].retain)
+        if refused := {at: why for at in retained if (why := self._retain_refusal(incoming.contents[at]))}:
+            admission.refuse(refused)
+        return passing
+
+    def _retain_refusal(self, content: bytes) -> str:
+        message = pb.Message.FromString(content)
+        try:
+            if message.body:
+                self.sessions.dispatcher.check_retained(message, len(content))
+        except MqttError as error:
+            return str(error)
+        return ""
 
     def start(self, tasks: Supervisor) -> None:
         """Start serving, once all queues are bound."""

@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 from typing import Generic, NamedTuple, TypeVar
 
-from forebay.store.access.filters import swap_separators as swap_separators
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import is_valid_text
+from forebay.util.topics import BRIDGE_STATES
+from forebay.util.topics import swap_separators as swap_separators
 
 T = TypeVar("T")
 
@@ -25,8 +26,8 @@ def is_topic(text: str) -> bool:
 
 
 def is_bridge_state(topic: str) -> bool:
-    """Return whether this is a topic on which a Mosquitto bridge reports its connection, unasked."""
-    return topic.startswith("$SYS/broker/connection/") and topic.endswith("/state")
+    """Return whether this is a topic on which a Mosquitto bridge reports its connection."""
+    return topic.startswith(BRIDGE_STATES) and topic.endswith("/state")
 
 
 def check_topic(text: str) -> None:

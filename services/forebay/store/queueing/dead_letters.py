@@ -25,6 +25,7 @@ def make_dead_letter(
     message.ClearField("number")
     message.ClearField("held")
     copies = copies_of(message) if address is None else ()
+    message.retain = False
     if message.mqtt.retain:
         message.mqtt.retain = False
     death = _death(message.deaths, queue, reason, now_ms)

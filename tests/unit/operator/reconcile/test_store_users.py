@@ -1,9 +1,11 @@
 """StoreUsers and StoreExchanges reach the pods of their Store, and so does every revocation."""
 
+import random
 from base64 import b64encode
 
 import pytest
 
+from forebay.api.password_file import parse_password_file
 from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_EXCHANGE, STORE_USER
 from forebay_operator.queue import Depth
@@ -159,3 +161,27 @@ async def test_new_certificate_waits_for_the_upgrade_of_a_pinned_service(deploye
     await deployed.verify()
     assert connection(deployed, "web-storeuser").items() > first.items()
     assert deployed.ready(STORE_USER, "web") == ("True", "Applied")
+
+
+async def test_tls_secret_needs_no_authority(harness):
+    certificate = secret("public") | {"data": dict.fromkeys(("tls.crt", "tls.key"), "UEVN")}
+    harness.apply(store(listeners={"wss": {"tls": {"secretRef": {"name": "public"}}}}), certificate)
+    await harness.settle()
+    assert harness.ready(STORE, "shop")[0] == "True"
+    assert harness.service("shop", "store").document.secrets["news/public"].keys() == {"tls.crt", "tls.key"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("devices", "salt_bytes"), [(18_000, 12), (7_000, 64)])
+async def test_documented_number_of_devices_fits_in_the_configuration(deployed, devices, salt_bytes):
+    def noise(size):
+        return b64encode(generator.randbytes(size)).decode()
+
+    generator = random.Random(1)
+    lines = [f"oven-{each}:$7$101${noise(salt_bytes)}${noise(64)}\n" for each in range(devices)]
+    files = {f"part-{at}": "".join(lines[at::3]) for at in range(3)}
+    sources = [{"secretRef": {"name": name, "key": "password"}} for name in files]
+    fleet = resource("StoreUser", "fleet", storeRef={"name": "shop"}, devices={"passwordsFrom": sources})
+    deployed.apply(fleet, *(password(name, text) for name, text in files.items()))
+    await deployed.settle()
+    assert sum(len(parse_password_file(passwords(deployed)[name]).hashes) for name in files) == devices

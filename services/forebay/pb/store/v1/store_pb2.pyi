@@ -60,7 +60,7 @@ QUEUE_STATE_RUNNING: QueueState
 QUEUE_STATE_CRASHED: QueueState
 
 class Message(_message.Message):
-    __slots__ = ("address", "body", "headers", "ttl_ms", "priority", "transient", "taken_ms", "deaths", "publisher", "number", "exchange", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "delay_ms", "amqp_properties", "mqtt", "held")
+    __slots__ = ("address", "body", "headers", "ttl_ms", "priority", "transient", "taken_ms", "deaths", "publisher", "number", "exchange", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "delay_ms", "amqp_properties", "mqtt", "retain", "held")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -87,6 +87,7 @@ class Message(_message.Message):
     DELAY_MS_FIELD_NUMBER: _ClassVar[int]
     AMQP_PROPERTIES_FIELD_NUMBER: _ClassVar[int]
     MQTT_FIELD_NUMBER: _ClassVar[int]
+    RETAIN_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
     address: str
     body: bytes
@@ -107,8 +108,9 @@ class Message(_message.Message):
     delay_ms: int
     amqp_properties: bytes
     mqtt: MqttOrigin
+    retain: bool
     held: DelayedRoute
-    def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., ttl_ms: _Optional[int] = ..., priority: _Optional[int] = ..., transient: _Optional[bool] = ..., taken_ms: _Optional[int] = ..., deaths: _Optional[_Iterable[_Union[Death, _Mapping]]] = ..., publisher: _Optional[str] = ..., number: _Optional[int] = ..., exchange: _Optional[str] = ..., content_type: _Optional[str] = ..., content_encoding: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., reply_to: _Optional[str] = ..., message_id: _Optional[str] = ..., delay_ms: _Optional[int] = ..., amqp_properties: _Optional[bytes] = ..., mqtt: _Optional[_Union[MqttOrigin, _Mapping]] = ..., held: _Optional[_Union[DelayedRoute, _Mapping]] = ...) -> None: ...
+    def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., ttl_ms: _Optional[int] = ..., priority: _Optional[int] = ..., transient: _Optional[bool] = ..., taken_ms: _Optional[int] = ..., deaths: _Optional[_Iterable[_Union[Death, _Mapping]]] = ..., publisher: _Optional[str] = ..., number: _Optional[int] = ..., exchange: _Optional[str] = ..., content_type: _Optional[str] = ..., content_encoding: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., reply_to: _Optional[str] = ..., message_id: _Optional[str] = ..., delay_ms: _Optional[int] = ..., amqp_properties: _Optional[bytes] = ..., mqtt: _Optional[_Union[MqttOrigin, _Mapping]] = ..., retain: _Optional[bool] = ..., held: _Optional[_Union[DelayedRoute, _Mapping]] = ...) -> None: ...
 
 class DelayedRoute(_message.Message):
     __slots__ = ("exchanges", "unrouted")
@@ -119,20 +121,22 @@ class DelayedRoute(_message.Message):
     def __init__(self, exchanges: _Optional[_Iterable[str]] = ..., unrouted: _Optional[bool] = ...) -> None: ...
 
 class MqttOrigin(_message.Message):
-    __slots__ = ("client_id", "user", "device", "qos", "retain", "properties")
+    __slots__ = ("client_id", "user", "device", "qos", "retain", "properties", "forwarded")
     CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     DEVICE_FIELD_NUMBER: _ClassVar[int]
     QOS_FIELD_NUMBER: _ClassVar[int]
     RETAIN_FIELD_NUMBER: _ClassVar[int]
     PROPERTIES_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_FIELD_NUMBER: _ClassVar[int]
     client_id: str
     user: str
     device: str
     qos: int
     retain: bool
     properties: bytes
-    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., properties: _Optional[bytes] = ...) -> None: ...
+    forwarded: bool
+    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., properties: _Optional[bytes] = ..., forwarded: _Optional[bool] = ...) -> None: ...
 
 class Death(_message.Message):
     __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange")

@@ -1,6 +1,6 @@
 """Decides which messages of a batch a queue accepts. Has no side effects, so all queues can be asked first."""
 
-from collections.abc import Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 
 from forebay.store.queueing import limits
@@ -30,6 +30,12 @@ class Admission:
     """The virtual host may store no more, so nothing that is refused becomes a dead letter."""
     overdue: Set[int] = frozenset()
     """Those of `kept` that have expired on arrival. They are stored so that their dead letters cannot be lost."""
+
+    def refuse(self, reasons: Mapping[int, str]) -> None:
+        """Refuse some of `kept` after all, given by their positions."""
+        self.kept = [at for at in self.kept if at not in reasons]
+        self.refused = sorted([*self.refused, *reasons])
+        self.reason = next(iter(reasons.values()))
 
 
 def admit(

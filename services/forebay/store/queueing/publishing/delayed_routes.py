@@ -9,6 +9,7 @@ from forebay.store.queueing.publishing.topology import Topology
 def hold(topology: Topology, message: pb.Message) -> None:
     """Prepare the copy of a message that waits in the queue of delayed messages."""
     message.ClearField("held")  # A publisher must not choose the exchanges.
+    message.retain = False
     origin = message.exchange if message.HasField("exchange") else None
     if not (delay_ms := delays.requested_ms(message)):
         return

@@ -162,7 +162,7 @@ def _taken_field(taken_ms: int) -> bytes:
 
 
 def _without_server_fields(messages: Messages) -> list[bytes]:
-    """Strip `deaths` and `mqtt`, which publishers may not set."""
+    """Strip `deaths` and `mqtt`, which publishers may not set. A forwarded `mqtt` has been checked."""
     contents = messages.contents
     if not any(message.deaths or message.HasField("mqtt") for message in messages.read):
         return contents
@@ -176,7 +176,8 @@ def _stripped(message: pb.Message) -> bytes:
     stripped = pb.Message()
     stripped.CopyFrom(message)
     stripped.ClearField("deaths")
-    stripped.ClearField("mqtt")
+    if not message.mqtt.forwarded:
+        stripped.ClearField("mqtt")
     return stripped.SerializeToString()
 
 

@@ -213,6 +213,8 @@ class MessageRouter:
         if exchange is not None and (copies := copies_of(message)):
             further = (name for key in copies for name in self.topology.route(exchange, key, message))
             targets = tuple(dict.fromkeys((*targets, *further)))
+        if message.retain:
+            return targets if MQTT_LOG in targets else (*targets, MQTT_LOG)
         if targets == (MQTT_LOG,) and message.deaths:
             return ()  # A dead letter waits for a queue, whoever is watching its topic.
         return (DELAYED,) if targets and message.delay_ms else targets

@@ -1,0 +1,52 @@
+"""Checks the retained and forwarded messages of gRPC and AMQP publishers."""
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.broker.arguments import invalid
+from forebay.store.mqtt.errors import MqttError
+from forebay.store.mqtt.fields import P, Reader, with_length
+from forebay.store.mqtt.packets import FORWARDED, MAX_CLIENT_ID_BYTES
+from forebay.store.mqtt.server import MqttServer
+from forebay.store.mqtt.topics import MAX_BYTES, MAX_LEVELS, check_topic, is_topic
+from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
+from forebay.util.qualified_names import split
+from forebay.util.topics import swap_separators
+
+
+class Gateway:
+    """An `MqttGateway`."""
+
+    def __init__(self, server: MqttServer) -> None:
+        self._server = server
+
+    @property
+    def is_open(self) -> bool:
+        """See `MqttGateway`."""
+        return self._server.ready.is_set()
+
+    async def open(self) -> None:
+        """See `MqttGateway`."""
+        await self._server.open()
+
+    def check_retained(self, message: pb.Message) -> None:
+        """See `MqttGateway`."""
+        if message.HasField("exchange") and split(message.exchange)[1] != TOPIC_EXCHANGE:
+            raise invalid("exchange", message.exchange, f"{TOPIC_EXCHANGE} for a retained message")
+        if not is_topic(swap_separators(message.address)):
+            limits = f"1 to {MAX_BYTES} bytes in at most {MAX_LEVELS} words, without + and #"
+            raise invalid("address", message.address, f"{limits}, for a retained message")
+        if message.delay_ms:
+            raise invalid("delay", message.delay_ms, "none for a retained message")
+
+    def check_origin(self, origin: pb.MqttOrigin) -> None:
+        """See `MqttGateway`. Invalid properties would end a subscriber's connection at each delivery."""
+        if origin.qos > 2:
+            raise invalid("messages.mqtt.qos", origin.qos, "0, 1 or 2")
+        if len(longest := max(origin.user, origin.device, origin.client_id, key=len)) > MAX_CLIENT_ID_BYTES:
+            raise invalid("messages.mqtt", longest[:20], f"names of at most {MAX_CLIENT_ID_BYTES} characters")
+        try:
+            properties = Reader(with_length(origin.properties)).properties(FORWARDED) if origin.properties else {}
+            if P.RESPONSE_TOPIC in properties:
+                check_topic(properties[P.RESPONSE_TOPIC])
+        except MqttError as error:
+            expected = f"those of a delivered message ({error})"
+            raise invalid("messages.mqtt.properties", origin.properties[:20], expected) from None
