@@ -1,14 +1,13 @@
 """The columns of an archive, as Arrow types."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column, ColumnType
-from forebay_spark.connector.pages import ARROW_PROPERTIES
+from forebay_spark.connector.pages import OPTIONAL_COLUMNS
 from forebay_spark.connector.ranges import LEVEL_POSITIONS
-from forebay_spark.connector.schema import PROPERTIES
 
 TIMESTAMP = pa.timestamp("us", "UTC")
 LEVEL_BITS = LEVEL_POSITIONS.bit_length() - 1
@@ -77,21 +76,23 @@ def typed_schema(columns: Sequence[Column]) -> pa.Schema:
     return pa.schema([(column.name, arrow_type(column.type)) for column in columns if not column.hidden])
 
 
-def full_schema(columns: Sequence[Column], *, properties: bool = False) -> pa.Schema:
-    """Return the schema of a new table with these typed columns."""
+def full_schema(columns: Sequence[Column], optional: Collection[str] = ()) -> pa.Schema:
+    """Return the schema of a new table with these typed columns, and some of `OPTIONAL_COLUMNS`."""
     schema = pa.schema([*TABLE_SCHEMA, *typed_schema(columns)])
-    return schema.append(pa.field(properties_column(schema), ARROW_PROPERTIES)) if properties else schema
+    return pa.schema([*schema, *(field for name, field in optional_fields(schema).items() if name in optional)])
 
 
-def properties_column(schema: pa.Schema) -> str:
-    """Return the name that the message properties have in a table or file, or will have once a message has any.
+def optional_fields(schema: pa.Schema) -> dict[str, pa.Field]:
+    """Return the field that each of `OPTIONAL_COLUMNS` has in a table or file, or will have once a message needs it."""
+    return {name: pa.field(_stored_name(schema, name, kind), kind) for name, kind in OPTIONAL_COLUMNS.items()}
 
-    The type identifies the column, since no typed column has binary fields. A typed column keeps its name.
-    """
+
+def _stored_name(schema: pa.Schema, name: str, kind: pa.DataType) -> str:
+    """Identify a column by its type, since no typed column has binary fields. A typed column keeps its name."""
     for field in schema:
-        if field.name.rstrip("_") == PROPERTIES and holds(field.type, ARROW_PROPERTIES):
+        if field.name.rstrip("_") == name and holds(field.type, kind):
             return str(field.name)
-    name, taken = PROPERTIES, {name.lower() for name in schema.names}
+    taken = {each.lower() for each in schema.names}
     while name in taken:
         name += "_"
     return name

@@ -52,8 +52,8 @@ def _convert(destination: Destination) -> None:
             transactions.append(write_record(storage, layout, 0, {DEFAULT_STORE: progress}))
         if parquet_queues(storage, root) != [layout.queue for layout in layouts]:
             raise BusyError(f"an archive job has added a queue to {root}: stop it, and run convert-archive again")
-        properties = any(has_properties for _, has_properties in actions)
-        create_table(destination, [action for action, _ in actions], transactions, properties=properties)
+        optional = {name for _, names in actions for name in names}
+        create_table(destination, [action for action, _ in actions], transactions, optional=optional)
 
 
 def _check_own_files(destination: Destination, layout: QueueLayout) -> None:
@@ -63,14 +63,14 @@ def _check_own_files(destination: Destination, layout: QueueLayout) -> None:
             raise ArchiveError(f"{file.location} was not written by the archive job: move it out of the archive")
 
 
-def _add_actions(destination: Destination, queue: str, parts: list[Part]) -> list[tuple[AddAction, bool]]:
-    """Return the action for each file, and whether the file has message properties."""
+def _add_actions(destination: Destination, queue: str, parts: list[Part]) -> list[tuple[AddAction, set[str]]]:
+    """Return the action for each file, and its optional columns."""
     files = destination.arrow_files()
     file_system = files.open()
 
-    def describe(part: Part) -> tuple[AddAction, bool]:
+    def describe(part: Part) -> tuple[AddAction, set[str]]:
         file = read_footer(files, file_system, part.location, date_of(part))
-        return add_action(destination.root, queue, file, TABLE_SCHEMA), file.has_properties
+        return add_action(destination.root, queue, file, TABLE_SCHEMA), file.optional_columns
 
     with ThreadPoolExecutor(FOOTER_READERS) as pool:
         return list(pool.map(describe, parts))

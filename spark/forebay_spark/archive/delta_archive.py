@@ -15,7 +15,7 @@ from forebay_spark.archive.delta_actions import add_action
 from forebay_spark.archive.delta_log import Change, DeltaLog, create_table
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.delta_records import Record, read_record, record_number, write_record
-from forebay_spark.archive.delta_settings import TableOptions, add_properties_column, apply_options, current_rules
+from forebay_spark.archive.delta_settings import TableOptions, add_optional_columns, apply_options, current_rules
 from forebay_spark.archive.destination import Count, Destination, RulesChangedError
 from forebay_spark.archive.files import DataFile, Target
 from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout, parquet_queues
@@ -130,8 +130,8 @@ class DeltaLedger:
             actions = [add_action(self._layout.root, self._source.queue, file, schema) for file in files]
             return Change(actions, [self._write(number, {**record, store: progress})])
 
-        if any(file.has_properties for file in files):
-            self._log.update(lambda table: add_properties_column(table, self._rules.properties_column))
+        if optional := {name for file in files for name in file.optional_columns}:
+            self._log.update(lambda table: add_optional_columns(table, optional, self._rules.schema))
         self._log.commit(prepare)
         self.progress = progress
 

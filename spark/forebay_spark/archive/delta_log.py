@@ -3,7 +3,7 @@
 import random
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, TypeVar
@@ -43,11 +43,11 @@ def create_table(
     transactions: list[Transaction],
     columns: Sequence[Column] = (),
     *,
-    properties: bool = False,
+    optional: Collection[str] = (),
 ) -> bool:
     """Commit the first version of a table, and return False if it has one already. Raises `StorageError`."""
     uri, options = delta_location(destination.root, destination.spark)
-    schema = full_schema(columns, properties=properties)
+    schema = full_schema(columns, optional)
     with delta_errors(f"create the table {destination.root}"):
         try:
             create_table_with_add_actions(

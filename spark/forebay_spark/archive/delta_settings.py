@@ -15,7 +15,7 @@ from deltalake import DeltaTable, Schema
 from forebay.api.quantities import format_duration, parse_duration
 from forebay.api.table_schema import Column, check_event_time, format_schema, parse_schema
 from forebay_spark.archive.arguments import time_zone
-from forebay_spark.archive.columns import TABLE_SCHEMA, arrow_type, holds, properties_column, typed_schema
+from forebay_spark.archive.columns import TABLE_SCHEMA, arrow_type, holds, optional_fields, typed_schema
 from forebay_spark.archive.delta_protocol import constraints
 from forebay_spark.archive.rows import DEFAULT_MAX_EVENT_AGE, DEFAULT_MAX_EVENT_LEAD, TableRows
 from forebay_spark.archive.statistics import ALWAYS_BOUNDED, STATISTICS_PROPERTY
@@ -26,7 +26,6 @@ from forebay_spark.archive.table import (
     SCHEMA_PROPERTY,
     table_schema,
 )
-from forebay_spark.connector.pages import ARROW_PROPERTIES
 from forebay_spark.errors import OptionError
 
 log = logging.getLogger(__name__)
@@ -156,10 +155,12 @@ def _warn_once(schema: str) -> None:
     log.warning("this job keeps its own schema; if the table's is a correction, restart it with that: %s", schema)
 
 
-def add_properties_column(table: DeltaTable, name: str) -> None:
-    """Add the column of message properties unless the table has it. Raises `OptionError`."""
+def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema) -> None:
+    """Add missing optional columns, under the names that they have in `written`. Raises `OptionError`."""
     schema = table_schema(table)
-    if properties_column(schema) != name:
-        raise OptionError(f"another job has added the typed column {name} to the table: restart this job")
-    if name not in schema.names:
-        table.alter.add_columns(Schema.from_arrow(pa.schema([(name, ARROW_PROPERTIES)])).fields)
+    wanted = [field for name, field in optional_fields(written).items() if name in names]
+    for field in wanted:
+        if field not in optional_fields(schema).values():
+            raise OptionError(f"another job has added the typed column {field.name} to the table: restart this job")
+    if missing := [field for field in wanted if field.name not in schema.names]:
+        table.alter.add_columns(Schema.from_arrow(pa.schema(missing)).fields)

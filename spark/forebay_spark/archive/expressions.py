@@ -17,13 +17,12 @@ from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import DataType, FractionalType, IntegralType
 
 from forebay.api.table_schema import TIME_TYPES, ColumnType, names_in
-from forebay_spark.archive.columns import conform
+from forebay_spark.archive.columns import conform, optional_fields
 from forebay_spark.archive.delta_protocol import quoted
 from forebay_spark.archive.rows import REJECTED, TableRows
 from forebay_spark.archive.tasks import RowTask, task_errors
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR
 from forebay_spark.bodies.values import INTEGER_BITS
-from forebay_spark.connector.pages import ARROW_PROPERTIES
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 
@@ -55,8 +54,9 @@ class RowEvaluator:
         for name, value in SETTINGS.items():
             self._spark.conf.set(name, value)
         self._schema = pa.schema([*rules.schema, *rules.hidden_fields])
-        if rules.properties_column not in self._schema.names:
-            self._schema = self._schema.append(pa.field(rules.properties_column, ARROW_PROPERTIES))
+        for field in optional_fields(rules.schema).values():
+            if field.name not in self._schema.names:
+                self._schema = self._schema.append(field)
         self._spark_schema = from_arrow_schema(self._schema, prefer_timestamp_ntz=True)
         self._values: dict[str, Column] = {}
         self._violations: dict[str, Column] = {}

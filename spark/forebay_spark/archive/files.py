@@ -16,7 +16,7 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
 from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError
-from forebay_spark.connector.pages import ARROW_PROPERTIES
+from forebay_spark.connector.pages import OPTIONAL_COLUMNS
 from forebay_spark.errors import UnsharedPathError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles
@@ -58,9 +58,10 @@ class DataFile(NamedTuple):
     footer: pq.FileMetaData
 
     @property
-    def has_properties(self) -> bool:
-        """Whether it has the column of message properties."""
-        return ARROW_PROPERTIES in self.footer.schema.to_arrow_schema().types
+    def optional_columns(self) -> set[str]:
+        """The `OPTIONAL_COLUMNS` that it has."""
+        types = self.footer.schema.to_arrow_schema().types
+        return {name for name, kind in OPTIONAL_COLUMNS.items() if kind in types}
 
 
 class FileWriter:

@@ -10,7 +10,7 @@ from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as sql
 from pyspark.sql.types import DateType, StructField, StructType
 
-from forebay_spark.archive.columns import TABLE_SCHEMA, properties_column
+from forebay_spark.archive.columns import TABLE_SCHEMA, optional_fields
 from forebay_spark.archive.delta_protocol import quoted
 from forebay_spark.archive.parts import Part, current_parts, find_parts
 from forebay_spark.archive.progress import (
@@ -22,7 +22,7 @@ from forebay_spark.archive.progress import (
     read_progress,
 )
 from forebay_spark.archive.table import TableFile, event_time, is_table, open_table, table_files, table_schema
-from forebay_spark.connector.schema import PROPERTIES, PROPERTIES_TYPE, SCHEMA
+from forebay_spark.connector.schema import MQTT_ORIGIN, MQTT_ORIGIN_TYPE, PROPERTIES, PROPERTIES_TYPE, SCHEMA
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage, open_storage
@@ -87,13 +87,18 @@ class Selection(NamedTuple):
     """Size in bytes, or 0 if it is unknown."""
     properties_column: str = PROPERTIES
     """Name of the column of message properties, which is not part of `schema`."""
+    mqtt_origin_column: str = MQTT_ORIGIN
 
-    def to_frame(self, spark: SparkSession, *, include_properties: bool = False) -> DataFrame:
+    def to_frame(
+        self, spark: SparkSession, *, include_properties: bool = False, include_mqtt_origin: bool = False
+    ) -> DataFrame:
         """Return the rows in the time range. Call `open_storage` for the session first."""
         _limit_read_batches(spark, self.largest_body)
         schema = StructType([*self.schema])
         if include_properties:
             schema.add(self.properties_column, PROPERTIES_TYPE)
+        if include_mqtt_origin:
+            schema.add(self.mqtt_origin_column, MQTT_ORIGIN_TYPE)
         usual = []
         others = defaultdict(list)
         for file in self.files:
@@ -124,6 +129,7 @@ def read_archive(
     since: date | None = None,
     until: date | None = None,
     include_properties: bool = False,
+    include_mqtt_origin: bool = False,
 ) -> DataFrame:
     """Return the messages in an archive of either format.
 
@@ -134,6 +140,7 @@ def read_archive(
         since: The first time of receipt to include. A date, or a `datetime` without an offset, is in UTC.
         until: The first time of receipt to exclude. Files outside these times are not accessed.
         include_properties: Whether to append the column `message_properties`.
+        include_mqtt_origin: Whether to append the column `mqtt_origin`.
 
     Returns:
         The columns of `forebay.store` and `date`, followed by the other columns of a Delta table.
@@ -148,7 +155,7 @@ def read_archive(
             raise OptionError(f"{name} is {moment!r}: pass a date or a datetime")
     root = Location.parse(archive) if isinstance(archive, str) else archive
     return select_files(spark, root, queues, TimeRange.between(since, until)).to_frame(
-        spark, include_properties=include_properties
+        spark, include_properties=include_properties, include_mqtt_origin=include_mqtt_origin
     )
 
 
@@ -180,9 +187,9 @@ def _select_from_table(
     table = open_table(root, spark)
     listed, by_receipt = table_files(table, root), not event_time(table)
     check_queues(root, queues, {*storage.directories(root / WORK), *(file.queue for file in listed)})
-    properties = properties_column(table_schema(table))
+    optional = [field.name for field in optional_fields(table_schema(table)).values()]
     fields = StructType.fromJson(json.loads(table.schema().to_json()))
-    schema = StructType([field for field in fields if field.name != properties])
+    schema = StructType([field for field in fields if field.name not in optional])
     # Only a table with typed columns drops bodies.
     is_typed = len(schema) > len(TABLE_SCHEMA)
     files = [
@@ -191,7 +198,7 @@ def _select_from_table(
         if (not queues or file.queue in queues) and (extent := _times_of_file(file, by_receipt)).overlaps(times)
     ]
     return Selection(
-        root, schema, times, files, largest_body(table, storage, root, {file.queue for file in files}), properties
+        root, schema, times, files, largest_body(table, storage, root, {file.queue for file in files}), *optional
     )
 
 

@@ -11,7 +11,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column
-from forebay_spark.archive.columns import arrow_type, conform_array, properties_column, utc_dates, with_columns
+from forebay_spark.archive.columns import arrow_type, conform_array, utc_dates, with_columns
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR, NOTHING_READ, parse_bodies
 
@@ -51,11 +51,6 @@ class TableRows:
     def needs_sql(self) -> bool:
         """Whether rows must pass through a DataFrame."""
         return bool(self.computed or self.constraints)
-
-    @property
-    def properties_column(self) -> str:
-        """The name of the column of message properties, which the table may still lack."""
-        return properties_column(self.schema)
 
     @property
     def event_days(self) -> tuple[int, int]:

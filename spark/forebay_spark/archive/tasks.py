@@ -14,14 +14,20 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 from py4j.protocol import Py4JError  # type: ignore[import-untyped]
 
-from forebay_spark.archive.columns import LEVEL_BITS, PARQUET_FILE_SCHEMA, conform, file_schema, utc_dates, with_columns
+from forebay_spark.archive.columns import (
+    LEVEL_BITS,
+    PARQUET_FILE_SCHEMA,
+    conform,
+    file_schema,
+    optional_fields,
+    utc_dates,
+    with_columns,
+)
 from forebay_spark.archive.files import FileWriter, Target, WrittenFile, open_parquet, read_batches
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.rows import REJECTED, TableRows
 from forebay_spark.archive.sources import Source
-from forebay_spark.connector.pages import ARROW_PROPERTIES
 from forebay_spark.connector.partitions import RangePartition, read_partition
-from forebay_spark.connector.schema import PROPERTIES
 from forebay_spark.errors import JobError, SparkFailedError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
@@ -125,10 +131,10 @@ class WriteTask(RowTask[Written]):
         """Write the files. Raises `OSError`."""
         figures: Counter[str] = Counter()
         largest = 0
-        properties = self.rows.properties_column if self.rows else PROPERTIES
         columns = file_schema(self.rows.schema) if self.rows else PARQUET_FILE_SCHEMA
-        schema = pa.schema([field for field in columns if field.name != properties])
-        complete = schema.append(pa.field(properties, ARROW_PROPERTIES))
+        optional = {field.name: field for field in optional_fields(columns).values()}
+        schema = pa.schema([field for field in columns if field.name not in optional])
+        complete = pa.schema([*schema, *optional.values()])
         aside = Target(self.target.files, self.rejected, by_date=False)
         with FileWriter(self.target, self.file_bytes) as writer, FileWriter(aside) as rejected:
             for rows in batches:
@@ -143,12 +149,9 @@ class WriteTask(RowTask[Written]):
                     rows = rows.filter(pc.invert(rows[REJECTED]))
                 if self.rows and self.rows.drop_bodies:
                     rows = with_columns(rows, {"body": pc.if_else(rows["body_error"].is_valid(), rows["body"], None)})
-                if (
-                    schema is not complete
-                    and properties in rows.schema.names
-                    and rows[properties].null_count < len(rows)
-                ):
-                    schema = complete
+                needed = {name for name in optional.keys() & rows.schema.names if rows[name].null_count < len(rows)}
+                if not needed.issubset(schema.names):
+                    schema = pa.schema([field for field in complete if field.name in {*needed, *schema.names}])
                     writer.close_files()
                 writer.write_by_date(conform(rows, schema), rows["date"])
         return Written(writer.written, figures, largest, rejected.written)
@@ -161,7 +164,8 @@ def message_rows(
     page = page.append_column("date", utc_dates(page["timestamp"]))
     if rules is None:
         return [page]
-    page = page.rename_columns([rules.properties_column if name == PROPERTIES else name for name in page.schema.names])
+    optional = optional_fields(rules.schema)
+    page = page.rename_columns([optional[name].name if name in optional else name for name in page.schema.names])
     source = {"store": pa.repeat(store, len(page)), "incarnation": pa.repeat(incarnation, len(page))}
     return rules.parse(with_columns(page, source))
 
@@ -194,12 +198,14 @@ class MergeTask:
         return writer.written[0]
 
     def _output_schema(self, file_system: Any) -> pa.Schema:
-        """Add the message properties if an input has them. A table's schema already says so."""
+        """Add the optional columns that an input has. A table's schema already has them."""
+        found: set[str] = set()
         for location in self.inputs if self.schema == PARQUET_FILE_SCHEMA else ():
             with open_parquet(self.target.files, file_system, location) as file:
-                if PROPERTIES in file.schema_arrow.names:
-                    return self.schema.append(pa.field(PROPERTIES, ARROW_PROPERTIES))
-        return self.schema
+                found.update(file.schema_arrow.names)
+        return pa.schema(
+            [*self.schema, *(each for each in optional_fields(self.schema).values() if each.name in found)]
+        )
 
     def _copy_level(self, file: pq.ParquetFile, level: int, writer: FileWriter, schema: pa.Schema) -> set[int]:
         """Copy the rows of one level. In the first pass, return the file's other levels."""

@@ -13,7 +13,8 @@ from numpy.typing import NDArray
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.proto_wire import LENGTH_DELIMITED, VARINT
-from forebay_spark.connector.schema import PROPERTIES, PROPERTIES_TYPE
+from forebay_spark.connector.mqtt_origins import ARROW_MQTT_ORIGIN, decode_origins
+from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES, PROPERTIES_TYPE
 
 Integers = NDArray[np.int64]
 
@@ -30,6 +31,7 @@ ARROW_SCHEMA = pa.schema(
 )
 """The Arrow form of `SCHEMA`."""
 ARROW_PROPERTIES = pa.struct([(field.name, field.dataType.simpleString()) for field in PROPERTIES_TYPE])
+OPTIONAL_COLUMNS = {PROPERTIES: ARROW_PROPERTIES, MQTT_ORIGIN: ARROW_MQTT_ORIGIN}
 MIN_MESSAGES, MAX_FIELDS = 64, 256
 """NumPy takes one step per field of the longest message, so a loop is faster for fewer messages or more fields."""
 _NUMBERS = {field.name: field.number for field in pb.Message.DESCRIPTOR.fields}
@@ -38,6 +40,7 @@ _PRIORITY, _TAKEN = (_NUMBERS[name] << 3 | VARINT for name in ("priority", "take
 _PROPERTY_TAGS = [_NUMBERS[field.name] << 3 | LENGTH_DELIMITED for field in ARROW_PROPERTIES]
 _EXCHANGE = _PROPERTY_TAGS[0]
 """The lowest of them, and the only one for which an empty value differs from none."""
+_MQTT = _NUMBERS["mqtt"] << 3 | LENGTH_DELIMITED
 _KEY, _VALUE = (number << 3 | LENGTH_DELIMITED for number in (1, 2))
 
 
@@ -73,43 +76,49 @@ class _Fields(NamedTuple):
 def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.RecordBatch]:
     """Return a serialized response without its messages, and the messages as the columns of `ARROW_SCHEMA`.
 
-    The column `PROPERTIES` follows only if a message has any, so that plain messages do not pay for it.
+    Each of `OPTIONAL_COLUMNS` follows only if a message needs it, so that plain messages do not pay for it.
     """
     unparsed = _UnparsedPage.FromString(data)
     records = unparsed.messages[:]
     unparsed.ClearField("messages")
     page = pb.ReadRangeResponse.FromString(unparsed.SerializeToString())
     try:
-        columns, properties = _decode_columns(records)
+        columns, properties, origins = _decode_columns(records)
     except _IrregularError:
-        columns, properties = _decode_each(records)
+        columns, properties, origins = _decode_each(records)
     positions = np.concatenate([np.arange(0), *(np.arange(each.start, each.end) for each in page.positions)])
     batch = pa.RecordBatch.from_arrays([pa.repeat(queue, len(records)), positions, *columns], schema=ARROW_SCHEMA)
     if any(each.null_count < len(each) for each in properties):
         plain = reduce(pc.and_, (each.is_null() for each in properties))
         column = pa.StructArray.from_arrays(properties, fields=list(ARROW_PROPERTIES), mask=plain)
         batch = batch.append_column(PROPERTIES, column)
+    if origins.null_count < len(origins):
+        batch = batch.append_column(MQTT_ORIGIN, decode_origins(origins))
     return page, batch
 
 
-def with_properties(rows: pa.RecordBatch | pa.Table, name: str = PROPERTIES) -> Any:
-    """Return the rows with the column of properties, which is null if they lack it."""
-    return rows if name in rows.schema.names else rows.append_column(name, pa.nulls(len(rows), ARROW_PROPERTIES))
+def select_columns(rows: pa.RecordBatch, names: list[str]) -> pa.RecordBatch:
+    """Return some columns of a page, with nulls for the optional ones that it lacks."""
+    present = rows.schema.names
+    columns = [rows[name] if name in present else pa.nulls(len(rows), OPTIONAL_COLUMNS[name]) for name in names]
+    return pa.record_batch(columns, names=names)
 
 
-def _decode_each(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array]]:
+def _decode_each(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array], pa.Array]:
     messages = list(map(pb.Message.FromString, records))
     # Sorted, because protobuf's own order differs between processes.
     headers = [sorted(message.headers.items()) for message in messages]
     entries = list(chain.from_iterable(headers))
     keys, values = (pa.array([entry[index] for entry in entries], pa.string()) for index in (0, 1))
-    return [
+    columns = [
         pa.array([message.address for message in messages], pa.string()),
         pa.array([message.taken_ms * 1000 for message in messages], pa.timestamp("us", "UTC")),
         pa.array([message.priority for message in messages], pa.int64()),
         _map_array(np.array(list(map(len, headers)), np.int64), keys, values),
         pa.array([message.body for message in messages], pa.binary()),
-    ], _properties_of(messages)
+    ]
+    origins = [message.mqtt.SerializeToString() if message.HasField("mqtt") else None for message in messages]
+    return columns, _properties_of(messages), pa.array(origins, pa.binary())
 
 
 def _properties_of(messages: list[pb.Message]) -> list[pa.Array]:
@@ -124,7 +133,7 @@ def _properties_of(messages: list[pb.Message]) -> list[pa.Array]:
     return [pa.array(exchanges, pa.string()), *arrays]
 
 
-def _decode_columns(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array]]:
+def _decode_columns(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array], pa.Array]:
     """Read the first field of all records, then the second, and so on. As in protobuf, the last occurrence wins."""
     if len(records) < MIN_MESSAGES:
         raise _IrregularError
@@ -139,8 +148,8 @@ def _decode_columns(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array
     for _ in range(MAX_FIELDS):
         fields = _read_fields(data, offsets)
         if _EXCHANGE not in numbers and fields.tags.max(initial=0) >= _EXCHANGE:
-            numbers |= {tag: np.full(len(records), -1, np.int64) for tag in _PROPERTY_TAGS}
-            starts |= {tag: np.subtract(ends, sizes) for tag in _PROPERTY_TAGS}
+            numbers |= {tag: np.full(len(records), -1, np.int64) for tag in (*_PROPERTY_TAGS, _MQTT)}
+            starts |= {tag: np.subtract(ends, sizes) for tag in (*_PROPERTY_TAGS, _MQTT)}
         for tag, column in numbers.items():
             if (found := fields.tags == tag).any():
                 column[rows[found]] = fields.numbers[found]
@@ -158,13 +167,17 @@ def _decode_columns(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array
     for tag, field in zip(_PROPERTY_TAGS, ARROW_PROPERTIES, strict=True) if _EXCHANGE in numbers else ():
         values = _gather(data, starts[tag], numbers[tag].clip(0)).cast(field.type)
         properties.append(pc.if_else(numbers[tag] >= (0 if tag == _EXCHANGE else 1), values, None))
-    return [
+    columns = [
         _gather(data, starts[_ADDRESS], numbers[_ADDRESS]).cast(pa.string()),
         pa.array(numbers[_TAKEN] * 1000, pa.timestamp("us", "UTC")),
         pa.array(numbers[_PRIORITY] & 0xFFFFFFFF),
         _decode_headers(data, len(records), *map(np.concatenate, zip(*headers, strict=True))),
         _gather(data, starts[_BODY], numbers[_BODY]),
-    ], properties
+    ]
+    if _MQTT not in numbers:
+        return columns, properties, pa.nulls(len(records))
+    origins = _gather(data, starts[_MQTT], numbers[_MQTT].clip(0))
+    return columns, properties, pc.if_else(numbers[_MQTT] >= 0, origins, None)
 
 
 def _decode_headers(data: NDArray[np.uint8], count: int, rows: Integers, starts: Integers, ends: Integers) -> pa.Array:

@@ -10,15 +10,15 @@ from pyspark.sql.types import StructType
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.cursor import ends_of
 from forebay_spark.connector.options import SourceOptions, parse_count, parse_flag
-from forebay_spark.connector.pages import ARROW_SCHEMA, with_properties
+from forebay_spark.connector.pages import select_columns
 from forebay_spark.connector.partitions import RangePartition, plan_partitions, read_partition
 from forebay_spark.connector.ranges import LEVEL_POSITIONS, QueueRanges
-from forebay_spark.connector.schema import SCHEMA, SCHEMA_WITH_PROPERTIES
+from forebay_spark.connector.schema import OPTIONAL_FIELDS, schema_with
 from forebay_spark.errors import OptionError
 
 Batch = dict[str, QueueRanges]
 
-READ_OPTIONS = ("queues", "failOnDataLoss", "maxRowsPerPartition", "includeProperties")
+READ_OPTIONS = ("queues", "failOnDataLoss", "maxRowsPerPartition", *OPTIONAL_FIELDS)
 DEFAULT_PARTITION_ROWS = 250_000
 
 
@@ -26,8 +26,9 @@ class RangeReader:
     """The settings and the executor's side of both readers."""
 
     def __init__(self, options: SourceOptions, schema: StructType) -> None:
-        self._properties = options.get("includeProperties", parse_flag, default=False)
-        if schema != (fixed := SCHEMA_WITH_PROPERTIES if self._properties else SCHEMA):
+        fixed = schema_with(lambda option: options.get(option, parse_flag, default=False))
+        self._columns = fixed.fieldNames()
+        if schema != fixed:
             raise OptionError(f"forebay.store has the fixed schema {fixed.simpleString()}: do not specify one")
         self._endpoint = options.endpoint()
         self._queues = options.queues()
@@ -38,7 +39,7 @@ class RangeReader:
         """Yield the messages of a partition. Spark passes None if there are no partitions."""
         if isinstance(partition, RangePartition):
             for page in read_partition(self._endpoint, partition, fail_on_loss=self._fail_on_loss):
-                yield with_properties(page) if self._properties else page.select(ARROW_SCHEMA.names)
+                yield select_columns(page, self._columns)
 
 
 class BatchReader(RangeReader, DataSourceReader):

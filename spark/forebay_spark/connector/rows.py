@@ -11,7 +11,8 @@ from pyspark.sql.types import DataType, StructType
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc import proto_wire
 from forebay_spark.connector.errors import RowError
-from forebay_spark.connector.schema import PROPERTIES, PROPERTIES_TYPE
+from forebay_spark.connector.mqtt_origins import encode_origins
+from forebay_spark.connector.schema import MQTT_ORIGIN, MQTT_ORIGIN_TYPE, PROPERTIES, PROPERTIES_TYPE
 from forebay_spark.errors import OptionError
 
 COLUMN_TYPES: dict[str, tuple[str, ...]] = {
@@ -19,6 +20,7 @@ COLUMN_TYPES: dict[str, tuple[str, ...]] = {
     "address": ("string",),
     "headers": ("map<string,string>",),
     "priority": ("bigint", "int", "smallint", "tinyint"),
+    MQTT_ORIGIN: (MQTT_ORIGIN_TYPE.simpleString(),),
 }
 STORE_COLUMNS = ("queue", "position", "timestamp")
 """Columns that the Store assigns. They are accepted, so that what was read can be written."""
@@ -79,6 +81,8 @@ def encode_rows(batch: pa.RecordBatch, address: str) -> list[bytes]:
             if values.null_count < len(values) and not (address and field.name == "exchange"):
                 number = pb.Message.DESCRIPTOR.fields_by_name[field.name].number
                 fields.append(_join(*_delimited(number, values.cast(_BYTES))).fill_null(b""))
+    if MQTT_ORIGIN in columns:
+        fields.append(encode_origins(columns[MQTT_ORIGIN]))
     contents: list[bytes] = _join(*fields).to_numpy(zero_copy_only=False).tolist()
     return contents
 

@@ -1,6 +1,19 @@
 """The columns of a message."""
 
-from pyspark.sql.types import BinaryType, LongType, MapType, StringType, StructField, StructType, TimestampType
+from collections.abc import Callable
+
+from pyspark.sql.types import (
+    ArrayType,
+    BinaryType,
+    BooleanType,
+    IntegerType,
+    LongType,
+    MapType,
+    StringType,
+    StructField,
+    StructType,
+    TimestampType,
+)
 
 SCHEMA = StructType(
     [
@@ -14,7 +27,7 @@ SCHEMA = StructType(
     ]
 )
 PROPERTIES = "message_properties"
-"""The optional column. It is one struct, because names such as `message_id` are common among users' own columns."""
+"""An optional column. It is one struct, because names such as `message_id` are common among users' own columns."""
 PROPERTIES_TYPE = StructType(
     [
         StructField("exchange", StringType()),
@@ -26,5 +39,31 @@ PROPERTIES_TYPE = StructType(
         StructField("amqp_properties", BinaryType()),
     ]
 )
-SCHEMA_WITH_PROPERTIES = StructType([*SCHEMA.fields, StructField(PROPERTIES, PROPERTIES_TYPE)])
-"""Only on request: the checkpoint of a join or of `dropDuplicates`, and a Delta sink, would refuse a new column."""
+MQTT_ORIGIN = "mqtt_origin"
+"""An optional column for the sender and options of an MQTT message."""
+MQTT_ORIGIN_TYPE = StructType(
+    [
+        StructField("user", StringType()),
+        StructField("device", StringType()),
+        StructField("client_id", StringType()),
+        StructField("qos", IntegerType()),
+        StructField("retain", BooleanType()),
+        StructField("forwarded", BooleanType()),
+        StructField("payload_is_text", BooleanType()),
+        StructField(
+            "user_properties",
+            ArrayType(StructType([StructField("name", StringType()), StructField("value", StringType())])),
+        ),
+        StructField("properties", BinaryType()),
+    ]
+)
+OPTIONAL_FIELDS = {
+    "includeProperties": StructField(PROPERTIES, PROPERTIES_TYPE),
+    "includeMqttOrigin": StructField(MQTT_ORIGIN, MQTT_ORIGIN_TYPE),
+}
+"""By the option that adds each. The checkpoint of a join, or a Delta sink, would refuse a column that just appears."""
+
+
+def schema_with(is_set: Callable[[str], bool]) -> StructType:
+    """Return `SCHEMA` with the columns of the options that are set."""
+    return StructType([*SCHEMA, *(field for option, field in OPTIONAL_FIELDS.items() if is_set(option))])

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from pyspark.sql.datasource import DataSource, DataSourceArrowWriter, DataSourceReader, DataSourceStreamReader
 from pyspark.sql.types import StructType
 
-from forebay_spark.connector.schema import SCHEMA, SCHEMA_WITH_PROPERTIES
+from forebay_spark.connector.schema import schema_with
 from forebay_spark.connector.versions import DataSourceStreamArrowWriter, check_stream_reading, check_stream_writing
 
 if TYPE_CHECKING:
@@ -30,8 +30,8 @@ class StoreSource(DataSource):
 
     def schema(self) -> StructType:
         """Return the columns of a message."""
-        wanted = self.options.get("includeProperties", "").strip().lower() == "true"  # the readers validate it
-        return SCHEMA_WITH_PROPERTIES if wanted else SCHEMA
+        # The readers validate the values.
+        return schema_with(lambda option: self.options.get(option, "").strip().lower() == "true")
 
     def reader(self, schema: StructType) -> DataSourceReader:
         """Create the reader for `spark.read`."""

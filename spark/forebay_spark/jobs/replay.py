@@ -18,7 +18,7 @@ from forebay_spark.archive.arguments import add_store_arguments
 from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
 from forebay_spark.archive.reading import Selection, TimeRange, select_files
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
-from forebay_spark.connector.schema import PROPERTIES
+from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES
 from forebay_spark.errors import OptionError
 from forebay_spark.replay.ordering import ORDER
 from forebay_spark.replay.tasks import MESSAGE_COLUMNS, OUTCOME_SCHEMA, DroppedBodyError, Outcome, Replay
@@ -122,7 +122,7 @@ def _publish_files(
 
 def _filter(spark: SparkSession, selection: Selection, where: str | None) -> DataFrame:
     """Return the rows to publish. Raises `OptionError` or `DroppedBodyError`."""
-    messages = selection.to_frame(spark, include_properties=True)
+    messages = selection.to_frame(spark, include_properties=True, include_mqtt_origin=True)
     try:
         messages = messages if where is None else messages.where(where)
     except AnalysisException as error:
@@ -131,7 +131,9 @@ def _filter(spark: SparkSession, selection: Selection, where: str | None) -> Dat
     if any(file.lacks_bodies for file in selection.files):
         for queue, position in messages.where("body is null").select("queue", "position").take(1):
             raise DroppedBodyError(queue, position)
-    return messages.withColumn(PROPERTIES, messages[selection.properties_column])
+    return messages.withColumns(
+        {PROPERTIES: messages[selection.properties_column], MQTT_ORIGIN: messages[selection.mqtt_origin_column]}
+    )
 
 
 def _publish_rows(replay: Replay, messages: DataFrame, tasks: int) -> list[Outcome]:

@@ -13,11 +13,10 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
-from forebay_spark.archive.columns import TIMESTAMP, properties_column
+from forebay_spark.archive.columns import TIMESTAMP, optional_fields
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.reading import ArchiveFile, TimeRange, microseconds
-from forebay_spark.connector.pages import ARROW_PROPERTIES
-from forebay_spark.connector.schema import PROPERTIES
+from forebay_spark.connector.pages import OPTIONAL_COLUMNS
 from forebay_spark.errors import JobError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles
@@ -34,7 +33,7 @@ ROW_SCHEMA = pa.schema(
         ("body", pa.large_binary()),
     ]
 )
-"""The columns that a replay needs. The timestamp is in microseconds. `PROPERTIES` follows where rows have any."""
+"""The columns that a replay needs. The timestamp is in microseconds. Optional columns follow where rows have them."""
 ORDER = ("timestamp", "position", "store", "incarnation")
 MAX_BUFFERED_BYTES = 256 << 20
 READ_BYTES, READ_ROWS = 16 << 20, 65_536
@@ -114,7 +113,8 @@ class OrderedReader:
         with self._opened(group.file) as source:
             file = pq.ParquetFile(source, metadata=group.footer, buffer_size=READ_BYTES, pre_buffer=False)
             stored = file.schema_arrow
-            columns = [name for name in (*ROW_SCHEMA.names, properties_column(stored)) if name in stored.names]
+            optional = (field.name for field in optional_fields(stored).values())
+            columns = [name for name in (*ROW_SCHEMA.names, *optional) if name in stored.names]
             for batch in file.iter_batches(size, [group.index], columns, use_threads=False):
                 yield conform(batch)
 
@@ -170,8 +170,8 @@ def conform(batch: pa.RecordBatch) -> pa.Table:
         columns[name] = columns[name].cast(pa.string()).fill_null("") if name in columns else pa.repeat("", len(batch))
     rows = pa.table([columns[field.name].cast(field.type) for field in ROW_SCHEMA], schema=ROW_SCHEMA)
     for name, column in columns.items():
-        if name.startswith(PROPERTIES) and column.null_count < len(column):
-            return rows.append_column(PROPERTIES, column.cast(ARROW_PROPERTIES))
+        if (usual := name.rstrip("_")) in OPTIONAL_COLUMNS and column.null_count < len(column):
+            rows = rows.append_column(usual, column.cast(OPTIONAL_COLUMNS[usual]))
     return rows
 
 

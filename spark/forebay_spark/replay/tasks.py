@@ -15,14 +15,14 @@ from forebay_spark.archive.reading import ArchiveFile, TimeRange
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.publishing import BatchPublisher, RateLimit
 from forebay_spark.connector.rows import encode_rows
-from forebay_spark.connector.schema import PROPERTIES
+from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES
 from forebay_spark.errors import JobError
 from forebay_spark.replay.batches import divide, identify
 from forebay_spark.replay.ordering import MissingFileError, OrderedReader, conform
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles
 
-MESSAGE_COLUMNS = ("address", "priority", "headers", "body", PROPERTIES)
+MESSAGE_COLUMNS = ("address", "priority", "headers", "body", PROPERTIES, MQTT_ORIGIN)
 OUTCOME_SCHEMA = "queue string, rows long, body_bytes long, problem string"
 """The fields of `Outcome` that pass through a DataFrame."""
 

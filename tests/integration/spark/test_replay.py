@@ -3,6 +3,7 @@
 import json
 import re
 from datetime import date
+from operator import methodcaller
 
 import pika
 import pytest
@@ -78,6 +79,25 @@ def test_a_typed_table_is_replayed_exactly_and_can_be_filtered_by_its_columns(sp
     assert contents(store, everything) == published
     assert store.messages(everything)[-1].amqp_properties == amqp
     assert store.bodies(some) == [bodies[0], bodies[2]]
+
+
+@pytest.mark.parametrize("typed", [False, True])
+def test_mqtt_sender_reaches_an_existing_archive_and_its_replay(spark, store, replay, tmp_path, typed):
+    source, everything, some = (store.new_queue() for _ in range(3))
+    origin = {"user": "fleet", "device": "oven", "qos": 1, "forwarded": True, "properties": b"&\0\1a\0\1b"}
+    sent = [Message(address=source, body=b"{}"), Message(address=source, body=b"{}", mqtt=origin)]
+    options = (
+        ["--format", "delta", "--schema", "device STRING AS mqtt_origin.device"] if typed else ["--format", "parquet"]
+    )
+    for message in sent:
+        store.call(methodcaller("publish_message", message))
+        run_job(spark, "archive", "--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
+
+    replay("--input", tmp_path, "--address", everything)
+    replay("--input", tmp_path, "--address", some, "--where", f"{'device' if typed else 'mqtt_origin.device'} = 'oven'")
+
+    assert [each.mqtt for each in store.messages(everything)] == [each.mqtt for each in sent]
+    assert [each.mqtt for each in store.messages(some)] == [sent[1].mqtt]
 
 
 def test_rows_without_bodies_are_refused_before_anything_is_published(spark, store, replay, tmp_path):

@@ -48,6 +48,7 @@ def test_rows_are_written_and_read_over_mutual_tls(spark, tmp_path):
         found = reader.load().collect()
         identifiers = reader.option("includeProperties", True).load().select("message_properties.message_id")
         assert {each.message_id for each in identifiers.collect()} == {"7", None}
+        assert [each.mqtt_origin for each in reader.option("includeMqttOrigin", True).load().collect()] == [None] * 2
         with pytest.raises(PySparkException, match=r"is unavailable.*the TLS directory"):
             reader.options(tls=str(stranger), retryTimeout="1ms").load().collect()
 

@@ -100,13 +100,24 @@ def test_properties_survive_decoding_and_encoding(monkeypatch, repeats):
         "amqp_properties": bytes(range(256)),
     }
     cases = [{}, full, {"exchange": ""}, {"message_id": "7"}] * repeats
-    batch = decode(
-        [pb.Message(address="a", delay_ms=9, mqtt={"device": "oven"}, **each).SerializeToString() for each in cases]
-    )
+    batch = decode([pb.Message(address="a", delay_ms=9, **each).SerializeToString() for each in cases])
     assert batch["message_properties"].to_pylist() == [dict.fromkeys(full) | each if each else None for each in cases]
     copies, redirected = ([*map(pb.Message.FromString, encode_rows(batch.slice(1), to))] for to in ("", "b"))
     assert copies == [pb.Message(address="a", **each) for each in cases[1:]]
     assert redirected == [pb.Message(address="b", **each | {"exchange": None}) for each in cases[1:]]
+
+
+@pytest.mark.parametrize("repeats", [1, 30])
+def test_mqtt_origin_becomes_a_column_and_is_forwarded(repeats):
+    origin = {"user": "fleet", "device": "oven", "client_id": "é", "qos": 1, "properties": b"\1\1&\0\1a\0\1b"}
+    cases = [{}, {"mqtt": origin | {"retain": True}}, {"mqtt": {}}] * repeats
+    batch = decode([pb.Message(address="a", **each).SerializeToString() for each in cases])
+    decoded = {"payload_is_text": True, "user_properties": [{"name": "a", "value": "b"}]}
+    assert batch["mqtt_origin"].to_pylist()[:2] == [None, origin | decoded | {"retain": True, "forwarded": False}]
+    assert [*map(pb.Message.FromString, encode_rows(batch.slice(0, 2), ""))] == [
+        pb.Message(address="a"),
+        pb.Message(address="a", mqtt=origin | {"forwarded": True}),
+    ]
 
 
 def test_row_encoding_is_byte_compatible_with_released_writers():
