@@ -17,10 +17,13 @@ from forebay.announcer.wire import http_query, udp_packet
 from forebay.api import ManifestError
 from forebay.api.document import parse_documents
 from forebay.api.manifests import read_object
+from forebay.api.password_file import parse_password_file, shorten_hashes
 from forebay.api.quantities import parse_duration, parse_size
 from forebay.api.table_schema import format_schema, parse_schema
 from forebay.cli.channel.lines import read_line
 from forebay.cli.errors import InputError
+from forebay.cli.manifests.mosquitto.acl import Acl
+from forebay.cli.manifests.mosquitto.files import settings_of
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
 from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.article_formats import ArticleFormatError, split_articles
@@ -47,6 +50,7 @@ from forebay.store.amqp_codec import fields as amqp_fields
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import Method, decode_method, method_frame
 from forebay.store.amqp_codec.properties import Properties, for_delivery
+from forebay.store.listeners.origins import trust_of
 from forebay.store.management.server import parse_body, parse_credentials
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.fields import read_varint
@@ -306,3 +310,17 @@ def management_logins(data):
 def rabbitmq_definitions(data):
     with suppress(InputError):
         convert_definitions(text(data), "main")
+
+
+@target(b"user a\ntopic deny a/#\npattern %u/+", b"a:$7$101$" + b"A" * 16 + b"$" + b"A" * 86 + b"==")
+def mosquitto_files(data):
+    assert (
+        parse_password_file(text(data)).hashes.keys() <= parse_password_file(shorten_hashes(text(data))).hashes.keys()
+    )
+    with suppress(InputError):
+        Acl(settings_of(Path("acl"), text(data)), "{clientId}", []).device_rules()
+
+
+@target(b"http://[::1]:3000", b"https://app.example.com")
+def websocket_origin(data):
+    trust_of(text(data), text(data), ["https://app.example.com"])

@@ -13,6 +13,12 @@ class _Dumper(yaml.SafeDumper):
     """Also quotes strings that PyYAML would leave plain but kubectl reads as numbers or booleans: 089, 1e3, y."""
 
 
+def _represent_text(dumper: _Dumper, text: str) -> yaml.ScalarNode:
+    """Write the content of a file as a block, in which people can edit its lines."""
+    return dumper.represent_scalar("tag:yaml.org,2002:str", text, "|" if text.endswith("\n") else None)
+
+
+_Dumper.add_representer(str, _represent_text)
 _Dumper.add_implicit_resolver("tag:yaml.org,2002:float", _AMBIGUOUS, None)
 
 

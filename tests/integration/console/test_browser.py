@@ -1,11 +1,10 @@
 """The console of one `forebay up` with every kind of resource, in Chromium."""
 
 import re
-import shutil
 
 import pytest
 import pytest_asyncio
-from playwright.async_api import async_playwright, expect
+from playwright.async_api import expect
 from yarl import URL
 
 from forebay.client import AnnouncerClient, OutfeedClient, Store
@@ -14,8 +13,8 @@ from forebay.client.router import Process
 from forebay.pb.announcer.v1.announcer_pb2 import ClientAnnounce
 from integration.console.installation import PASSKEY, Installation, queue
 from support.common.eventually import eventually
-from support.common.prerequisites import missing
 from support.outfeed.articles import compose_article
+from support.peers.browser import run_chromium
 from support.peers.recording_peer import RecordingPeer
 
 pytestmark = [pytest.mark.external, pytest.mark.asyncio(loop_scope="module")]
@@ -45,13 +44,8 @@ async def installation(tmp_path_factory, north):
 
 @shared
 async def tab(installation):
-    if not (program := shutil.which("chromium")):
-        missing("chromium is not installed")
     expect.set_options(timeout=60_000)
-    async with async_playwright() as playwright:
-        # The browser must reach nothing but the console.
-        arguments = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-gpu"]
-        browser = await playwright.chromium.launch(executable_path=program, args=arguments)
+    async with run_chromium() as browser:
         tab = await browser.new_page(base_url=str(URL(installation.url).origin()))
         tab.set_default_timeout(60_000)
         tab.page_problems = []
@@ -60,7 +54,6 @@ async def tab(installation):
         tab.on("console", lambda entry: "Content Security" in entry.text and tab.page_problems.append(entry.text))
         await tab.goto(installation.url)
         yield tab
-        await browser.close()
 
 
 @pytest_asyncio.fixture(loop_scope="module")

@@ -74,8 +74,8 @@ def import_(
             exists=True,
             dir_okay=False,
             help="INN's innfeed.conf and newsfeeds (specify both for a complete result), lists of tracker URLs, "
-            "retracker's forwarders.yml, or RabbitMQ's definitions.json. The format is detected from the file name or "
-            "content.",
+            "retracker's forwarders.yml, RabbitMQ's definitions.json, or mosquitto.conf. The format is detected from "
+            "the file name or content.",
         ),
     ],
     to: Annotated[Path, typer.Option("--to", metavar="DIR", help="Directory to write the manifests to.")],
@@ -96,7 +96,7 @@ def import_(
         ),
     ] = False,
 ) -> None:
-    """Convert RabbitMQ definitions, INN configuration or tracker lists to manifests, and list what was skipped.
+    """Convert RabbitMQ, Mosquitto or INN configuration or tracker lists to manifests, and list what was skipped.
 
     Existing files are never overwritten. Passwords are written to a separate file that only you can read.
     """

@@ -20,6 +20,8 @@ from forebay.api.serialization import dump_manifests
 from forebay.api.text_file import MAX_TEXT_BYTES, decode_text
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.cli.errors import InputError
+from forebay.cli.manifests.mosquitto.convert import MosquittoImport
+from forebay.cli.manifests.mosquitto.files import is_mosquitto_file
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
 from forebay.cli.manifests.rabbitmq.definitions import is_definitions
 from forebay.cli.manifests.rabbitmq.resources import DEFAULT_STORE
@@ -220,6 +222,14 @@ def _convert_rabbitmq(sources: Sequence[Source], name: str, *, protect: bool = F
     return ImportResult(files, secret, resources, found.notes)
 
 
+def _convert_mosquitto(sources: Sequence[Source], name: str) -> ImportResult:
+    found = MosquittoImport(dict(sources), name, read_text)
+    secrets = _manifest_files("secrets", found.secrets)
+    files = secrets | _manifest_files("store", [found.store]) | _manifest_files("users", found.users)
+    resources = [(each["kind"], each["metadata"]["name"]) for each in (found.store, *found.users)]
+    return ImportResult(files, frozenset(secrets), resources, list(dict.fromkeys(found.notes)))
+
+
 def _manifest_files(stem: str, manifests: Sequence[dict[str, Any]]) -> dict[str, str]:
     """Return the YAML by file name, divided so that no file is too large to be read back."""
     text = dump_manifests(manifests)
@@ -230,6 +240,7 @@ def _manifest_files(stem: str, manifests: Sequence[dict[str, Any]]) -> dict[str,
 
 IMPORTERS = (
     Importer("RabbitMQ's definitions.json", lambda _, text: is_definitions(text), DEFAULT_STORE, _convert_rabbitmq),
+    Importer("mosquitto.conf", is_mosquitto_file, DEFAULT_STORE, _convert_mosquitto),
     Importer("INN's innfeed.conf and newsfeeds", _is_inn_file, "hub", _convert_inn),
     Importer("lists of tracker URLs, and retracker's forwarders.yml", _is_forwarders_file, "lan", _convert_forwarders),
 )

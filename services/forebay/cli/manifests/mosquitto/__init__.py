@@ -1,0 +1,1 @@
+"""Converts the configuration of Mosquitto to a Store."""
