@@ -42,6 +42,7 @@ nav:
       - getting-started.md
       - store/workers.md
       - store/migration.md
+      - store/mosquitto.md
       - guides/devices.md
       - guides/table.md
       - telemetry.md
@@ -64,6 +65,8 @@ nav:
       - store/replication.md
       - AMQP: store/amqp.md
       - MQTT: store/mqtt.md
+      - store/mqtt-access.md
+      - store/mqtt-applications.md
       - Users and permissions: store/users.md
       - Limits and repairs for teams: store/tenants.md
       - Management API: store/management.md
