@@ -117,7 +117,8 @@ class Node:
         """Do all work that is due and return the next due time. Collect the datagrams with `outgoing`."""
         self._check_silence(now)
         for peer in self.transmission.obstructing():
-            peer.expire("the suspended session held up other subscribers", CloseReason.OK)
+            cause = "the suspended session" if peer.suspended else "a path that drops large datagrams"
+            peer.expire(f"{cause} held up other subscribers", CloseReason.OK)
             self.wake()
         woken, self._woken = self._woken, False
         if woken or now >= self._sessions_due or self.sessions.peers.changed:

@@ -16,13 +16,15 @@ RETRY_SECONDS = 600.0
 class DatagramSize:
     """The size of the datagrams of one conduit."""
 
-    __slots__ = ("_answered", "_failures", "_maximum", "_retry_at", "_since", "dropped", "limit")
+    __slots__ = ("_answered", "_failures", "_maximum", "_retry_at", "_since", "dropped", "is_blocked", "limit")
 
     def __init__(self, maximum: int) -> None:
         self.limit = maximum
         """Size to fill datagrams to. A single sample or fragment may exceed it."""
         self.dropped = 0
         """Size of a datagram that the path drops, until that is reported; otherwise 0."""
+        self.is_blocked = False
+        """Whether the oldest datagram is too large for the path, and cannot be split."""
         self._maximum = maximum
         self._answered = False
         self._failures = 0
@@ -33,6 +35,7 @@ class DatagramSize:
         """Record an acknowledgement. `stuck` means that the peer still lacks the oldest datagram."""
         self._answered = stuck
         if not stuck:
+            self.is_blocked = False
             self._failures = 0
             if now >= self._retry_at:
                 self.limit, self._retry_at = self._maximum, inf
@@ -42,6 +45,7 @@ class DatagramSize:
         if not self._answered or size <= FALLBACK_SIZES[-1]:
             return
         self._answered = False
+        self.is_blocked = self.limit < min(size, self._maximum)
         self._failures += 1
         if self._failures == 1:
             self._since = now

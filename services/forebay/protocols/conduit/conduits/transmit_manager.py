@@ -58,8 +58,8 @@ class TransmitManager:
         """The writers that reach each peer, by slot index and then by wire number."""
         self._positions: dict[bytes, list[int]] = {}
         """Where the multicast conduits of ended sessions stopped, by peer ID. Receivers expect them to continue."""
-        self._suspended: dict[int, Peer] = {}
-        """By slot index."""
+        self._unreachable: dict[int, Peer] = {}
+        """The peers that are suspended, or whose path drops their next datagram, by slot index."""
         self._retransmitted = 0
         """Retransmissions of conduits that no longer exist."""
         self._busy: dict[ConduitWriter, float] = {}
@@ -159,7 +159,7 @@ class TransmitManager:
         if writers is None:
             return
         self.generation += 1
-        self._suspended.pop(peer.index, None)
+        self._unreachable.pop(peer.index, None)
         self._remember(peer, writers)
         # Samples that wait for this peer's unicast conduit have no other destination, so their writer gets an error.
         if not peer.client:
@@ -185,13 +185,13 @@ class TransmitManager:
 
     def suspend(self, peer: Peer) -> None:
         """Stop sending to a peer whose session is suspended."""
-        self._suspended[peer.index] = peer
+        self._unreachable[peer.index] = peer
         for each in self.to(peer):
             each.conduit.suspended = each.conduit.peer is not None
 
     def resume(self, peer: Peer) -> None:
         """Continue sending to a peer."""
-        self._suspended.pop(peer.index, None)
+        self._unreachable.pop(peer.index, None)
         peer.path.restart()
         for each in self.to(peer):
             each.conduit.resume()
@@ -202,12 +202,12 @@ class TransmitManager:
             return {index for each in self.busy() for index in each.conduit.members.lagging(each.conduit.window.sent)}
 
     def obstructing(self) -> list[Peer]:
-        """Return the suspended peers that hold up other subscribers, although their windows are at the limit."""
+        """Return the unreachable peers that hold up other subscribers, although their windows are at the limit."""
         found: dict[Peer, None] = {}
-        for writer in list(self._busy) if self._suspended else ():
+        for writer in list(self._busy) if self._unreachable else ():
             # Of a fleet that is cut off, few peers have samples waiting.
             for index in writer.conduit.members:
-                if (peer := self._suspended.get(index)) and peer not in found and self._obstructs(peer, writer):
+                if (peer := self._unreachable.get(index)) and peer not in found and self._obstructs(peer, writer):
                     found[peer] = None
         return list(found)
 
@@ -217,7 +217,11 @@ class TransmitManager:
         if message.conduit >= len(writers):
             return []
         writer = writers[message.conduit]
+        was_blocked = writer.conduit.datagram_size.is_blocked
         answer = writer.conduit.acknowledge(peer.index, message, now)
+        # A cumulative acknowledgement looks the same if the subscriber is only slow.
+        if was_blocked and peer.selective and not peer.suspended:
+            self._update_reachability(peer)
         self._touch_siblings(writer)
         if size := writer.conduit.datagram_size.dropped:
             writer.conduit.datagram_size.dropped = 0
@@ -240,7 +244,7 @@ class TransmitManager:
 
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""
-        if self._suspended and any(not peer.expired for peer in self.obstructing()):
+        if self._unreachable and any(not peer.expired for peer in self.obstructing()):
             return -inf
         while self._changed:
             writer, _ = self._changed.popitem()
@@ -250,6 +254,14 @@ class TransmitManager:
                 self._forget(writer)
         return min(list(self._busy.values()), default=inf)
 
+    def _update_reachability(self, peer: Peer) -> None:
+        conduits = [each.conduit for each in self._writers[peer.index]]
+        if any(each.datagram_size.is_blocked for each in conduits):
+            self._unreachable[peer.index] = peer
+        elif self._unreachable.pop(peer.index, None):
+            for each in conduits:
+                each.window.stretched = False
+
     def _describe_drop(self, peer: Peer, size: int) -> str:
         size += OVERHEAD if self._settings.authentication else 0
         cause = f"the path passes small datagrams but drops those of {size} bytes: lower packetSize (mtu)"
@@ -257,7 +269,7 @@ class TransmitManager:
         return cause if peer.selective else f"{cause}, unless the peer's subscriber is refusing samples"
 
     def _obstructs(self, peer: Peer, writer: ConduitWriter) -> bool:
-        """Return whether a suspended peer holds up others on this conduit. First try to stretch its window."""
+        """Return whether such a peer holds up others on this conduit. First try to stretch its window."""
         conduit, window = writer.conduit, writer.conduit.window
         if conduit.peer is None:
             members = conduit.members

@@ -61,6 +61,23 @@ def test_a_path_that_drops_large_datagrams_is_reported_and_gets_smaller_ones(lim
     assert set(kinds(device)) == {ProblemKind.LARGE_DATAGRAMS}
 
 
+@pytest.mark.slow
+def test_peer_whose_path_drops_its_samples_does_not_block_the_others():
+    net = SimNet()
+    limit_size(net.connect("hub", "tunneled", rtt=0.01), 1300)
+    hub = start(net, "hub")
+    healthy = start(net, "healthy", "hub")
+    for each in (healthy, start(net, "tunneled", "hub")):
+        each.subscribe(RID)
+    publisher = hub.publish(RID)
+    net.run(5.0)
+    for _ in range(100):
+        write = hub.write(publisher, *[bytes(1400)] * 50)
+        net.run_until(lambda write=write: not write.pending)
+    net.run_until(lambda: len(healthy.received[RID]) == 5000)
+    assert "drops large datagrams" in hub.listener.failures[0].reason
+
+
 @pytest.mark.parametrize("cause", ["outage", "slow subscriber"])
 def test_outage_or_slow_subscriber_is_not_blamed_on_the_datagram_size(cause):
     net = SimNet()
