@@ -298,6 +298,7 @@ class StoreService(BaseService[Store, Selection]):
     async def _hand_over(self, pod: Pod) -> None:
         """Let a mirror take over now: closing the queues, and slow clients, can take seconds."""
         if self._serving:
+            self._serving.hub.prepare_handover()
             with suppress(TimeoutError):
                 async with asyncio.timeout(FLUSH_SECONDS):
                     await self._serving.flush()

@@ -407,10 +407,10 @@ class QueueHub:
             process.start(self._tasks)
 
     def _queue_started(self, process: QueueProcess, live: LiveQueue) -> None:
-        # A mirrored Store cannot tell how its previous primary has stopped.
-        crashed = bool(process.reason or self._followers) or not self._storage.persistent.report.clean
-        live.dispatcher.restore(crashed=crashed and not process.spec.internal)
-        live.dead_letters.topology = self.router.topology
+        if not process.spec.internal:
+            epoch = self._followers.epoch if self._followers else 0
+            crashed = bool(process.reason) or not (epoch or self._storage.persistent.report.clean)
+            live.dispatcher.restore(crashed=crashed, epoch=epoch)
         self.on_started(live)
 
     async def _bind_when_ready(self) -> None:
@@ -471,6 +471,14 @@ class QueueHub:
             self.on_blocked(blocked)
 
     # Shutdown
+    def prepare_handover(self) -> None:
+        """On a primary, stop delivering, and record that with the next commit."""
+        if self._followers:
+            self._followers.stop_leading()
+            for process in self._queues.values():
+                if process.live and not process.spec.internal:
+                    process.live.dispatcher.record_handover(self._followers.epoch)
+
     async def flush(self) -> None:
         """Return when everything so far is committed, or committing has failed permanently."""
         barrier = asyncio.ensure_future(self._committer.barrier())

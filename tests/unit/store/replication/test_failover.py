@@ -49,6 +49,15 @@ async def test_a_handover_takes_less_than_a_second_and_keeps_the_other_mirror_in
 
 
 @scenario
+async def test_deliveries_are_uncertain_after_a_failover_but_not_after_a_handover(world):
+    assert await world.publish("plain", 5)
+    for end, uncertain in ((Node.stop, False), (Node.kill, True)):
+        await failover_seconds(world, end)
+        await asyncio.sleep(3)
+        assert bool(world.primary.hub.queue("plain").live.dispatcher._uncertain_below) == uncertain
+
+
+@scenario
 async def test_stopping_mirror_does_not_delay_confirms(world):
     node, began = world.mirrors()[0], world.loop.now
     node.stop()

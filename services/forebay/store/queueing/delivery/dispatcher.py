@@ -18,7 +18,7 @@ from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.consumers import SENDING_SECONDS, Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
-from forebay.store.queueing.delivery.uncertainty import restore_bounds
+from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
 from forebay.store.queueing.group_committer import Followers
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 
@@ -105,11 +105,18 @@ class DeliveryDispatcher:
         self.capacity = ConsumerCapacity(core.clock)
         self._uncertain_below: Sequence[int] = ()
 
-    def restore(self, *, crashed: bool) -> None:
+    def restore(self, *, crashed: bool, epoch: int) -> None:
         """Determine which messages may have been delivered before the queue started."""
-        self._uncertain_below = restore_bounds(self._core.backing, crashed=crashed)
-        if self._uncertain_below:
+        self._uncertain_below = restore_bounds(self._core.backing, crashed=crashed, epoch=epoch)
+        if self._uncertain_below or epoch:
             self._core.request_lazy_commit()
+
+    def record_handover(self, epoch: int) -> None:
+        """Tell the next primary that all deliveries are on record. No more may follow."""
+        core = self._core
+        if core.spec.durable and (len(core.backing) or core.uncommitted or core.backing.unacked):
+            self._guarded(lambda: core.backing.mark(HANDOVER_MARK, epoch))
+            core.request_commit()
 
     # Delivery
     def attach(self, consumer: Consumer) -> None:

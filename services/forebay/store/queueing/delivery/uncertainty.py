@@ -10,16 +10,23 @@ from forebay.store.incarnation import NOT_A_GAP
 
 UNCERTAIN_MARK = NOT_A_GAP + b"uncertain:"
 """Followed by one byte, the priority. The value is the next sequence number at the last crash or failover."""
+HANDOVER_MARK = NOT_A_GAP + b"handover"
+"""The value is the epoch of a primary that has delivered nothing after it set this mark."""
 UNKNOWN = -1
 """Stands for the number of earlier deliveries of a message that has none on record, but may have had one."""
 
 
-def restore_bounds(backing: BackingQueue, *, crashed: bool) -> list[int]:
+def restore_bounds(backing: BackingQueue, *, crashed: bool, epoch: int) -> list[int]:
     """Return the sequence number of each level below which counts may be too low; empty if all are exact.
 
-    Call it when the queue starts. The bounds are kept as marks, so that they outlast a clean restart.
+    Call it when the queue starts. `epoch` is the primary's, or 0 without mirrors. The bounds are kept as marks, so
+    that they outlast a clean restart.
     """
     marks = backing.marks()
+    if epoch and marks.get(HANDOVER_MARK) != epoch - 1:
+        crashed = True
+    if HANDOVER_MARK in marks:
+        backing.mark(HANDOVER_MARK, REMOVED)
     bounds = []
     for priority, level in enumerate(get_levels(backing)):
         name = UNCERTAIN_MARK + bytes([priority])

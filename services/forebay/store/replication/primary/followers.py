@@ -28,6 +28,7 @@ class Followers:
         self.local_write: LocalWrite | None = None
         """The commit that the primary is writing to its own disk."""
         self._bodies = bodies
+        self._leading = True
         self._running: set[str] = set()
         self._writing: Sequence[Put] = ()
 
@@ -67,7 +68,16 @@ class Followers:
 
     def leads(self, resume: Callable[[], None]) -> bool:
         """See `InSyncSet.leads`."""
-        return self.in_sync.leads(resume)
+        return self._leading and self.in_sync.leads(resume)
+
+    def stop_leading(self) -> None:
+        """Make `leads` false for good, while commits go on."""
+        self._leading = False
+
+    @property
+    def epoch(self) -> int:
+        """The epoch of this primary."""
+        return self.in_sync.term.epoch
 
     async def replicate_catalog(self, content: bytes) -> None:
         """Send the catalog, and return when every in-sync mirror has stored it."""
