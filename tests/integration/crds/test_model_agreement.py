@@ -513,6 +513,7 @@ BAD = [
 CANNOT_RUN = [
     ("Store", "pod.resources", [{"limits": {"memory": "1Gi"}}]),
     ("Compaction", "pod.resources", [{}]),
+    ("Compaction", "driver.coreLimit", ["50m"]),
     ("Store", "pod.nodeSelector", [{"a b": "c"}]),
     (
         "Store",

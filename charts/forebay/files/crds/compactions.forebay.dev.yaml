@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:10d687343e260ef6b058d95256abc09e9bb00d90ef7e1619e04279ed937676d7
+    forebay.dev/checksum: sha256:9468c72b843514a571bb312602b1b020a93863ef14cc09f8f777be95838dda08
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -617,6 +617,10 @@ spec:
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''536870912'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 512MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
+                x-kubernetes-validations:
+                - rule: '!has(self.coreLimit) || !quantity(self.coreLimit).isLessThan(quantity(self.coreRequest))'
+                  message: must not be below coreRequest; raise it, or lower the request
+                  fieldPath: .coreLimit
                 default:
                   cores: 1
                   coreRequest: 100m
@@ -666,6 +670,10 @@ spec:
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''536870912'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 512MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
+                x-kubernetes-validations:
+                - rule: '!has(self.coreLimit) || !quantity(self.coreLimit).isLessThan(quantity(self.coreRequest))'
+                  message: must not be below coreRequest; raise it, or lower the request
+                  fieldPath: .coreLimit
                 default:
                   instances: 1
                   cores: 1

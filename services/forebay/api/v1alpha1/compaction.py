@@ -365,8 +365,17 @@ class ObjectStorage(Model):
     """
 
 
+LIMIT_COVERS_REQUEST = ClusterRule(
+    "!has(self.coreLimit) || !quantity(self.coreLimit).isLessThan(quantity(self.coreRequest))",
+    "coreLimit",
+    "must not be below coreRequest; raise it, or lower the request",
+)
+
+
 class SparkDriver(Model):
     """Resources of the Spark driver pod."""
+
+    transitions: ClassVar[tuple[Transition, ...]] = (LIMIT_COVERS_REQUEST,)
 
     cores: Annotated[int, Integer(1, 64, "cores")] = 1
     """Number of concurrent tasks when the driver runs them itself, as with `engine: Job`."""
@@ -382,6 +391,8 @@ class SparkDriver(Model):
 
 class SparkExecutor(Model):
     """Resources of the Spark executor pods."""
+
+    transitions: ClassVar[tuple[Transition, ...]] = (LIMIT_COVERS_REQUEST,)
 
     instances: Annotated[int, Integer(1, 1000, "pods")] = 1
     """Number of executor pods."""
