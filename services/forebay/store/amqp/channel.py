@@ -178,15 +178,15 @@ class Channel:
         return None if no_wait else (Method.CONFIRM_SELECT_OK,)
 
     # Consuming
-    def _basic_qos(self, size: int, count: int, whole_channel: bool) -> Reply:
+    def _basic_qos(self, size: int, count: int, whole_channel: bool) -> None:
         if size:
             raise AmqpError(Code.NOT_IMPLEMENTED, f"prefetch_size is {size}: use 0, and limit the count")
+        self._send((Method.BASIC_QOS_OK,))  # before the deliveries that it allows
         # kombu, which uses py-amqp, expects the specification's meaning from any product but RabbitMQ.
         if whole_channel or self._link.product == "py-amqp":
             self.consuming.limit_channel(count)
         else:
             self.consuming.prefetch = count
-        return (Method.BASIC_QOS_OK,)
 
     async def _basic_consume(
         self, name: str, tag: str, no_local: bool, no_ack: bool, exclusive: bool, no_wait: bool, arguments: Table
@@ -234,9 +234,10 @@ class Channel:
             raise AmqpError(Code.NOT_IMPLEMENTED, "requeue=false: recover with requeue=true")
         self.consuming.settle(self.consuming.take(0, multiple=True), pb.DISPOSITION_REQUEUE)
 
-    def _basic_recover(self, requeue: bool) -> Reply:
+    def _basic_recover(self, requeue: bool) -> None:
+        if requeue:  # A client may discard whatever precedes the reply.
+            self._send((Method.BASIC_RECOVER_OK,))
         self._basic_recover_async(requeue)
-        return (Method.BASIC_RECOVER_OK,)
 
     def _settle(self, deliveries: list[Delivery], disposition: int) -> None:
         if self.transaction is None:
@@ -263,9 +264,9 @@ class Channel:
         """Store the messages before the settlements, which a full disk would otherwise commit without them."""
         transaction = self._end_transaction()
         self.publishing.refusal = None
-        for envelope, body in transaction.messages:
-            self.publishing.publish(envelope, [body])
-        self._broker.publisher.flush()  # All enter their queues in this callback, and so share one commit.
+        with self._broker.publisher.in_one_commit():
+            for envelope, body in transaction.messages:
+                self.publishing.publish(envelope, [body])
         await self.publishing.drain()
         if self.publishing.refusal is not None:
             raise AmqpError(Code.PRECONDITION_FAILED, f"the commit is incomplete: {self.publishing.refusal}")

@@ -2,7 +2,8 @@
 
 import asyncio
 from collections import defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property, partial
 from itertools import chain
@@ -84,6 +85,7 @@ class SharedPublisher:
         """By `_Share.order`."""
         self._finished: deque[_Share] = deque()
         self._reporting = False
+        self._needs_commit = False
         self._waiting: dict[Callable[[], None], None] = {}
 
     @cached_property
@@ -136,6 +138,16 @@ class SharedPublisher:
         if self._pending_bytes >= MAX_BATCH_BYTES:
             self.flush()
 
+    @contextmanager
+    def in_one_commit(self) -> Iterator[None]:
+        """Make the messages of a block, which must not await, ready together, including the transient ones."""
+        self._needs_commit = True
+        try:
+            yield
+            self.flush()
+        finally:
+            self._needs_commit = False
+
     def flush(self) -> None:
         """Pass the pending messages to their queues."""
         if not self._pending:
@@ -175,6 +187,7 @@ class SharedPublisher:
             contents.append(content)
             targets.append(names)
         messages = Messages.routed(contents, attributes, targets)
+        messages.needs_commit = self._needs_commit
         if self._origins:
             names, numbers, ordered = zip(*self._origins, strict=True)
             messages.origin = pb.Origin(publisher=names[0], numbers=numbers, ordered=all(ordered))

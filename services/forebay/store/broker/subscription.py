@@ -87,8 +87,12 @@ class Subscription:
         if failure := self.consumer.failure:
             self.consumer.failure = None
             self._receiver.cancelled(self, failure)
-        else:
-            self.request()
+            return
+        # The receiver's other consumers must get to ask too, before this one's next batch fills its buffer.
+        send_now = self.consumer.send_now
+        self.consumer.send_now = None
+        self.request()
+        self.consumer.send_now = send_now
 
     def request(self) -> None:
         """Ask the queue for the next batch now, if the receiver can take one."""
@@ -112,6 +116,8 @@ class Subscription:
             self._deliver()
         except Exception:  # It must not crash the queue.
             log.exception("a delivery failed unexpectedly", consumer=self.consumer.name)
+            self.consumer.failure = UnavailableError("a delivery failed: see the Store's log")
+            return False
         return self._receiver.writable
 
     def _deliver(self) -> None:

@@ -236,7 +236,7 @@ class LiveQueue:
         """Dispatch transient messages at once if nothing has to be written for or before them. Returns whether so."""
         core = self.core
         dispatcher = self.dispatcher
-        if core.uncommitted or arrivals.stored or incoming.named or incoming.letters or not self._built_in_levels:
+        if core.uncommitted or arrivals.stored or incoming.needs_commit or not self._built_in_levels:
             return False
         ready = len(core.backing)
         if ready > MAX_READY_WITHOUT_COMMIT or not (len(dispatcher.consumers) and dispatcher.leads):

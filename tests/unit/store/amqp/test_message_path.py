@@ -9,7 +9,7 @@ from pika.spec import Basic, Confirm, Queue, Tx
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import UNRESTRICTED
-from support.store.amqp_peer import AmqpPeer, publish_frames
+from support.store.amqp_peer import AmqpPeer, encode_method, publish_frames
 
 ADAPTER = ("amqp", "broker", "listeners", "access")
 QUEUE = ("queueing.publishing", "queueing.delivery", "queueing.live_queue", "queueing.queue_")
@@ -120,3 +120,52 @@ async def test_last_ack_of_a_lost_connection_fetches_no_further_message(core, pe
     worker.send(Basic.Ack(1))
     await core.hub.flush()
     assert core.hub.queue("orders").counters.delivered == 1
+
+
+async def test_replies_precede_the_deliveries_that_their_methods_cause(core, peer):
+    await core.publish("orders", b"first", b"second", exchange="")
+    await peer.call(Basic.Qos(0, 1, global_qos=True))
+    await peer.call(Basic.Consume(0, "orders", "worker"))
+    await peer.receive()
+    for method, body in ((Basic.Recover(requeue=True), b"first"), (Basic.Qos(0, 2, global_qos=True), b"second")):
+        assert f"{method.NAME}Ok" == (await peer.call(method)).NAME
+        assert (await peer.receive()).body == body
+
+
+async def test_transient_message_of_a_transaction_waits_for_the_persistent_one(core, peer):
+    await core.declare("notices")
+    await peer.call(Basic.Consume(0, "notices", "worker", no_ack=True))
+    await peer.call(Tx.Select())
+    peer.publish(b"order")
+    peer.publish(b"notice", "notices", delivery_mode=1)
+    ready_at_delivery = []
+    write = peer.transport.write
+
+    def observed_write(data):
+        if b"notice" in data:
+            ready_at_delivery.append(core.hub.queue("orders").ready_messages)
+        write(data)
+
+    peer.transport.write = observed_write
+    peer.send(Tx.Commit())
+    await core.until(lambda: ready_at_delivery)
+    assert ready_at_delivery == [1]
+
+
+async def test_backlogs_of_two_queues_share_a_slow_connection(core, peer):
+    transport = peer.transport
+    write = transport.write
+
+    def slow_write(data):
+        write(data)
+        transport.protocol.pause_writing()
+
+    for name in "ab":
+        await core.declare(name)
+        await core.publish(name, *[bytes(100)] * 4000, exchange="")
+    transport.write = slow_write
+    peer.write(*(encode_method(Basic.Consume(0, name, f"tag-{name}", no_ack=True, nowait=True)) for name in "ab"))
+    while transport.unread.count(b"tag-a") < 3000:
+        await core.hub.flush()
+        transport.protocol.resume_writing()
+    assert transport.unread.count(b"tag-b") >= 2000
