@@ -30,7 +30,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from bench import bare_stream, mqtt_fleet, mqtt_offline, mqtt_rates, store_brokers, store_load
+from bench import bare_stream, mqtt_fleet, mqtt_offline, mqtt_permissions, mqtt_rates, store_brokers, store_load
 from bench.common import MIB, cost, in_turns, ratio_line, scratch_directory
 from bench.everyday import comparison, workloads
 from bench.loads import Load, Sample, steady_p99, steady_rate
@@ -185,6 +185,7 @@ OTHER_ROWS = {
     "mqtt-20": partial(Bench.mqtt, window=20),  # paho's default
     "mqtt-subscriber": partial(Bench.mqtt, window=1, subscriber=True),
     "mqtt-offline": lambda bench: mqtt_offline.run(bench.directory, bench.devices),
+    "mqtt-permissions": lambda bench: mqtt_permissions.compare(bench.directory, bench.devices, bench.rounds),
     "mqtt-memory": lambda bench: mqtt_fleet.memory(bench.directory, bench.devices),
     "mqtt-broadcast": lambda bench: mqtt_fleet.broadcast(bench.directory, bench.devices),
     "mqtt-failover": lambda bench: mqtt_fleet.failover(bench.directory, bench.devices),

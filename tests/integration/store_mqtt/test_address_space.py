@@ -64,3 +64,11 @@ async def test_dead_letter_waits_for_a_queue_although_a_client_watches_its_topic
     client.subscribe("#")
     client.publish("brief")
     assert "no queue is bound" in await eventually(problem)
+
+
+async def test_device_with_several_topics_follows_a_new_binding(server, paho):
+    device = paho()
+    assert [device.publish(topic) for topic in ("new/a", "plant/a", "new/a", "plant/a")] == [0x10, 0, 0x10, 0]
+    server.queue("new", bindings=["new.#"])
+    await server.applied()
+    assert device.publish("new/a") == 0

@@ -103,6 +103,8 @@ class Connection(asyncio.Protocol):
         self._certificate: PeerCertificate | None = None
         self._password: PasswordHash | None = None
         """The one that it has logged in with."""
+        self._checked_users: object = None
+        """The configuration under which the open connection was last found valid."""
         self._channels = 0
         self._ended = False
 
@@ -275,6 +277,13 @@ class Connection(asyncio.Protocol):
                 self.protocol.tick(now)
 
     def _check_access(self) -> None:
+        if self._checked_users is not (users := self._owner.authenticator.users):
+            self._check_user()
+            self._checked_users = users if self.virtual_host else None
+        if self.tls:
+            self._check_certificate()
+
+    def _check_user(self) -> None:
         if self.user and self.user.revoked:
             raise UnavailableError(f"the user {self.user.name!r} was changed or removed", reason="USER_CHANGED")
         if self.user and self._password and self._password not in self.user.login.passwords:
@@ -285,7 +294,6 @@ class Connection(asyncio.Protocol):
                 raise UnavailableError(f"the device {self._device!r} was changed or removed", reason="USER_CHANGED")
         if self.virtual_host and self.virtual_host not in self._owner.authenticator.users.hosts:
             raise UnavailableError(f"the virtual host {self.virtual_host!r} was removed", reason="UNKNOWN_VIRTUAL_HOST")
-        self._check_certificate()
 
     def _check_certificate(self) -> None:
         if self.tls and self._certificate:

@@ -11,7 +11,7 @@ from forebay.store.broker.table import Table
 from forebay.store.memory_shares import MemoryShares
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.messages import ClientKey
-from forebay.store.queueing.publishing.router import MQTT_LOG
+from forebay.store.queueing.publishing.router import with_log
 from forebay.store.quotas import Quotas
 
 DEVICE_SHARE = 50
@@ -75,7 +75,7 @@ class Context:
     def targets(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
         """Return the queues that take an MQTT message."""
         targets = self._route(message)
-        return (*targets, MQTT_LOG) if retain and MQTT_LOG not in targets else targets
+        return with_log(targets) if retain else targets
 
     def route(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
         """Like `targets`, and count a message that has none."""

@@ -21,7 +21,7 @@ from forebay.store.mqtt.messages import stored_message
 from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN, Publish
 from forebay.store.mqtt.presence import check_not_reserved
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts
-from forebay.store.mqtt.routes import Envelope, Routes
+from forebay.store.mqtt.routes import Envelope, RecentRoutes, Routes
 from forebay.store.mqtt.topics import is_bridge_state, swap_separators
 from forebay.store.queueing.publishing.pending_confirm import TooLarge
 
@@ -74,6 +74,7 @@ class Publishing:
         """Whether the publisher may hold a message for the log, which a later one with QoS 0 must not overtake."""
         self._key = link.session.key
         self._envelope: Envelope | None = None
+        self._recent = RecentRoutes()
         self._aliases: dict[int, str] = {}
         self._unconfirmed: deque[tuple[int, int]] = deque()
         """The packet identifier and reason code of each message with QoS 0 or 1."""
@@ -197,7 +198,7 @@ class Publishing:
 
     def _submit(self, envelope: Envelope, packet_id: int, content: bytes) -> None:
         if envelope.version != self._topology.version:
-            self._routes.update(envelope, self._link.codec.version)
+            self._routes.update(envelope, self._link.codec.version, self._recent)
         if envelope.skips_log or envelope.groups:
             self._submit_transient(envelope, content)
             return
@@ -286,7 +287,7 @@ class Publishing:
         self._has_logged = True
         targets: tuple[str, ...] = ()
         if not receipt.session.id:  # It has no number by which the queues could recognize a repetition.
-            self._routes.update(envelope, self._link.codec.version)
+            self._routes.update(envelope, self._link.codec.version, self._recent)
             targets = envelope.targets
         self._receipts.publish(receipt, envelope.message, content, partial(self._answer, receipt), targets)
 

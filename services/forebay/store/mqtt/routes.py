@@ -7,8 +7,10 @@ from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.queueing.publishing.resends import AllOrNone, AllOrNoneIfItFits
-from forebay.store.queueing.publishing.router import MQTT_LOG
-from forebay.store.queueing.publishing.topology import Topology
+from forebay.store.queueing.publishing.router import MQTT_LOG, with_log
+from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
+
+MAX_RECENT_ROUTES = 16
 
 
 @dataclass(slots=True)
@@ -36,6 +38,15 @@ class Envelope:
     """Whether it has QoS 1 and targets, and needs no check for each message."""
 
 
+class RecentRoutes(dict[str, tuple[str, ...]]):
+    """The queues for a connection's first few addresses. Those of a whole fleet do not fit in the topology's cache."""
+
+    __slots__ = ("version",)
+
+    def __init__(self) -> None:
+        self.version = -1
+
+
 class Routes:
     """Each connection keeps its own result, so the cost does not depend on the number of topics in the fleet."""
 
@@ -44,9 +55,9 @@ class Routes:
         self.groups = groups
         self._context = context
 
-    def update(self, envelope: Envelope, protocol_version: int) -> None:
+    def update(self, envelope: Envelope, protocol_version: int, recent: RecentRoutes) -> None:
         """Set the destinations of an envelope."""
-        targets = self._context.targets(envelope.message, envelope.retain)
+        targets = self._targets(envelope, recent)
         if not envelope.qos:
             envelope.skips_log = MQTT_LOG in targets and not envelope.retain
             envelope.groups = tuple(self.groups.names.intersection(targets))
@@ -60,3 +71,16 @@ class Routes:
         envelope.is_plain = envelope.qos == 1 and bool(targets) and not envelope.retain
         envelope.targets = targets
         envelope.version = self.topology.version
+
+    def _targets(self, envelope: Envelope, recent: RecentRoutes) -> tuple[str, ...]:
+        message = envelope.message
+        if recent.version != self.topology.version:
+            recent.version = self.topology.version
+            recent.clear()
+        if (targets := recent.get(message.address)) is None:
+            targets = self.topology.fixed_route(message.exchange or TOPIC_EXCHANGE, message.address)
+            if targets is None:
+                return self._context.targets(message, envelope.retain)
+            if len(recent) < MAX_RECENT_ROUTES:
+                recent[message.address] = targets
+        return with_log(targets) if envelope.retain else targets

@@ -33,6 +33,11 @@ _ID = Struct(">8sQ")
 Admitted = Sequence[tuple[QueueProcess, Admission]]
 
 
+def with_log(targets: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the queues of a retained message, which `MQTT_LOG` takes even without subscribers."""
+    return targets if MQTT_LOG in targets else (*targets, MQTT_LOG)
+
+
 class MessageRouter:
     """Publishes batches to queues. Methods never await, so each call is atomic."""
 
@@ -214,7 +219,7 @@ class MessageRouter:
             further = (name for key in copies for name in self.topology.route(exchange, key, message))
             targets = tuple(dict.fromkeys((*targets, *further)))
         if message.retain:
-            return targets if MQTT_LOG in targets else (*targets, MQTT_LOG)
+            return with_log(targets)
         if targets == (MQTT_LOG,) and message.deaths:
             return ()  # A dead letter waits for a queue, whoever is watching its topic.
         return (DELAYED,) if targets and message.delay_ms else targets
