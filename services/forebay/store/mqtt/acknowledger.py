@@ -6,6 +6,7 @@ from collections.abc import Callable
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.packets import PUBACK
 
+_Waiting = tuple[Link, bytes, Callable[[int, int, str], None]]
 _HEADER = bytes([PUBACK, 2])
 
 
@@ -15,7 +16,7 @@ class Acknowledger:
     independent = False
 
     def __init__(self) -> None:
-        self.waiting: deque[tuple[Link, bytes, Callable[[int, int, str], None]]] = deque()
+        self.waiting: deque[_Waiting] = deque()
         """The connection and packet identifier of each message, and the handler of its refusal."""
         self.finished = 0
         """The number of messages that have left `waiting`."""

@@ -2,6 +2,7 @@
 
 from heapq import heappop, heappush, heapreplace
 from math import inf
+from typing import Any
 
 from forebay.store.mqtt.feed import Delivery, Reader
 from forebay.store.mqtt.message_log import MessageLog
@@ -15,7 +16,7 @@ class Backlog:
     def __init__(self, log: MessageLog, cursor: int) -> None:
         self.cursor = cursor
         """The position after the last message that was taken or dropped."""
-        self.heads: list[tuple[int, Reader]] = []
+        self.heads: list[tuple[int, Reader[Any]]] = []
         """A heap of the readers that have messages, each with the position of its next one."""
         self._log = log
         self._repeated = 0
@@ -31,7 +32,7 @@ class Backlog:
         """Their size."""
         return sum(each.feed.size(each.index, each.feed.end) for _, each in self.heads) - self._repeated_bytes
 
-    def wake(self, reader: Reader, position: int) -> None:
+    def wake(self, reader: Reader[Any], position: int) -> None:
         """Include a reader that was idle."""
         heappush(self.heads, (position, reader))
 
@@ -66,7 +67,7 @@ class Backlog:
         self.cursor = found[-1].entry.position + 1
         return found
 
-    def _move(self, reader: Reader, index: int) -> None:
+    def _move(self, reader: Reader[Any], index: int) -> None:
         feed = reader.feed
         feed.move(self._log, reader, index)
         if index < feed.end:

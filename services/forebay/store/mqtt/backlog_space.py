@@ -9,6 +9,7 @@ from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.feed import Feed
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.message_log import MessageLog
+from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -59,7 +60,7 @@ class BacklogSpace:
         problem = self.full.get(split(message.exchange)[0], "")
         return problem if problem and any(map(_accumulates, self._matching(message.exchange, message.address))) else ""
 
-    def _matching(self, exchange: str, address: str) -> list[Feed]:
+    def _matching(self, exchange: str, address: str) -> list[Feed[ClientSession]]:
         return self._feeds.matching(split(exchange)[0], swap_separators(address))
 
     def screen(self, incoming: IncomingBatch, admission: Admission) -> Set[int]:
@@ -82,5 +83,5 @@ class BacklogSpace:
         return {at for at in admission.kept if not (read[at].retain or is_kept(read[at].exchange, read[at].address))}
 
 
-def _accumulates(feed: Feed) -> bool:
+def _accumulates(feed: Feed[ClientSession]) -> bool:
     return feed.key.acknowledged and (feed.first < feed.end or len(feed.online) < feed.members)

@@ -57,7 +57,7 @@ class Dispatcher:
         self._feeds = feeds
         self._intake = intake
         self._sessions = sessions
-        self._unopened: list[tuple[int, Reader]] = []
+        self._unopened: list[tuple[int, Reader[ClientSession]]] = []
         """The readers that the recovery has not reached, each with its first position, in descending order."""
         self._unstored: deque[tuple[int, bytes]] = deque()
         """Messages with QoS 0, each with the position of the stored message that follows it."""

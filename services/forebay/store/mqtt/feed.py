@@ -3,14 +3,14 @@
 from array import array
 from bisect import bisect_left
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import Generic, NamedTuple, TypeVar
 
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.packets import Options
 
-if TYPE_CHECKING:
-    from forebay.store.mqtt.session import ClientSession
+S = TypeVar("S")
+"""The type of a session."""
 
 MESSAGE_BYTES, FEED_BYTES = 32, 1200
 """Estimated memory of each."""
@@ -34,18 +34,18 @@ class Delivery(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class Reader:
+class Reader(Generic[S]):
     """The place of a subscription in a feed."""
 
-    session: "ClientSession"
+    session: S
     options: Options
-    feed: "Feed"
+    feed: "Feed[S]"
     index: int = 0
     """That of its next message."""
     missed: int = 0
     """The value of `Feed.missed` when its client disconnected."""
 
-    def __lt__(self, other: "Reader") -> bool:
+    def __lt__(self, other: "Reader[S]") -> bool:
         return self.options.identifier < other.options.identifier
 
     def delivery(self, entry: Entry, qos: int, retain: bool) -> Delivery:
@@ -70,7 +70,7 @@ class FeedKey(NamedTuple):
     """The subscriber, if it does not want its own messages."""
 
 
-class Feed:
+class Feed(Generic[S]):
     """Lists the messages with QoS 1 or 2 from index `first` to `end`, and pins them until all readers are past."""
 
     __slots__ = ("_base", "_places", "_rows", "end", "first", "idle", "key", "members", "missed", "online", "readers")
@@ -85,9 +85,9 @@ class Feed:
 
     def reset(self) -> None:
         """Forget the readers and messages of the previous run of the log."""
-        self.readers: dict[ClientSession, Reader] = {}
-        self.online: dict[ClientSession, Reader] = {}
-        self.idle: dict[Reader, None] = {}
+        self.readers: dict[S, Reader[S]] = {}
+        self.online: dict[S, Reader[S]] = {}
+        self.idle: dict[Reader[S], None] = {}
         """The readers at `end`."""
         self.first = 0
         self.end = 0
@@ -97,16 +97,16 @@ class Feed:
         self._places: dict[int, int] = {}
         """The number of readers at each index before `end`."""
 
-    def open(self, reader: Reader) -> None:
+    def open(self, reader: Reader[S], *, online: bool = False) -> None:
         """Start a reader at the end."""
         reader.index = self.end
         reader.missed = self.missed
         self.readers[reader.session] = reader
         self.idle[reader] = None
-        if reader.session.connection:
+        if online:
             self.online[reader.session] = reader
 
-    def close(self, log: MessageLog, reader: Reader) -> None:
+    def close(self, log: MessageLog, reader: Reader[S]) -> None:
         """Remove a reader. It takes its unread messages with it, in a feed of its own."""
         rest = self._split(log, reader.index) if reader.index < self.end else None
         if rest:
@@ -117,8 +117,8 @@ class Feed:
         del self.idle[reader]
         self.online.pop(reader.session, None)
 
-    def _split(self, log: MessageLog, index: int) -> "Feed":
-        rest = Feed(self.key)
+    def _split(self, log: MessageLog, index: int) -> "Feed[S]":
+        rest: Feed[S] = Feed(self.key)
         rest.end = self.end - index
         rest._rows = self._rows[(index - 1 - self._base) * _WIDTH :]
         rest._places[0] = 1
@@ -127,7 +127,7 @@ class Feed:
         log.feed_bytes[self.key.host] += FEED_BYTES + MESSAGE_BYTES * rest.end
         return rest
 
-    def append(self, log: MessageLog, entry: Entry, qos: int, retain: bool) -> list[Reader]:
+    def append(self, log: MessageLog, entry: Entry, qos: int, retain: bool) -> list[Reader[S]]:
         """Add a message, and return the readers that were idle."""
         rows = self._rows
         details = min(entry.expires_ms, _MAX_EXPIRY) << 3 | qos << 1 | retain
@@ -141,7 +141,7 @@ class Feed:
         self.end += 1
         return woken
 
-    def read(self, log: MessageLog, reader: Reader, count: int = 1, size: int = 0) -> list[Delivery]:
+    def read(self, log: MessageLog, reader: Reader[S], count: int = 1, size: int = 0) -> list[Delivery]:
         """Return the next messages of a reader, each with a reference, until either limit is reached."""
         rows = self._rows
         host = self.key.host
@@ -156,7 +156,7 @@ class Feed:
                 break
         return found
 
-    def move(self, log: MessageLog, reader: Reader, index: int) -> None:
+    def move(self, log: MessageLog, reader: Reader[S], index: int) -> None:
         """Advance a reader that is not idle."""
         places = self._places
         previous = reader.index

@@ -16,12 +16,12 @@ class Feeds:
     def __init__(self, routes_changed: Callable[[], None]) -> None:
         self.woken: dict[ClientSession, None] = {}
         """The connected sessions that have something new to send."""
-        self.grown: set[Feed] = set()
+        self.grown: set[Feed[ClientSession]] = set()
         """The feeds whose sessions may have exceeded their limits."""
         self._log: MessageLog
         self._routes_changed = routes_changed
-        self._by_key: dict[FeedKey, Feed] = {}
-        self._tree: TopicTree[list[Feed]] = TopicTree()
+        self._by_key: dict[FeedKey, Feed[ClientSession]] = {}
+        self._tree: TopicTree[list[Feed[ClientSession]]] = TopicTree()
 
     def reset(self, log: MessageLog) -> None:
         """Begin a run of the log. Each reader must then be opened again."""
@@ -31,7 +31,7 @@ class Feeds:
         for feed in self._by_key.values():
             feed.reset()
 
-    def join(self, session: ClientSession, name: str, pattern: str, options: Options) -> Reader:
+    def join(self, session: ClientSession, name: str, pattern: str, options: Options) -> Reader[ClientSession]:
         """Return a reader, not yet opened, for a part of the filter `name`."""
         excluded = session.key if options.no_local else None
         key = FeedKey(session.key.host, name, pattern, options.qos > 0, bool(session.id), excluded)
@@ -43,7 +43,7 @@ class Feeds:
         feed.members += 1
         return Reader(session, options, feed)
 
-    def leave(self, reader: Reader) -> None:
+    def leave(self, reader: Reader[ClientSession]) -> None:
         """Close an open reader. Its session still receives the messages so far."""
         feed = reader.feed
         key = feed.key
@@ -57,7 +57,7 @@ class Feeds:
                 self._tree.remove(key.host, key.pattern)
                 self._routes_changed()
 
-    def matching(self, host: str, topic: str) -> list[Feed]:
+    def matching(self, host: str, topic: str) -> list[Feed[ClientSession]]:
         """Return the feeds of the filters that match a topic."""
         return [feed for siblings in self._tree.filters_matching(host, topic) for feed in siblings]
 
@@ -81,7 +81,7 @@ class Feeds:
             missed += len(feed.readers) - len(feed.online)
         return work, missed
 
-    def _store(self, feeds: list[Feed], entry: Entry, message: Publication) -> int:
+    def _store(self, feeds: list[Feed[ClientSession]], entry: Entry, message: Publication) -> int:
         work = len(feeds)
         for feed in feeds:
             for reader in feed.append(self._log, entry, message.qos, message.retain):
@@ -100,7 +100,9 @@ class Feeds:
             work += len(seen)
         return work
 
-    def _pass_on(self, feed: Feed, entry: Entry, message: Publication, storing: list[Feed]) -> None:
+    def _pass_on(
+        self, feed: Feed[ClientSession], entry: Entry, message: Publication, storing: list[Feed[ClientSession]]
+    ) -> None:
         feed.missed += 1
         for session, reader in feed.online.items():
             delivery = reader.delivery(entry, 0, message.retain)
@@ -110,7 +112,7 @@ class Feeds:
                 self.woken[session] = None
 
 
-def readers_of(session: ClientSession) -> Iterator[Reader]:
+def readers_of(session: ClientSession) -> Iterator[Reader[ClientSession]]:
     """Yield the readers of all its subscriptions."""
     for subscription in session.subscriptions.values():
         yield from subscription.readers
@@ -132,4 +134,6 @@ def set_offline(session: ClientSession) -> None:
     """Stop that, and count from now what the session misses."""
     for reader in readers_of(session):
         reader.feed.online.pop(session, None)
+        if not reader.feed.online:
+            reader.feed.online.clear()  # This frees its memory.
         reader.missed = reader.feed.missed

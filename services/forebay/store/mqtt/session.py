@@ -21,7 +21,7 @@ class TopicSubscription(NamedTuple):
     options: Options
     since: int
     """The first position of the message log to which it applies."""
-    readers: "tuple[Reader, ...]" = ()
+    readers: "tuple[Reader[ClientSession], ...]" = ()
     """One for each part of the filter that the client may read; none for a shared subscription."""
 
     @property

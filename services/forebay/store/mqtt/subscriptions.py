@@ -93,7 +93,7 @@ class Subscriptions:
     def _open(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
         self._set(session, name, subscription)
         for reader in session.subscriptions[name].readers:
-            reader.feed.open(reader)
+            reader.feed.open(reader, online=session.connection is not None)
 
     def _set(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
         if existing := session.subscriptions.get(name):
