@@ -54,6 +54,14 @@ def test_healthy_store_is_ready_and_reports_stats():
     assert (status["queues"], status["messages"]) == ("2/2", 1300)
 
 
+def test_store_reports_the_use_of_its_configured_limits_only():
+    limited = pb.Usage(virtual_host="shop", resource="queues", used=3, limit=5, configured=True)
+    answer = replace(ANSWER, usage=(limited, pb.Usage(virtual_host="shop", resource="sessions", limit=900)))
+    status = store_status(SHOP, workload(), [answer], 7, NOW)
+    assert status["limits"] == [{"virtualHost": "shop", "resource": "queues", "used": 3, "limit": 5}]
+    assert StoreStatus.model_validate(status).limits[0].used == 3
+
+
 def test_healthy_queue_is_ready_and_reports_stats():
     status = storequeue_status(ORDERS, [ANSWER], NOW)
     assert [each["type"] for each in status["conditions"]] == ["Ready"]
