@@ -411,6 +411,7 @@ class QueueHub:
             epoch = self._followers.epoch if self._followers else 0
             crashed = bool(process.reason) or not (epoch or self._storage.persistent.report.clean)
             live.dispatcher.restore(crashed=crashed, epoch=epoch)
+        live.dead_letters.topology = self.router.topology
         self.on_started(live)
 
     async def _bind_when_ready(self) -> None:
