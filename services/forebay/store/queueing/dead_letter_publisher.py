@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Iterable, Sequence, Set
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -24,6 +24,7 @@ from forebay.store.queueing.parked_letters import (
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.route_watch import RouteWatch
 from forebay.store.queueing.spec import QueueSpec
+from forebay.store.queueing.stored_rejections import StoredRejections
 
 if TYPE_CHECKING:
     from forebay.store.queueing.publishing.topology import Topology
@@ -94,12 +95,22 @@ class DeadLetterPublisher:
         self._batches: deque[LetterBatch] = deque()
         self._refused = ParkedLetters(core)
         """Letters whose own targets are full or down. They do not hold up the others."""
+        self._rejections = StoredRejections(core)
         self._watch: RouteWatch | None = None
         self._target = core.spec.dead_letter_target
         self._in_flight = self._in_flight_bytes = 0
         self._retry_at = self._refused_until = 0.0
         self._retry_seconds = self._refused_seconds = MIN_RETRY_SECONDS
         self._warned_at: dict[str, float] = {}
+
+    async def recover(self) -> None:
+        """Take up the rejections that were waiting when the queue stopped."""
+        async for run, reason in self._rejections.recover():
+            if reason == dead_letters.EXPIRED:
+                self._core.counters.expired += len(run)
+            self._core.begin_dead_lettering([run])
+            cause = Cause(reason, len(run), None)
+            self._backlog.extend(LetterBatch(span, cause) for span in _parts(run))
 
     def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
         """Dead-letter held messages, or remove them if the queue has no dead-letter address."""
@@ -218,6 +229,7 @@ class DeadLetterPublisher:
             else:
                 self._front.extend(await self._backlog.load())
         if self._retry_at or (self._backlog.count and not core.spec.delays):
+            self._store_rejections(self._batches)
             self._backlog.extend(self._batches)
             self._batches.clear()
 
@@ -241,6 +253,7 @@ class DeadLetterPublisher:
             self._watch.hurry()
         if not (self._watch.should_retry(core.clock.monotonic(), self.unrouted.count) or redirected):
             return False
+        self._store_rejections(self._front)
         self.unrouted.extend(self._front)
         self._front.clear()
         self._backlog.prepend(self.unrouted)
@@ -315,6 +328,7 @@ class DeadLetterPublisher:
         if not self._refused.count:
             self._refused_until = self._core.clock.monotonic() + self._refused_seconds
             self._refused_seconds = min(2 * self._refused_seconds, MAX_REFUSED_SECONDS)
+        self._store_rejections(batches)
         self._refused.extend(batches)
         self._report(batches, problem)
 
@@ -322,16 +336,23 @@ class DeadLetterPublisher:
         self._watch = self._watch or RouteWatch(self.topology, self._core.wake)
         for letter in letters:
             self._watch.add(letter)
+        self._store_rejections(batches)
         self.unrouted.extend(batches)
         self._report(batches, problem)
 
     def _retry_later(self, batches: Sequence[LetterBatch], problem: str) -> None:
+        self._store_rejections(batches)
         self._front[:0] = batches
         self._retry_at = self._core.clock.monotonic() + self._retry_seconds
         self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
         if problem:
             self._backlog.defer_rejections()
             self._report([*self._front, *self._batches], problem)
+
+    def _store_rejections(self, batches: Iterable[LetterBatch]) -> None:
+        for span, cause in batches:
+            if cause.reason == dead_letters.REJECTED:
+                self._rejections.add(span)
 
     def _report(self, batches: Sequence[LetterBatch], problem: str) -> None:
         if not self.problem:
@@ -349,6 +370,8 @@ class DeadLetterPublisher:
             cause.remaining -= span.count
             if cause.rejection and not cause.remaining:
                 core.wait(cause.rejection)
+        if not core.dead_lettering:
+            self._rejections.clear()
         if self.problem and batches and not (self._front or core.parked or any(each.count for each in self._parked)):
             self.problem = ""
             self._refused_seconds = MIN_RETRY_SECONDS

@@ -143,6 +143,7 @@ class QueueProcess:
         try:
             await live.recover()
             self.on_started(live)
+            await live.dead_letters.recover()
             live.change(self.spec)
             self.live, self.reason = live, ""
             self.ready.set()

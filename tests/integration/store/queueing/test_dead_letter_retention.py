@@ -191,3 +191,21 @@ async def test_dead_letter_finds_its_new_target_among_many_routing_keys(queues):
     await queues.until(lambda: queues.hub.queue("q").live.dead_letters.unrouted.count == 80)
     await queues.apply(source, queue("key79"))
     assert await RecordingConsumer(queues.hub, "key79").bodies(1) == [b"79"]
+
+
+@pytest.mark.parametrize("max_priority", [0, 2])
+async def test_rejected_messages_without_a_target_stay_rejected_after_a_power_loss(volatile, max_priority):
+    source = replace(SOURCE, max_priority=max_priority)
+    await volatile.open(source)
+    await volatile.publish("q", *BODIES, priority=1)
+    tap = RecordingConsumer(volatile.hub, "q")
+    await tap.deliveries(len(BODIES))
+    tap.settle(3, 8, REJECT)
+    await tap.until(lambda: tap.deferred)
+    await volatile.publish("q", b"later", priority=1)
+    for _ in range(2):
+        await volatile.restart(clean=False)
+        assert (volatile.status("q").ready, volatile.status("q").dead_letters_pending) == (5, 8)
+    await volatile.apply(source, queue("dead"))
+    assert await RecordingConsumer(volatile.hub, "dead").bodies(8) == BODIES[2:10]
+    assert await RecordingConsumer(volatile.hub, "q").bodies(5) == [*BODIES[:2], *BODIES[10:], b"later"]
