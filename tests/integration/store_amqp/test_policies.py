@@ -46,14 +46,14 @@ async def test_policy_applies_to_present_and_future_queues_until_it_is_removed(s
 async def test_messages_that_expire_during_a_restart_reach_the_policys_target(server, connect):
     server.queue("jobs.resource")
     server.queue("dead")
-    server.policy("jobs", "^jobs", ttl="1s", deadLetter={"address": "dead"})
+    server.policy("jobs", "^jobs", ttl="4s", deadLetter={"address": "dead"})
     await server.apply()
     channel = connect(server)
     channel.queue_declare("jobs.declared", durable=True)
     for name in ("jobs.resource", "jobs.declared"):
         channel.basic_publish("", name, b"job", PERSISTENT)
     await server.kill()
-    await asyncio.sleep(1)
+    await asyncio.sleep(4)
     await server.start()
     channel = connect(server)
     await eventually(lambda: depth(channel, "dead") >= 2)

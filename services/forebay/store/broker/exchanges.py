@@ -9,12 +9,15 @@ from forebay.runtime.errors import FieldViolation, NotFoundError, Resource, Reso
 from forebay.store.broker import arguments
 from forebay.store.broker.table import Table
 from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.store.quotas import Quota
 from forebay.util.qualified_names import split
 
 EXCHANGE, BINDING = "exchange/", "binding/"
 """Prefixes of the table's keys. An exchange's value is its `Exchange`, and a binding's has its owners."""
+HASH_EXCHANGE = "hash-exchange/"
+"""Takes the place of `EXCHANGE` for a type with which release 0.3.0 would not start."""
 RECORD_BYTES, WORD_BYTES = 2000, 400
 """Estimated memory of an exchange or binding, and of each further word of a pattern."""
 
@@ -42,7 +45,7 @@ class Exchanges:
     def load(self) -> None:
         """Restore the durable declarations from the table."""
         for key, value in self._table.values.items():
-            if key.startswith(EXCHANGE):
+            if key.startswith((EXCHANGE, HASH_EXCHANGE)):
                 self._add_exchange(arguments.exchange_spec(pb.Exchange.FromString(value)))
             elif key.startswith(BINDING):
                 self._add_binding(Binding(*json.loads(key.removeprefix(BINDING))), value)
@@ -81,7 +84,7 @@ class Exchanges:
         self._check_limit(spec.name, RECORD_BYTES)
         self._add_exchange(spec)
         if spec.durable:
-            self._table.put(EXCHANGE + spec.name, arguments.exchange_message(spec).SerializeToString())
+            self._table.put(_exchange_key(spec), arguments.exchange_message(spec).SerializeToString())
 
     def delete(self, name: str) -> None:
         """Remove a declared exchange and its declared bindings."""
@@ -122,10 +125,10 @@ class Exchanges:
         self._topology.set_exchange(spec)
 
     def _remove_exchange(self, name: str) -> list[Binding]:
-        del self.declared[name]
+        spec = self.declared.pop(name)
         self._quota.add(split(name)[0], -1, -RECORD_BYTES)
         self._topology.remove_exchange(name)
-        self._table.delete(EXCHANGE + name)
+        self._table.delete(_exchange_key(spec))
         return [*self._topology.bindings_from(name), *self._topology.bindings_to(name, exchange=True)]
 
     def _add_binding(self, binding: Binding, owners: bytes = b"") -> None:
@@ -140,6 +143,10 @@ class Exchanges:
             problem = f"{len(self.declared)} exchanges and {len(self.bindings)} bindings use their share of the memory"
             remedy = "delete some, or raise spec.memory.limit of the Store"
             raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_DECLARATIONS")
+
+
+def _exchange_key(spec: ExchangeSpec) -> str:
+    return (HASH_EXCHANGE if spec.type == CONSISTENT_HASH else EXCHANGE) + spec.name
 
 
 def _key(binding: Binding) -> str:

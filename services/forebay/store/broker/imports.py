@@ -4,6 +4,7 @@ import asyncio
 import json
 from collections.abc import Mapping
 from hashlib import sha256
+from typing import NamedTuple
 
 from forebay.api.v1alpha1.storeimport import (
     DestinationType,
@@ -26,6 +27,13 @@ DIGEST_BYTES = 16
 BATCH_OBJECTS = 100
 SECTIONS = ("exchanges", "queues", "bindings")
 Entry = ImportedExchange | ImportedQueue | ImportedBinding
+
+
+class _Pending(NamedTuple):
+    """An entry that is still to do."""
+
+    problem: str = ""
+    """Empty if it only waits for a resource to give up its name."""
 
 
 class Imports:
@@ -65,15 +73,15 @@ class Imports:
         for start in range(0, len(entries), BATCH_OBJECTS):
             batch = entries[start : start + BATCH_OBJECTS]
             results = await asyncio.gather(*(self._import(spec.virtual_host, entry) for entry in batch))
-            remaining |= {at: each for at, each in enumerate(results, start) if isinstance(each, str)}
+            remaining |= {at: each.problem for at, each in enumerate(results, start) if isinstance(each, _Pending)}
             if digests := sorted({each for each in results if isinstance(each, bytes)} - self._done):
                 self._done.update(digests)
                 self._broker.table.put(PREFIX + digests[0].hex(), b"".join(digests))
                 await self._broker.table.flush()
         return remaining
 
-    async def _import(self, host: str, entry: Entry) -> bytes | str:
-        """Return the digest of an entry that is done, or else its problem."""
+    async def _import(self, host: str, entry: Entry) -> bytes | _Pending:
+        """Return the digest of an entry that is done."""
         try:
             if isinstance(entry, ImportedBinding):
                 return await self._bind(host, entry)
@@ -81,21 +89,21 @@ class Imports:
                 return await self._declare_queue(qualify(host, entry.name), entry)
             return await self._declare_exchange(qualify(host, entry.name), entry)
         except ServiceError as error:
-            return error.message
+            return _Pending(error.message)
 
-    async def _declare_queue(self, name: str, entry: ImportedQueue) -> bytes | str:
+    async def _declare_queue(self, name: str, entry: ImportedQueue) -> bytes | _Pending:
         digest = _digest(DestinationType.QUEUE, name)
         if digest not in self._done and name not in self._broker.queues.by_name:
             if self._broker.has_queue(name):
-                return ""  # It follows when the StoreQueue is removed.
+                return _Pending()  # It follows when the StoreQueue is removed.
             await self._session.declare_queue(pb.QueueDeclaration(**entry.model_dump() | {"name": name}))
         return digest
 
-    async def _declare_exchange(self, name: str, entry: ImportedExchange) -> bytes | str:
+    async def _declare_exchange(self, name: str, entry: ImportedExchange) -> bytes | _Pending:
         digest = _digest(DestinationType.EXCHANGE, name)
         if digest not in self._done and name not in self._broker.exchanges.declared:
             if name in self._broker.topology.exchanges:
-                return ""
+                return _Pending()
             await self._session.declare_exchange(pb.Exchange(**entry.model_dump() | {"name": name}))
         return digest
 

@@ -67,7 +67,7 @@ class Forwarded(NamedTuple):
     unrouted: Set[int] = frozenset()
     """See `Accepted`."""
     unwanted: int = 0
-    """Number of delayed messages that are dropped because they have never had a target."""
+    """Number of delayed messages that are dropped because they have no target."""
 
 
 Forward = Callable[[QueueSpec, Sequence[pb.Message], Callable[[Forwarded], None]], Accepted]
@@ -98,6 +98,8 @@ class DeadLetterPublisher:
         self._rejections = StoredRejections(core)
         self._watch: RouteWatch | None = None
         self._target = core.spec.dead_letter_target
+        self._had_own_target = core.spec.has_own_dead_letter_target
+        """Whether the target came from the queue's own definition, rather than from a policy."""
         self._in_flight = self._in_flight_bytes = 0
         self._retry_at = self._refused_until = 0.0
         self._retry_seconds = self._refused_seconds = MIN_RETRY_SECONDS
@@ -116,6 +118,7 @@ class DeadLetterPublisher:
         """Dead-letter held messages, or remove them if the queue has no dead-letter address."""
         core = self._core
         if runs and core.spec.has_dead_letter_target:
+            self._had_own_target = core.spec.has_own_dead_letter_target
             core.begin_dead_lettering(runs)
             cause = Cause(reason, total(runs), rejection)
             self._batches += [LetterBatch(span, cause) for run in runs for span in _parts(run)]
@@ -278,8 +281,7 @@ class DeadLetterPublisher:
 
     def _send(self, batch: LetterBatch, loaded: Sequence[Run]) -> None:
         if not self._core.spec.has_dead_letter_target:
-            self._count_dropped(batch.span.count, "spec.deadLetter was removed")
-            self._release([batch])
+            self._handle_removed_target(batch)
             return
         seqs = [seq for run in loaded for seq in run.seqs]
         if len(seqs) < batch.span.count:
@@ -299,6 +301,13 @@ class DeadLetterPublisher:
             self._park_unrouted(batches, [letters[at] for at in unrouted], accepted.problem)
         if accepted.letters < len(seqs):
             self._retry_later(batch.select(seqs[accepted.letters :]), accepted.problem)
+
+    def _handle_removed_target(self, batch: LetterBatch) -> None:
+        if self._had_own_target:
+            self._count_dropped(batch.span.count, "spec.deadLetter was removed")
+            self._release([batch])
+        else:  # A policy can be outranked by accident.
+            self._park_unrouted([batch], (), "the queue has no dead-letter target any more: give it one, or purge")
 
     def _letters(self, contents: Sequence[bytes], reason: Reason) -> list[pb.Message]:
         spec, now = self._core.spec, self._core.now_ms

@@ -76,6 +76,11 @@ class QueueSpec:
         return self.dead_letter_exchange, self.dead_letter_key
 
     @property
+    def has_own_dead_letter_target(self) -> bool:
+        """Whether it has a target that does not come from a policy."""
+        return "dead_letter_exchange" in self.stated if self.inherits else self.has_dead_letter_target
+
+    @property
     def has_dead_letter_address(self) -> bool:
         """Whether all dead letters go to one address, so that they name no exchange and keep their order."""
         return self.dead_letter_exchange == TOPIC_EXCHANGE and bool(self.dead_letter_key)

@@ -209,3 +209,15 @@ async def test_rejected_messages_without_a_target_stay_rejected_after_a_power_lo
     await volatile.apply(source, queue("dead"))
     assert await RecordingConsumer(volatile.hub, "dead").bodies(8) == BODIES[2:10]
     assert await RecordingConsumer(volatile.hub, "q").bodies(5) == [*BODIES[:2], *BODIES[10:], b"later"]
+
+
+@pytest.mark.parametrize("from_policy", [False, True])
+async def test_only_removing_a_queues_own_target_drops_its_waiting_dead_letters(queues, from_policy):
+    await queues.open(replace(SOURCE, inherits=from_policy))
+    tap = await reject_all(queues)
+    await tap.until(lambda: tap.deferred)
+    await queues.apply(queue("q"))
+    await queues.until(lambda: "is bound" not in queues.status("q").dead_letter_problem)
+    await queues.apply(SOURCE, queue("dead"))
+    await queues.until(lambda: not queues.status("q").dead_letters_pending)
+    assert await queues.contents("dead") == (BODIES if from_policy else [])

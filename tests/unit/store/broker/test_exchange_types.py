@@ -8,11 +8,11 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.store.amqp_codec.properties import Properties
-from forebay.store.queueing.publishing.consistent_hash import HashSlots
+from forebay.store.queueing.publishing.consistent_hash import HashRings
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.store.broker import BrokerHarness
-from support.store.hub import CONFIRMED, RecordingConsumer
+from support.store.hub import CONFIRMED, RecordingConsumer, queue
 
 DELAY = {"x-delay": "5000"}
 
@@ -73,6 +73,22 @@ async def test_delayed_message_follows_the_bindings_of_the_time_when_it_is_due(d
     assert delayed.broker.delayed.process.counters.dropped == 1
 
 
+async def test_due_message_waits_for_a_detached_storequeue_but_not_for_a_deleted_queue(delayed):
+    await bind(delayed, "later", "then")
+    await delayed.publish("", b"deleted", exchange="later", headers=DELAY)
+    await delayed.session().delete_queue("then")
+    await end_delays(delayed)
+    await delayed.apply(queue("resource"))
+    await bind(delayed, "later", "resource")
+    await delayed.publish("", b"detached", exchange="later", headers=DELAY)
+    await delayed.apply()
+    await delayed.pass_time(6)
+    await eventually(lambda: delayed.broker.delayed.process.status().dead_letter_problem)
+    await delayed.apply(queue("resource"))
+    await end_delays(delayed)
+    assert await delayed.contents("resource") == [b"detached"]
+
+
 async def test_dead_letter_is_delayed_by_its_exchange(delayed):
     await bind(delayed, "later", "then")
     await delayed.declare("source", {"x-max-length": 0, "x-dead-letter-exchange": "later"})
@@ -96,10 +112,10 @@ async def test_publisher_cannot_choose_the_rest_of_a_delayed_route(delayed):
 
 
 def owners(**weights):
-    slots = HashSlots()
+    rings = HashRings()
     for name, weight in weights.items():
-        slots.add(name, name, weight)
-    return [slots.owner(b"%d" % number) for number in range(2000)]
+        rings.add(name, name, weight)
+    return [rings.owner(b"%d" % number) for number in range(2000)]
 
 
 def test_hash_follows_the_weights_and_moves_values_only_to_a_new_member():
@@ -129,6 +145,8 @@ async def test_hash_exchange_keeps_its_assignment_after_a_power_loss(core, argum
     assert set(routes) == {("a",), ("b",)}
     await core.restart(clean=False)
     assert list(map(core.broker.route, messages)) == routes
+    await core.session().delete_queue("a")
+    assert set(map(core.broker.route, messages)) == {("b",)}
 
 
 @pytest.mark.parametrize("overflow", ["drop-head", "reject-publish"])

@@ -113,12 +113,12 @@ class Message(_message.Message):
     def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., ttl_ms: _Optional[int] = ..., priority: _Optional[int] = ..., transient: _Optional[bool] = ..., taken_ms: _Optional[int] = ..., deaths: _Optional[_Iterable[_Union[Death, _Mapping]]] = ..., publisher: _Optional[str] = ..., number: _Optional[int] = ..., exchange: _Optional[str] = ..., content_type: _Optional[str] = ..., content_encoding: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., reply_to: _Optional[str] = ..., message_id: _Optional[str] = ..., delay_ms: _Optional[int] = ..., amqp_properties: _Optional[bytes] = ..., mqtt: _Optional[_Union[MqttOrigin, _Mapping]] = ..., retain: _Optional[bool] = ..., held: _Optional[_Union[DelayedRoute, _Mapping]] = ...) -> None: ...
 
 class DelayedRoute(_message.Message):
-    __slots__ = ("exchanges", "unrouted")
+    __slots__ = ("exchanges", "disposable")
     EXCHANGES_FIELD_NUMBER: _ClassVar[int]
-    UNROUTED_FIELD_NUMBER: _ClassVar[int]
+    DISPOSABLE_FIELD_NUMBER: _ClassVar[int]
     exchanges: _containers.RepeatedScalarFieldContainer[str]
-    unrouted: bool
-    def __init__(self, exchanges: _Optional[_Iterable[str]] = ..., unrouted: _Optional[bool] = ...) -> None: ...
+    disposable: bool
+    def __init__(self, exchanges: _Optional[_Iterable[str]] = ..., disposable: _Optional[bool] = ...) -> None: ...
 
 class MqttOrigin(_message.Message):
     __slots__ = ("client_id", "user", "device", "qos", "retain", "properties", "forwarded")

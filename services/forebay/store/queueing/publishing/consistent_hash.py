@@ -1,15 +1,18 @@
-"""Weighted rendezvous hashing: a new member takes values only for itself, and the order of joining is irrelevant."""
+"""Weighted consistent hashing: a new member takes values only for itself, and the order of joining is irrelevant."""
 
 from array import array
-from hashlib import blake2b
-from math import log
+from bisect import bisect_left
+from hashlib import blake2b, shake_128
+from math import inf
+from struct import Struct
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
-SLOTS = 1 << 14
-"""Values are hashed to slots, whose owners are cached, so that the cost of one does not grow with the members."""
-SLOTS_PER_MEMBER = 256
-"""Bounds the cache, in proportion to the memory that the members are charged for."""
+_POINTS = Struct(">32Q")
+"""The places of a member on a ring."""
+_PROBES = Struct(">8Q")
+"""The places of a value. Several even out the gaps between the members, which therefore need few points."""
+_CIRCUMFERENCE = 1 << 64
 MAX_WEIGHT_DIGITS = 9
 
 
@@ -18,44 +21,43 @@ def weight_of(key: str) -> int:
     return int(key) if key.isascii() and key.isdigit() and len(key) <= MAX_WEIGHT_DIGITS else 0
 
 
-class HashSlots(Generic[T]):
-    """Assigns each value to one member. The assignment must stay the same in all releases."""
+class HashRings(Generic[T]):
+    """Assigns a value to the member with the least distance per weight. That must stay the same in all releases."""
 
     def __init__(self) -> None:
-        self._members: dict[T, tuple[bytes, int]] = {}
-        self._order: list[T] = []
-        self._owners = array("i")
-        """The position in `_order` by slot, or -1 if it is not known yet."""
+        self._rings: dict[int, tuple[array[int], list[T]]] = {}
+        """For each weight: ascending points, and the member of each."""
 
     def add(self, member: T, name: str, weight: int) -> None:
         """Add a member. Of those with the same name, only the heaviest gets values."""
-        self._members[member] = name.encode(), weight
-        self._order = []
+        points, members = self._rings.setdefault(weight, (array("Q"), []))
+        for point in _points(name):
+            at = bisect_left(points, point)
+            points.insert(at, point)
+            members.insert(at, member)
 
-    def remove(self, member: T) -> None:
+    def remove(self, member: T, name: str, weight: int) -> None:
         """Undo `add`."""
-        del self._members[member]
-        self._order = []
+        points, members = self._rings[weight]
+        for point in _points(name):
+            at = members.index(member, bisect_left(points, point))
+            del points[at], members[at]
+        if not members:
+            del self._rings[weight]
 
     def owner(self, value: bytes) -> T | None:
         """Return the member for a value, or None if there are none."""
-        if not self._order:
-            self._order = list(self._members)
-            self._owners = array("i", [-1]) * min(SLOTS, SLOTS_PER_MEMBER * len(self._order))
-        if not self._order:
-            return None
-        slot = _hash(value) % SLOTS
-        if slot >= len(self._owners):
-            return self._order[self._winner(slot)]
-        if self._owners[slot] < 0:
-            self._owners[slot] = self._winner(slot)
-        return self._order[self._owners[slot]]
-
-    def _winner(self, slot: int) -> int:
-        prefix = slot.to_bytes(2)
-        scores = [log((_hash(prefix + name) + 1) / 2**48) / weight for name, weight in self._members.values()]
-        return scores.index(max(scores))
+        probes = _PROBES.unpack(blake2b(value).digest())
+        least = inf
+        owner = None
+        for weight, (points, members) in self._rings.items():
+            for probe in probes:
+                at = bisect_left(points, probe) % len(points)
+                if (distance := (points[at] - probe) % _CIRCUMFERENCE / weight) < least:
+                    least = distance
+                    owner = members[at]
+        return owner
 
 
-def _hash(data: bytes) -> int:
-    return int.from_bytes(blake2b(data, digest_size=6).digest())
+def _points(name: str) -> tuple[int, ...]:
+    return _POINTS.unpack(shake_128(name.encode()).digest(_POINTS.size))

@@ -1,12 +1,14 @@
 """Records which exchanges have delayed a message, and continues its routing from them when it is due. No I/O."""
 
+from collections.abc import Callable
+
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.copy_keys import copies_of
 from forebay.store.queueing.publishing import delays
 from forebay.store.queueing.publishing.topology import Topology
 
 
-def hold(topology: Topology, message: pb.Message) -> None:
+def hold(topology: Topology, message: pb.Message, is_resource: Callable[[str], bool]) -> None:
     """Prepare the copy of a message that waits in the queue of delayed messages."""
     message.ClearField("held")  # A publisher must not choose the exchanges.
     message.retain = False
@@ -18,7 +20,8 @@ def hold(topology: Topology, message: pb.Message) -> None:
         return  # Its own delay comes first.
     message.delay_ms = delay_ms
     message.held.exchanges.extend(sorted(exchanges))
-    message.held.unrouted = not _targets(topology, message)
+    # Clients delete their queues on purpose, but a missing StoreQueue may only be detached.
+    message.held.disposable = not any(map(is_resource, _targets(topology, message)))
 
 
 def release(topology: Topology, message: pb.Message) -> tuple[str, ...] | None:

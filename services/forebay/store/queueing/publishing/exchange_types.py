@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.fields import header_text
 from forebay.store.amqp_codec.properties import Properties
-from forebay.store.queueing.publishing.consistent_hash import HashSlots, weight_of
+from forebay.store.queueing.publishing.consistent_hash import HashRings, weight_of
 from forebay.store.queueing.publishing.routing import RoutingTable
 
 MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
@@ -175,13 +175,13 @@ class _HashMatcher(Matcher):
 
     def __init__(self, spec: ExchangeSpec) -> None:
         self._spec = spec
-        self._slots: HashSlots[Binding] = HashSlots()
+        self._rings: HashRings[Binding] = HashRings()
 
     def add(self, binding: Binding) -> None:
-        self._slots.add(binding, f"{binding.to_exchange:d}{binding.destination}", weight_of(binding.key) or 1)
+        self._rings.add(binding, *_name_and_weight(binding))
 
     def remove(self, binding: Binding) -> None:
-        self._slots.remove(binding)
+        self._rings.remove(binding, *_name_and_weight(binding))
 
     def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
         if self._spec.hash_header is not None:
@@ -190,8 +190,12 @@ class _HashMatcher(Matcher):
             value = Properties.of(message).get(self._spec.hash_property, b"")
         else:
             value = message.address.encode()  # Not `key`, so that `CC` makes no second copy.
-        owner = self._slots.owner(value)
+        owner = self._rings.owner(value)
         return [owner] if owner else []
+
+
+def _name_and_weight(binding: Binding) -> tuple[str, int]:
+    return f"{binding.to_exchange:d}{binding.destination}", weight_of(binding.key) or 1
 
 
 TYPES: dict[str, Callable[[ExchangeSpec, Container[Binding]], Matcher]] = {

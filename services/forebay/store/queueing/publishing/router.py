@@ -153,7 +153,7 @@ class MessageRouter:
         incoming = IncomingBatch(messages, taken_ms, letters=True)
         shares = self._shares(incoming)
         missing = {at for at, count in enumerate(fanouts(shares, len(letters))) if not count}
-        unwanted = {at for at in missing if source.delays and letters[at].held.unrouted}
+        unwanted = {at for at in missing if source.delays and letters[at].held.disposable}
         unrouted = missing - unwanted
         parked: set[int] = set()
         problem = ""
@@ -251,12 +251,15 @@ class MessageRouter:
             if queue.spec.delays:
                 messages = list(map(pb.Message.FromString, incoming.contents))
                 for position in admission.kept:
-                    delayed_routes.hold(self.topology, messages[position])
+                    delayed_routes.hold(self.topology, messages[position], self._is_resource)
                 copies = incoming.with_messages(Messages.of(messages))
                 copies.ids = self._new_ids(len(messages))
                 self._enter_together(copies, confirm, [(queue, admission)], copies.embedded([1] * len(messages)))
                 return [each for each in admitted if each[0] is not queue]
         return admitted
+
+    def _is_resource(self, name: str) -> bool:
+        return name in self.queues and not self.queues[name].spec.declared
 
     def _enter_together(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, embedded: Sequence[bool]
