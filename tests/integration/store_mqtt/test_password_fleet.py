@@ -5,7 +5,7 @@ import asyncio
 import pika
 import pytest
 
-from integration.store_mqtt.calls import events, queued
+from integration.store_mqtt.calls import configure, events, queued
 from support.peers.mosquitto import password_line
 
 pytestmark = pytest.mark.slow
@@ -62,7 +62,7 @@ async def test_device_cannot_log_in_over_amqp(server, device):
         pika.BlockingConnection(pika.URLParameters(server.amqp_url.replace("guest:guest", "a:secret")))
 
 
-async def test_wide_subscription_delivers_only_permitted_topics(device, paho):
+async def test_wide_subscription_delivers_only_permitted_topics(server, device, paho):
     publisher, subscriber = paho(), device("a")
     publisher.publish("commands/b", "retained for b", retain=True)
     assert subscriber.subscribe("#") == 1
@@ -70,6 +70,14 @@ async def test_wide_subscription_delivers_only_permitted_topics(device, paho):
         publisher.publish(topic, topic)
     assert subscriber.payloads(2) == [b"commands/a", b"all/x"]
     assert [subscriber.subscribe(f"$share/g/{each}") for each in ("#", "all/+")] == [0x87, 1]
+    assert "'a' may not read all of '#'" in (await events(server))["id-a", "ACCESS_DENIED"]
+
+
+async def test_will_that_can_never_be_published_is_ignored_on_request(server, device):
+    wills = ("status/other", "plant/a/" + "x" * 300)
+    assert [device("a", will=each).code for each in wills] == [0x87, 0x90]
+    await configure(server, dropRefusedMessages=True)
+    assert [device("a", will=each).code for each in wills] == [0, 0]
 
 
 async def test_will_may_use_the_client_id(device, paho):

@@ -90,6 +90,15 @@ def test_each_listener_keeps_its_security_or_is_skipped(run):
     assert "port 2 is skipped" in notes["listener"]
 
 
+def test_passwords_of_a_local_listener_stay_local(run):
+    found, notes = run(
+        "per_listener_settings true\nlistener 1 127.0.0.1\npassword_file passwd\n"
+        "listener 2\nprotocol websockets\nallow_anonymous true\nacl_file acl"
+    )
+    assert found["main-devices"]["loopbackOnly"]
+    assert "passwords of other listeners also log in here" in notes["listener"]
+
+
 def test_large_password_file_is_divided_and_plain_passwords_are_left_out(run, monkeypatch):
     monkeypatch.setattr(convert, "SECRET_BYTES", 100)
     found, notes = run(SECURED, passwd=FILES["passwd"] + "c:hunter2")

@@ -2,13 +2,13 @@
 
 from collections.abc import Mapping
 
+from forebay.api.queue_settings import TOPIC_EXCHANGE
 from forebay.store.access.filters import TopicFilters, filter_of_binding
 from forebay.store.access.patterns import matches_with_names
 from forebay.store.access.principal import Permission, Principal
 from forebay.util.qualified_names import split
 from forebay.util.topics import is_plain_name, swap_separators
 
-TOPIC_EXCHANGE = "amq.topic"
 CACHED_TOPICS = 16
 """Results of patterns that each client keeps, because those of a large fleet do not fit in a shared cache."""
 

@@ -8,13 +8,14 @@ from hmac import compare_digest
 
 import re2
 
+from forebay.api.queue_settings import TOPIC_EXCHANGE
 from forebay.api.v1alpha1.storeuser import StoreUserSpec, UserLimits, UserTag
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.store.access.filters import Rules, TopicFilters
 from forebay.store.access.fleet import Fleet
 from forebay.store.access.patterns import compile_pattern, matches, with_names
 from forebay.store.access.principal import Permission, Principal
-from forebay.store.access.topic_access import TOPIC_EXCHANGE, TopicAccess
+from forebay.store.access.topic_access import TopicAccess
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 SALT_BYTES = 4

@@ -4,6 +4,7 @@ import secrets
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import MqttSettings
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
@@ -12,7 +13,7 @@ from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import P, Properties
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import ClientKey, stored_message
-from forebay.store.mqtt.packets import VERSIONS, Connect
+from forebay.store.mqtt.packets import VERSIONS, Connect, Publish
 from forebay.store.mqtt.publishing import TOPIC_ALIAS_MAXIMUM
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM
 from forebay.store.mqtt.session import SessionConnection
@@ -55,6 +56,15 @@ def limit_expiry(settings: MqttSettings, seconds: int) -> int:
     return min(seconds, int(settings.max_session_expiry.total_seconds()))
 
 
+def _checked_will(link: Link, broker: Broker, key: ClientKey, publish: Publish, payload: bytes) -> pb.Message:
+    will = stored_message(publish, key)
+    will.body = payload
+    link.access.check_publish(key.exchange, will.address)
+    if problem := broker.size_problem(will.ByteSize()):
+        raise MqttError(Reason.PACKET_TOO_LARGE, f"the will is refused: {problem}")
+    return will
+
+
 def open_session(
     link: Link,
     broker: Broker,
@@ -69,18 +79,13 @@ def open_session(
     delay = 0
     if connect.will:
         publish, payload = connect.will
-        will = stored_message(publish, key)
         delay = publish.properties.get(P.WILL_DELAY, 0)
-        will.body = payload
-        if problem := broker.size_problem(will.ByteSize()):
-            raise MqttError(Reason.PACKET_TOO_LARGE, f"the will is refused: {problem}")
         try:
-            link.access.check_publish(key.exchange, will.address)
-        except PermissionDeniedError as error:
+            will = _checked_will(link, broker, key, publish, payload)
+        except (MqttError, PermissionDeniedError) as error:
             if not (settings.drop_refused_messages or is_bridge_state(publish.topic)):
                 raise
-            link.client.refused(error.reason, f"the will is ignored: {error.message}")
-            will = None
+            link.client.refused(error.reason, f"the will is ignored: {MqttError.of(error)}")
     wanted = connect.properties.get(P.SESSION_EXPIRY, 0 if connect.clean or link.codec.version == 5 else FOREVER)
     expiry = limit_expiry(settings, wanted)
     present = sessions.prepare(key, clean=connect.clean)

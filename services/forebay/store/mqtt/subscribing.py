@@ -80,7 +80,14 @@ class Subscribing:
         access.check(Permission.READ, "exchange", key.exchange)
         has_filters = access.principal.has_filters(key.exchange)
         # A wide subscription is filtered by message. That of a group cannot be, because its members share one queue.
-        if parsed.group or not (has_filters or self._link.codec.is_bridge):
+        if parsed.group and has_filters:
+            if not access.principal.may_use_topic(Permission.READ, key.exchange, parsed.binding_key):
+                problem = (
+                    f"{key.device or key.user!r} may not read all of {parsed.pattern!r}, as a shared subscription must"
+                )
+                remedy = "narrow it to lie within one subscribe filter of the StoreUser, and outside its deny filters"
+                raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
+        elif parsed.group or not (has_filters or self._link.codec.is_bridge):
             access.check_topic(Permission.READ, self._broker.exchanges.get(key.exchange), parsed.binding_key)
         # A team must not take messages from the groups of other teams.
         needs_queue = parsed.group and (access.principal.team or not has_filters)

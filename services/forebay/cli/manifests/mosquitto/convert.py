@@ -1,6 +1,6 @@
 """Builds the Store, its users and their Secrets from Mosquitto's files."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -82,9 +82,14 @@ class MosquittoImport:
         if listener := next((each for each in listeners if each.identifies_by_certificate), None):
             secret = self._add_pem_secret("devices-ca", {"ca.crt": listener.settings["cafile"]})
             devices["caFrom"] = {"secretRef": {"name": secret, "key": "ca.crt"}}
-        if devices:
-            acl = self._acl(listeners[0])
-            self._add_user("devices", {"devices": devices}, acl.device_rules() if acl else None)
+        if not devices:
+            return
+        acl = self._acl(listeners[0])
+        self._add_user("devices", {"devices": devices} | _locality(listeners), acl.device_rules() if acl else None)
+        source = ", from loopback addresses" if _locality(listeners) else ""
+        for each in self._listeners.values():
+            for login in _new_logins(each, devices):
+                self.notes.append(each.start.note(f"the {login} of other listeners also log in here{source}"))
 
     def _add_anonymous(self) -> Manifest:
         """Add the user for clients without credentials, and return its fields of `spec.mqtt`."""
@@ -96,7 +101,7 @@ class MosquittoImport:
                 reason = f"anonymous clients are refused here, because port {first.port} gives them other topics"
                 self.notes.append(listeners.pop(kind).start.note(reason))
         acl = self._acl(first)
-        spec = {"loopbackOnly": True} if all(map(is_local, listeners.values())) else {}
+        spec = _locality(listeners.values())
         self._add_user(ANONYMOUS, spec, acl.anonymous_rules(ANONYMOUS) if acl else None)
         fields: Manifest = {"anonymousUser": ANONYMOUS}
         if len(listeners) < len(self._listeners):
@@ -157,6 +162,19 @@ class MosquittoImport:
         name = f"{self._name}-{suffix}"
         self.secrets.append({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": values})
         return name
+
+
+def _locality(listeners: Iterable[Listener]) -> Manifest:
+    """Return the field that keeps a user local, if all of its listeners were."""
+    return {"loopbackOnly": True} if all(map(is_local, listeners)) else {}
+
+
+def _new_logins(listener: Listener, devices: Manifest) -> Iterator[str]:
+    """Yield the credentials that a listener did not accept in Mosquitto."""
+    if "passwordsFrom" in devices and (listener.identifies_by_certificate or not has_logins(listener)):
+        yield "passwords"
+    if "caFrom" in devices and "certfile" in listener.settings and not listener.identifies_by_certificate:
+        yield "certificates"
 
 
 def _manifest(kind: str, name: str, spec: Manifest) -> Manifest:

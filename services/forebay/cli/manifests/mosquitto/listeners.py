@@ -77,14 +77,12 @@ def _conflict(listener: Listener, others: list[Listener]) -> str:
 
 def bind_address(listener: Listener, notes: Notes) -> str | None:
     """Return the `address` of a listener in a Store."""
-    if listener.address.lower() == "localhost":
-        return LOOPBACK
     if not (listener.address or listener.value("bind_interface")):
         reason = f"outside Kubernetes it listens on {LOOPBACK}, until you set its address to 0.0.0.0"
         notes.append(listener.start.note(reason))
         return None
     try:
-        address = ip_address(listener.address)
+        address = ip_address(LOOPBACK if listener.address.lower() == "localhost" else listener.address)
     except ValueError:
         notes.append(listener.start.note(f"changed to {LOOPBACK}: set its address to an IP address, or remove that"))
         return LOOPBACK
