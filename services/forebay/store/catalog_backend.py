@@ -14,7 +14,8 @@ from forebay.lifecycle.children import child_specs, read_child
 from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotFoundError
-from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
+from forebay.store import policy_file
+from forebay.store.backing.queue_directory import DATA, in_thread, queue_path, stored_queues
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings, saved_declaration
 from forebay.store.configuration import Implementations, Selection, queue_spec
@@ -63,6 +64,7 @@ class QueueBackend(LifecycleBackend):
         self.import_violations: dict[str, FieldViolation] = {}
         self.policies = PolicySet()
         self._policies: dict[str, Policy] = {}
+        self._saved_policies: dict[str, Policy] | None = None
         self._imports: dict[str, StoreImportSpec] = {}
         self._directory = directory
         self._open_store = open_store
@@ -75,14 +77,20 @@ class QueueBackend(LifecycleBackend):
         assert self._serving  # noqa: S101 - `serve` is called first
         return self._serving.hub
 
-    def select(self, store: Store, selection: Selection) -> None:
+    async def select(self, store: Store, selection: Selection) -> None:
         """Set the children other than queues for the next `serve`. An invalid one keeps its last valid settings."""
         self._exchanges = _updated(self._exchanges, selection.exchanges, selection.rejected("StoreExchange"))
+        if self._saved_policies is None:
+            self._policies = self._saved_policies = policy_file.read(self._directory)
         self._policies = _updated(self._policies, selection.policies, selection.rejected("StorePolicy"))
         self._imports = selection.imports
         policies = PolicySet(self._policies.values(), store.spec)
         if not policies.is_like(self.policies):
             self.policies = policies
+        if self._policies != self._saved_policies and await in_thread(
+            lambda: policy_file.write(self._directory, self._policies)
+        ):
+            self._saved_policies = self._policies
 
     async def prepare(self) -> None:
         """Create the queue of delayed messages before an exchange needs it. Like `complete`, it needs the catalog."""

@@ -172,7 +172,7 @@ class StoreService(BaseService[Store, Selection]):
     async def _configure(self, resource: Store, selection: Selection) -> Sequence[ResourceResult]:
         if failed := self._listeners.configure(resource, selection.document, self._tasks):
             selection.results = selection.results_with({(self.kind, self._identity[1]): failed})
-        self._backend.select(resource, selection)
+        await self._backend.select(resource, selection)
         violations = await self._apply_queues(resource, desired_queues(selection.document, resource, selection.queues))
         results = with_violations(selection.results, KIND, self._identity[0], violations)
         results = with_violations(results, "StoreImport", self._identity[0], self._backend.import_violations)

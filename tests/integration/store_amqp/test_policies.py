@@ -76,11 +76,13 @@ async def test_new_policy_deletes_unused_queues_and_reroutes_exchanges(server, c
     await eventually(is_deleted)
 
 
-async def test_invalid_policy_keeps_its_last_valid_settings(server, connect):
+async def test_invalid_policy_keeps_its_last_valid_settings_across_a_restart(server, connect):
     server.policy("none", "", maxLength=0)
     await server.apply()
-    server.policy("none", "(", maxLength=5)
-    assert "spec.pattern" in str(await server.apply())
+    server.policy("none", r"\pL{100}", maxLength=5)
+    assert "too complex" in str(await server.apply())
+    await server.kill()
+    await server.start()
     channel = connect(server)
     channel.queue_declare("jobs")
     channel.basic_publish("", "jobs", b"job")
