@@ -45,9 +45,9 @@ def reload(tmp_path):
     ("spec", "allowed"),
     [
         ({"listeners": {"nntp": {"allow": NETWORKS[:1]}}}, NETWORKS[:1]),
-        ({"listeners": {"nntp": {"alow": NETWORKS[:1]}}}, NETWORKS),
+        ({"listeners": {"nntp": {"allowed": NETWORKS[:1]}}}, NETWORKS),
         ({"listeners": {"nttp": {}}}, NETWORKS),
-        ({"listners": {}}, NETWORKS),
+        ({"listener": {}}, NETWORKS),
         ({"listeners": {"nntp": {"allow": NETWORKS[0]}}}, NETWORKS[:1]),
         ({"listeners": {"nntp": {"allow": ["0.0.0.0/0"], "user": []}}}, NETWORKS),
         ({"listeners": {"nntp": {"allow": ["10.1.0.0/16", "::/0"]}}}, ["10.1.0.0/16"]),
