@@ -35,6 +35,7 @@ def damage(node):
 async def damaged_mirror(world):
     assert await world.publish("both", 8, LARGE)
     node = world.mirrors()[0]
+    await node.process.pod.volume.replica.storage.trimmer.trim()  # Otherwise the log would restore the body.
     node.kill()
     damage(node)
     await world.until(lambda: not world.all_in_sync())
