@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from forebay.api.v1alpha1.storeuser import MqttRule
 from forebay.store.access.principal import Permission
+from forebay.store.access.scope import Scope
 from forebay.util.topics import is_plain_name, swap_separators
 
 Levels = Sequence[str]
@@ -94,12 +95,20 @@ class TopicFilters:
                 return allows
         return False
 
-    def readable_parts(self, pattern: str) -> list[str]:
+    def readable_parts(self, pattern: str) -> list[Scope]:
         """See `Principal`."""
         wanted = pattern.split("/")
-        parts = (intersection(levels, wanted) for levels, allows in self._read if allows)
-        found = dict.fromkeys("/".join(part) for part in parts if part and covers(wanted, part))
-        return [pattern] if pattern in found else list(found)
+        denied: list[Levels] = []
+        found: dict[str, Scope] = {}
+        for levels, allows in self._read:
+            if not allows:
+                denied.append(levels)
+            elif (part := intersection(levels, wanted)) and covers(wanted, part):
+                scope = Scope("/".join(part), tuple("/".join(each) for each in denied if intersection(each, part)))
+                if scope == Scope(pattern):
+                    return [scope]
+                found.setdefault(scope.pattern, scope)
+        return list(found.values())
 
 
 def _entries(filters: Iterable[str], names: Mapping[str, str], *, allows: bool) -> list[_Entry]:

@@ -2,6 +2,7 @@
 
 from enum import StrEnum
 
+from forebay.store.access.scope import Scope
 from forebay.util.qualified_names import DEFAULT_HOST, split
 
 
@@ -66,9 +67,9 @@ class Principal:
         """Return whether MQTT filters define its topics on an exchange."""
         return False
 
-    def readable_parts(self, exchange: str, pattern: str) -> list[str]:
-        """Return MQTT filters within `pattern` that match at least the topics that it may receive."""
-        return [pattern]
+    def readable_parts(self, exchange: str, pattern: str) -> list[Scope]:
+        """Return the parts of an MQTT filter that cover at least the topics that it may receive."""
+        return [Scope(pattern)]
 
     def for_client(self, client_id: str) -> "Principal":
         """Return its permissions as the MQTT client with this ID."""

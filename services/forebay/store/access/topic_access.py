@@ -3,9 +3,10 @@
 from collections.abc import Mapping
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE
-from forebay.store.access.filters import TopicFilters, filter_of_binding
+from forebay.store.access.filters import TopicFilters, covers, filter_of_binding
 from forebay.store.access.patterns import matches_with_names
 from forebay.store.access.principal import Permission, Principal
+from forebay.store.access.scope import Scope
 from forebay.util.qualified_names import split
 from forebay.util.topics import is_plain_name, swap_separators
 
@@ -51,10 +52,20 @@ class TopicAccess(Principal):
         """See `Principal`."""
         return exchange in self._filters
 
-    def readable_parts(self, exchange: str, pattern: str) -> list[str]:
+    def readable_parts(self, exchange: str, pattern: str) -> list[Scope]:
         """See `Principal`."""
         filters = self._filters.get(exchange)
-        return filters.readable_parts(pattern) if filters else [pattern]
+        parts = filters.readable_parts(pattern) if filters else [Scope(pattern)]
+        return [each._replace(expression=self._expression(exchange, each.pattern)) for each in parts]
+
+    def _expression(self, exchange: str, pattern: str) -> tuple[str, ...]:
+        expression = self._patterns.get((exchange, Permission.READ), ".*")
+        has_names = "{username}" in expression or "{device}" in expression
+        if self._pattern_allows(Permission.READ, exchange, swap_separators(pattern).replace("+", "*")):
+            # With their names, the devices of a fleet could not share the scope of a broadcast.
+            is_needed = not has_names and expression != ".*" and ("+" in pattern or "#" in pattern)
+            return (expression, "", "") if is_needed else ()
+        return (expression, self.topic_name, name_in_address(self.device)) if has_names else (expression, "", "")
 
     def _pattern_allows(self, permission: Permission, exchange: str, routing_key: str) -> bool:
         if (pattern := self._patterns.get((exchange, permission))) is None:
@@ -68,6 +79,15 @@ class TopicAccess(Principal):
             if len(routing_key) <= 255:
                 self._results[key] = allowed
         return allowed
+
+
+def is_in_scope(scope: Scope, topic: str) -> bool:
+    """Return whether a topic that matches the filter of a scope also passes its restrictions."""
+    if scope.denied and any(covers(each.split("/"), topic.split("/")) for each in scope.denied):
+        return False
+    return not scope.expression or matches_with_names(
+        scope.expression[0], swap_separators(topic), *scope.expression[1:]
+    )
 
 
 def name_in_address(name: str) -> str:

@@ -7,6 +7,7 @@ from math import inf
 from operator import itemgetter
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.access.topic_access import is_in_scope
 from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.intake import Intake
 from forebay.store.mqtt.backlog_space import BacklogSpace
@@ -57,8 +58,8 @@ class Dispatcher:
         self._feeds = feeds
         self._intake = intake
         self._sessions = sessions
-        self._unopened: list[tuple[int, Reader[ClientSession]]] = []
-        """The readers that the recovery has not reached, each with its first position, in descending order."""
+        self._changes: list[tuple[int, bool, Reader[ClientSession]]] = []
+        """The positions at which the recovery will open (True) or close readers, in descending order."""
         self._unstored: deque[tuple[int, bytes]] = deque()
         """Messages with QoS 0, each with the position of the stored message that follows it."""
         self._work = 0
@@ -80,9 +81,8 @@ class Dispatcher:
         wanted = {position for progress in stored.values() for _, position, *_ in progress.in_flight}
         for session, progress in stored.items():
             session.outbox = Outbox(log, progress.cursor, progress.last_id)
-            for each in session.subscriptions.values():
-                self._unopened += ((max(each.since, progress.cursor), reader) for reader in each.readers)
-        self._unopened.sort(key=itemgetter(0), reverse=True)
+            self._plan_readers(session, progress.cursor)
+        self._changes.sort(key=itemgetter(0, 1), reverse=True)
         self._feeds.reset(log)
         entries: dict[int, Entry] = {}
         while self._queue.unread and log.next < end:
@@ -90,7 +90,7 @@ class Dispatcher:
             entries |= {entry.position: log.hold(entry) for entry, _ in messages if entry.position in wanted}
             await self._dispatch(messages)
         log.next = max(log.next, end)
-        self._open_readers(inf)
+        self._change_readers(inf)
         self._recovering = False
         for session, progress in stored.items():
             self._restore(session, progress, entries)
@@ -98,10 +98,24 @@ class Dispatcher:
             log.release(entry)
         await self.trimmer.run()
 
-    def _open_readers(self, position: float) -> None:
-        while self._unopened and self._unopened[-1][0] <= position:
-            reader = self._unopened.pop()[1]
-            reader.feed.open(reader)
+    def _plan_readers(self, session: ClientSession, cursor: int) -> None:
+        for name, subscription in session.subscriptions.items():
+            lasting = iter(subscription.readers)
+            for scope, since, until in subscription.grants:
+                start = max(since, cursor)
+                if until is None:
+                    self._changes.append((start, True, next(lasting)))
+                elif start < until:
+                    reader = self._feeds.join(session, name, scope, subscription.options)
+                    self._changes += (start, True, reader), (until, False, reader)
+
+    def _change_readers(self, position: float) -> None:
+        while self._changes and self._changes[-1][0] <= position:
+            _, opens, reader = self._changes.pop()
+            if opens:
+                reader.feed.open(reader)
+            else:
+                self._feeds.leave(reader)
 
     def _restore(self, session: ClientSession, progress: Progress, entries: dict[int, Entry]) -> None:
         set_offline(session)
@@ -123,10 +137,17 @@ class Dispatcher:
     def add_retained(self, session: ClientSession, name: str, first: int = 0, last: float = inf) -> None:
         """Put the retained messages of a subscription in its outbox, optionally only those between two positions."""
         subscription = session.subscriptions[name]
+        found = {
+            each.entry.position: each
+            for scope, _, until in subscription.grants
+            if until is None
+            for each in self.retained.matching(session.key.host, scope.pattern, self._context.now_ms)
+            if is_in_scope(scope, each.topic)
+        }
         deliveries = [
             Delivery(each.entry, min(each.qos, subscription.options.qos), True, subscription.identifiers)
-            for each in self.retained.matching(session.key.host, name, self._context.now_ms)
-            if first <= each.entry.position <= last
+            for position, each in sorted(found.items())
+            if first <= position <= last
         ]
         if deliveries:
             session.outbox.set_snapshot(name, deliveries)
@@ -175,8 +196,8 @@ class Dispatcher:
         for entry, message in messages:
             if self._unstored:
                 await self._dispatch_unstored(entry.position)
-            if self._unopened:
-                self._open_readers(entry.position)
+            if self._changes:
+                self._change_readers(entry.position)
             self.log.next = entry.position + 1
             if message.retain:
                 self.retained.add(entry, message)

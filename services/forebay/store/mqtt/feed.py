@@ -5,6 +5,7 @@ from bisect import bisect_left
 from dataclasses import dataclass
 from typing import Generic, NamedTuple, TypeVar
 
+from forebay.store.access.scope import Scope
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.packets import Options
@@ -61,7 +62,7 @@ class FeedKey(NamedTuple):
 
     host: str
     filter: str
-    pattern: str
+    scope: Scope
     """The part of the filter that they may read."""
     acknowledged: bool
     """Whether they have QoS 1 or 2. Otherwise the feed stays empty."""
@@ -73,7 +74,20 @@ class FeedKey(NamedTuple):
 class Feed(Generic[S]):
     """Lists the messages with QoS 1 or 2 from index `first` to `end`, and pins them until all readers are past."""
 
-    __slots__ = ("_base", "_places", "_rows", "end", "first", "idle", "key", "members", "missed", "online", "readers")
+    __slots__ = (
+        "_base",
+        "_places",
+        "_rest",
+        "_rows",
+        "end",
+        "first",
+        "idle",
+        "key",
+        "members",
+        "missed",
+        "online",
+        "readers",
+    )
 
     def __init__(self, key: FeedKey) -> None:
         self.key = key
@@ -94,6 +108,8 @@ class Feed(Generic[S]):
         self._base = -1
         """The index of the first row. One before `first` is kept for its total."""
         self._rows = array("Q", [0] * _WIDTH)
+        self._rest: Feed[S] | None = None
+        """The copy that readers have taken with them since the last message."""
         self._places: dict[int, int] = {}
         """The number of readers at each index before `end`."""
 
@@ -107,24 +123,28 @@ class Feed(Generic[S]):
             self.online[reader.session] = reader
 
     def close(self, log: MessageLog, reader: Reader[S]) -> None:
-        """Remove a reader. It takes its unread messages with it, in a feed of its own."""
-        rest = self._split(log, reader.index) if reader.index < self.end else None
-        if rest:
+        """Remove a reader. It takes its unread messages with it, in a feed that no longer grows."""
+        if (index := reader.index) < self.end:
+            if not self._rest or self._rest.first > index:
+                self._rest = self._split(log, index)
+            rest = self._rest
+            rest._places[index] = rest._places.get(index, 0) + 1
             self.move(log, reader, self.end)
             reader.feed = rest
-            reader.index = 0
+            reader.index = index
         del self.readers[reader.session]
         del self.idle[reader]
         self.online.pop(reader.session, None)
 
     def _split(self, log: MessageLog, index: int) -> "Feed[S]":
         rest: Feed[S] = Feed(self.key)
-        rest.end = self.end - index
+        rest.first = index
+        rest.end = self.end
+        rest._base = index - 1
         rest._rows = self._rows[(index - 1 - self._base) * _WIDTH :]
-        rest._places[0] = 1
         for position in rest._rows[_WIDTH::_WIDTH]:
             log.pin(position)
-        log.feed_bytes[self.key.host] += FEED_BYTES + MESSAGE_BYTES * rest.end
+        log.feed_bytes[self.key.host] += FEED_BYTES + MESSAGE_BYTES * (self.end - index)
         return rest
 
     def append(self, log: MessageLog, entry: Entry, qos: int, retain: bool) -> list[Reader[S]]:
@@ -139,6 +159,7 @@ class Feed(Generic[S]):
             self._places[self.end] = len(woken)
             self.idle.clear()
         self.end += 1
+        self._rest = None
         return woken
 
     def read(self, log: MessageLog, reader: Reader[S], count: int = 1, size: int = 0) -> list[Delivery]:

@@ -2,6 +2,8 @@
 
 from collections.abc import Callable, Iterator
 
+from forebay.store.access.scope import Scope
+from forebay.store.access.topic_access import is_in_scope
 from forebay.store.mqtt.feed import Feed, FeedKey, Reader
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication
@@ -23,6 +25,11 @@ class Feeds:
         self._by_key: dict[FeedKey, Feed[ClientSession]] = {}
         self._tree: TopicTree[list[Feed[ClientSession]]] = TopicTree()
 
+    @property
+    def position(self) -> int:
+        """The position from which no message has been distributed."""
+        return self._log.next
+
     def reset(self, log: MessageLog) -> None:
         """Begin a run of the log. Each reader must then be opened again."""
         self._log = log
@@ -31,13 +38,13 @@ class Feeds:
         for feed in self._by_key.values():
             feed.reset()
 
-    def join(self, session: ClientSession, name: str, pattern: str, options: Options) -> Reader[ClientSession]:
+    def join(self, session: ClientSession, name: str, scope: Scope, options: Options) -> Reader[ClientSession]:
         """Return a reader, not yet opened, for a part of the filter `name`."""
         excluded = session.key if options.no_local else None
-        key = FeedKey(session.key.host, name, pattern, options.qos > 0, bool(session.id), excluded)
+        key = FeedKey(session.key.host, name, scope, options.qos > 0, bool(session.id), excluded)
         if (feed := self._by_key.get(key)) is None:
             feed = self._by_key[key] = Feed(key)
-            if not (siblings := self._tree.setdefault(key.host, pattern, [])):
+            if not (siblings := self._tree.setdefault(key.host, scope.pattern, [])):
                 self._routes_changed()
             siblings.append(feed)
         feed.members += 1
@@ -51,15 +58,20 @@ class Feeds:
         feed.members -= 1
         if not feed.members:
             del self._by_key[key]
-            siblings = self._tree.setdefault(key.host, key.pattern, [])
+            siblings = self._tree.setdefault(key.host, key.scope.pattern, [])
             siblings.remove(feed)
             if not siblings:
-                self._tree.remove(key.host, key.pattern)
+                self._tree.remove(key.host, key.scope.pattern)
                 self._routes_changed()
 
     def matching(self, host: str, topic: str) -> list[Feed[ClientSession]]:
         """Return the feeds of the filters that match a topic."""
-        return [feed for siblings in self._tree.filters_matching(host, topic) for feed in siblings]
+        return [
+            feed
+            for siblings in self._tree.filters_matching(host, topic)
+            for feed in siblings
+            if is_in_scope(feed.key.scope, topic)
+        ]
 
     def distribute(self, entry: Entry, message: Publication) -> tuple[int, int]:
         """Pass a message to its subscribers. Returns a measure of the work, and how many offline ones miss it."""
@@ -67,7 +79,7 @@ class Feeds:
         passing = []
         for siblings in self._tree.filters_matching(entry.host, message.topic) if message.topic else ():
             for feed in siblings:
-                if feed.readers and feed.key.excluded != message.sender:
+                if feed.readers and feed.key.excluded != message.sender and is_in_scope(feed.key.scope, message.topic):
                     self.grown.add(feed)
                     if message.qos and feed.key.acknowledged:
                         storing.append(feed)

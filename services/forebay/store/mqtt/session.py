@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
+from forebay.store.access.scope import Scope
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.packets import Options
@@ -14,6 +15,15 @@ if TYPE_CHECKING:
     from forebay.store.mqtt.outbox import Outbox
 
 
+class Grant(NamedTuple):
+    """A part of a filter that its client may read, between two positions of the message log."""
+
+    scope: Scope
+    since: int
+    until: int | None = None
+    """None while the permission lasts."""
+
+
 class TopicSubscription(NamedTuple):
     """A session's subscription to one filter."""
 
@@ -21,8 +31,10 @@ class TopicSubscription(NamedTuple):
     options: Options
     since: int
     """The first position of the message log to which it applies."""
+    grants: tuple[Grant, ...] = ()
+    """Empty for a shared subscription."""
     readers: "tuple[Reader[ClientSession], ...]" = ()
-    """One for each part of the filter that the client may read; none for a shared subscription."""
+    """One for each grant that lasts."""
 
     @property
     def identifiers(self) -> tuple[int, ...]:

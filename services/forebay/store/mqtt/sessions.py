@@ -60,7 +60,9 @@ class Sessions:
             by_id[session.id] = session
         self.subscriptions.load(by_id)
         self.receipts.load(by_id)
-        positions = [each.since for session in by_id.values() for each in session.subscriptions.values()]
+        subscriptions = [each for session in by_id.values() for each in session.subscriptions.values()]
+        positions = [each.since for each in subscriptions]
+        positions += (grant.until or grant.since for each in subscriptions for grant in each.grants)
         for session_id, value in context.records(PROGRESS):
             progress = Progress.parse(value)
             positions += progress.cursor, *(position + 1 for _, position, *_ in progress.in_flight)

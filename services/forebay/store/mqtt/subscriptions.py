@@ -5,18 +5,24 @@ from collections.abc import Callable, Mapping
 
 from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
+from forebay.store.access.scope import Scope
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.packets import Options
-from forebay.store.mqtt.session import ClientSession, TopicSubscription
+from forebay.store.mqtt.session import ClientSession, Grant, TopicSubscription
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.mqtt.topics import Filter, is_topic, swap_separators
 from forebay.store.queueing.publishing.router import MQTT_LOG
 
 PREFIX = "filter/"
 """A key continues with the session's ID and the filter. Its value is a JSON array of `since` and the options."""
+GRANTS = "grants/"
+"""The same keys, for a JSON array of `Grant`s, so that a recovery does not depend on the permissions of its moment.
+
+There is no record if the client has always been allowed the whole filter.
+"""
 SUBSCRIPTION_BYTES, LEVEL_BYTES = 1800, 300
 """Estimated memory of each."""
 
@@ -36,14 +42,21 @@ class Subscriptions:
 
     def load(self, sessions: Mapping[str, ClientSession]) -> None:
         """Restore the subscriptions of these sessions, given by ID."""
+        table = self._context.table
         self.groups.hold()
         for key, value in self._context.records(PREFIX):
             session_id, _, name = key.partition("/")
             if session := sessions.get(session_id):
                 since, *options = json.loads(value)
-                self._set(session, name, TopicSubscription(Filter.parse(name), Options(*options), since))
+                subscription = TopicSubscription(Filter.parse(name), Options(*options), since)
+                record = table.values.get(GRANTS + key)
+                grants = _parse_grants(record) if record else _whole_filter(subscription)
+                self._set(session, name, subscription._replace(grants=grants))
             else:
-                self._context.table.delete(PREFIX + key)
+                table.delete(PREFIX + key)
+        for key, _ in self._context.records(GRANTS):
+            if PREFIX + key not in table.values:
+                table.delete(GRANTS + key)
 
     def targets(self, host: str, address: str) -> list[str]:
         """Return the queues that take a message for MQTT subscribers."""
@@ -60,13 +73,13 @@ class Subscriptions:
         if existing := session.subscriptions.get(name):
             if existing.options == subscription.options:
                 return
-            subscription = subscription._replace(since=existing.since)
+            subscription = subscription._replace(since=existing.since, grants=existing.grants)
         elif len(session.subscriptions) >= (limit := self._context.settings.max_subscriptions):
             problem = f"a session may have {limit} subscriptions: use wildcards, or raise spec.mqtt.maxSubscriptions"
             raise MqttError(Reason.QUOTA_EXCEEDED, problem, "TOO_MANY_SUBSCRIPTIONS")
         else:
-            self._context.check_memory(session.key, _size(name))
-        self._open(session, name, subscription)
+            self._context.check_memory(session.key, _size(name, subscription))
+        self._open(session, name, subscription._replace(grants=self._present_grants(session, subscription)))
         if session.id:
             record = json.dumps([subscription.since, *subscription.options])
             self._context.table.put(f"{PREFIX}{session.id}/{name}", record.encode())
@@ -74,56 +87,79 @@ class Subscriptions:
     def review(self, session: ClientSession) -> None:
         """Adapt the feeds of a session to its present permissions."""
         for name, subscription in list(session.subscriptions.items()):
-            if self._readable(session, subscription) not in (
-                None,
-                [each.feed.key.pattern for each in subscription.readers],
-            ):
-                self._open(session, name, subscription)
+            if (grants := self._present_grants(session, subscription)) != subscription.grants:
+                self._open(session, name, subscription._replace(grants=grants))
 
-    def _readable(self, session: ClientSession, subscription: TopicSubscription) -> list[str] | None:
-        """Return the patterns of a subscription's feeds. None if its user is missing, which may be temporary."""
+    def _present_grants(self, session: ClientSession, subscription: TopicSubscription) -> tuple[Grant, ...]:
+        """Start and end grants. One that has ended remains for as long as the backlog can have messages of it."""
         if subscription.filter.group:
-            return []
+            return ()
         try:
-            user = self._find_user(session.key)
-        except ServiceError:
-            return None
-        return sorted(set(user.readable_parts(session.key.exchange, subscription.filter.pattern)))
+            scopes = self._find_user(session.key).readable_parts(session.key.exchange, subscription.filter.pattern)
+        except ServiceError:  # The user may be missing only for a while.
+            return subscription.grants
+        now = self.feeds.position
+        heads = session.outbox.backlog.heads
+        oldest = heads[0][0] if heads else now
+        lasting = {each.scope: each for each in subscription.grants if each.until is None}
+        ended = [each for each in subscription.grants if each.until is not None]
+        ended += (each._replace(until=now) for scope, each in lasting.items() if scope not in scopes)
+        needed = [each for each in ended if max(oldest, each.since) < (each.until or 0)]
+        return *needed, *(lasting.get(scope) or Grant(scope, now) for scope in scopes)
 
     def _open(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
         self._set(session, name, subscription)
         for reader in session.subscriptions[name].readers:
-            reader.feed.open(reader, online=session.connection is not None)
+            if session not in reader.feed.readers:
+                reader.feed.open(reader, online=session.connection is not None)
+        if subscription.grants == _whole_filter(subscription):
+            self._context.table.delete(f"{GRANTS}{session.id}/{name}")
+        elif session.id:
+            self._context.table.put(f"{GRANTS}{session.id}/{name}", json.dumps(subscription.grants).encode())
 
     def _set(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
+        scopes = [each.scope for each in subscription.grants if each.until is None]
+        kept = {}
         if existing := session.subscriptions.get(name):
-            self._leave_feeds(session, name, existing)
+            self._context.charge(session.key, -_size(name, existing))
+            for reader in existing.readers:
+                if reader.options == subscription.options and reader.feed.key.scope in scopes:
+                    kept[reader.feed.key.scope] = reader
+                else:
+                    self.feeds.leave(reader)
         else:
             self.count += 1
             if subscription.filter.group:
                 self.groups.join(session.key.host, subscription.filter)
-        if (patterns := self._readable(session, subscription)) is None:
-            patterns = [name]
-        readers = tuple(self.feeds.join(session, name, each, subscription.options) for each in patterns)
-        session.subscriptions[name] = subscription._replace(readers=readers)
-        self._context.charge(session.key, _size(name) * max(1, len(readers)))
-
-    def _leave_feeds(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
-        self._context.charge(session.key, -_size(name) * max(1, len(subscription.readers)))
-        for reader in subscription.readers:
-            self.feeds.leave(reader)
+        readers = (kept.get(each) or self.feeds.join(session, name, each, subscription.options) for each in scopes)
+        session.subscriptions[name] = subscription._replace(readers=tuple(readers))
+        self._context.charge(session.key, _size(name, subscription))
 
     def remove(self, session: ClientSession, name: str) -> bool:
         """Remove a subscription, and return whether it existed."""
         if (subscription := session.subscriptions.pop(name, None)) is None:
             return False
         self.count -= 1
-        self._leave_feeds(session, name, subscription)
+        self._context.charge(session.key, -_size(name, subscription))
+        for reader in subscription.readers:
+            self.feeds.leave(reader)
         self._context.table.delete(f"{PREFIX}{session.id}/{name}")
+        self._context.table.delete(f"{GRANTS}{session.id}/{name}")
         if subscription.filter.group:
             self.groups.leave(session.key.host, subscription.filter)
         return True
 
 
-def _size(name: str) -> int:
-    return SUBSCRIPTION_BYTES + LEVEL_BYTES * name.count("/")
+def _whole_filter(subscription: TopicSubscription) -> tuple[Grant, ...]:
+    return () if subscription.filter.group else (Grant(Scope(subscription.filter.pattern), subscription.since),)
+
+
+def _parse_grants(record: bytes) -> tuple[Grant, ...]:
+    return tuple(
+        Grant(Scope(pattern, tuple(denied), tuple(expression)), since, until)
+        for (pattern, denied, expression), since, until in json.loads(record)
+    )
+
+
+def _size(name: str, subscription: TopicSubscription) -> int:
+    return (SUBSCRIPTION_BYTES + LEVEL_BYTES * name.count("/")) * max(1, len(subscription.grants))

@@ -8,6 +8,7 @@ from paho.mqtt.client import topic_matches_sub
 from forebay.store.access.filters import Rules, TopicFilters, covers, intersection, swap_separators
 from forebay.store.access.patterns import compile_pattern, matches, matches_with_names, with_names
 from forebay.store.access.principal import Permission
+from forebay.store.access.scope import Scope
 from unit.store.access.test_users import PASSWORD, read
 
 WRITE, READ = Permission.WRITE, Permission.READ
@@ -43,8 +44,8 @@ def test_client_id_with_a_wildcard_does_not_escape_a_denial():
 
 def test_wide_filter_is_narrowed_to_the_readable_parts():
     filters = TopicFilters([Rules(subscribe=("to/{username}/#", "+/all", "$x/#"))], "a", "")
-    assert filters.readable_parts("#") == ["to/a/#", "+/all"]
-    assert filters.readable_parts("to/+") == ["to/a", "to/all"]
+    assert filters.readable_parts("#") == [Scope("to/a/#"), Scope("+/all")]
+    assert filters.readable_parts("to/+") == [Scope("to/a"), Scope("to/all")]
     assert filters.readable_parts("to/b") == []
 
 
