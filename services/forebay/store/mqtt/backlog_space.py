@@ -18,16 +18,21 @@ from forebay.util.qualified_names import split
 
 INDEX_SHARE = 0.75
 """The part of the memory for MQTT messages that the positions of stored ones may take."""
+SHORT_SHARE, MARGIN = 0.0001, 0.1
+"""Parts of the space: that below which a feed is short, and that which short feeds may take beyond the limit."""
 
 
 class BacklogSpace:
-    """Subscribers that are connected and keep up are served even then."""
+    """Subscribers that are connected and keep up, or have only a short backlog, are served even then."""
 
     def __init__(self, context: Context, feeds: Feeds) -> None:
         self.full: dict[str, str] = {}
         """The problem and remedy, by virtual host."""
         self._context = context
         self._feeds = feeds
+        self._used = 0.0
+        """The fraction of the disk space or of the memory, whichever is higher."""
+        self._used_when_full = 0.0
         self._disk = Quota(context.quotas.tenants, "backlog bytes", "")
         self._disk.budget = lambda: context.settings.max_backlog_bytes
         self._memory = Quota(context.quotas.tenants, "bytes of backlog positions", "")
@@ -36,7 +41,10 @@ class BacklogSpace:
     def measure(self, log: MessageLog) -> dict[str, str]:
         """Return the new value for `full`."""
         index_bytes = log.index_bytes
-        if max(log.size_bytes / self._disk.budget(), index_bytes / self._memory.budget()) < 1 - 2 * RESERVED_SHARE:
+        self._used = max(log.size_bytes / self._disk.budget(), index_bytes / self._memory.budget())
+        if not self.full:
+            self._used_when_full = self._used
+        if self._used < 1 - 2 * RESERVED_SHARE:
             return {}
         self._disk.clear()
         self._memory.clear()
@@ -58,7 +66,17 @@ class BacklogSpace:
     def problem(self, message: pb.Message) -> str:
         """Return why a message with QoS 1 or 2 cannot be stored now; empty if it can."""
         problem = self.full.get(split(message.exchange)[0], "")
-        return problem if problem and any(map(_accumulates, self._matching(message.exchange, message.address))) else ""
+        return (
+            problem
+            if problem and any(map(self._accumulates, self._matching(message.exchange, message.address)))
+            else ""
+        )
+
+    def _accumulates(self, feed: Feed[ClientSession]) -> bool:
+        is_short = feed.size(feed.first, feed.end) < SHORT_SHARE * self._disk.budget()
+        if not feed.key.acknowledged or (is_short and self._used < max(1, self._used_when_full) + MARGIN):
+            return False
+        return feed.first < feed.end or len(feed.online) < feed.members
 
     def _matching(self, exchange: str, address: str) -> list[Feed[ClientSession]]:
         return self._feeds.matching(split(exchange)[0], swap_separators(address))
@@ -81,7 +99,3 @@ class BacklogSpace:
 
         read = messages.read
         return {at for at in admission.kept if not (read[at].retain or is_kept(read[at].exchange, read[at].address))}
-
-
-def _accumulates(feed: Feed[ClientSession]) -> bool:
-    return feed.key.acknowledged and (feed.first < feed.end or len(feed.online) < feed.members)

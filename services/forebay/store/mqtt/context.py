@@ -87,7 +87,10 @@ class Context:
         """Count messages that a client has sent or should have received."""
         self.drops[cause] += count
         if count and cause in _REMEDIES:
-            problem = f"messages of the client {client.client_id!r} were dropped, because {_REMEDIES[cause]}"
+            owner = f"{client.user}/{client.device}".removesuffix("/")
+            problem = (
+                f"messages of the client {client.client_id!r} of {owner!r} were dropped, because {_REMEDIES[cause]}"
+            )
             self.report("BACKLOG_FULL" if cause.endswith("limit") else "MESSAGES_DROPPED", problem, client.client_id)
 
     def check_memory(self, client: ClientKey, size: int, sessions: int = 0) -> None:

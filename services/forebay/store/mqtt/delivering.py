@@ -203,9 +203,7 @@ class Delivering:
         return None
 
     def _drop(self, packet_id: int, delivery: Delivery, cause: Drop, *, maybe_sent: bool = False) -> None:
-        is_filtered = self._principal.has_filters(self._exchange) or self._link.codec.is_bridge
-        if cause != "not-authorized" or not is_filtered:
-            self._dispatcher.dropped(self._session, cause)
+        self._dispatcher.dropped(self._session, cause)
         if not packet_id:
             self._log.release(delivery.entry)
         elif maybe_sent and delivery.qos == 2:

@@ -89,7 +89,7 @@ def open_session(
     wanted = connect.properties.get(P.SESSION_EXPIRY, 0 if connect.clean or link.codec.version == 5 else FOREVER)
     expiry = limit_expiry(settings, wanted)
     present = sessions.prepare(key, clean=connect.clean)
-    sessions.wills.replace(key, will, min(delay, expiry))
+    sessions.wills.replace(key, will, min(delay, expiry), connect.keep_alive)
     link.session = sessions.attach(key, connection, expiry)
     details = {"peer": link.client.peer, "protocol": VERSIONS[link.codec.version], "keep_alive": connect.keep_alive}
     sessions.presence.connected(key, details | {"session_present": present})

@@ -91,7 +91,7 @@ class Presence:
             confirm(str(error))
             return
         message.body = body
-        targets = self._context.route(message, retain=False)
+        targets = self._context.targets(message, retain=False)
         self._publisher.publish(OnConfirm(confirm), message, message.SerializeToString(), targets)
 
 

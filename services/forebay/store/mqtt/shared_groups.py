@@ -97,7 +97,7 @@ class SharedGroups:
             if name not in self._queues.by_name:
                 await self._queues.create(pb.QueueDeclaration(name=name, durable=True))
             if queue := self._queues.by_name.get(name):
-                self._limits.apply(queue.process)
+                self._limits.apply(queue.process, joining=True)
                 return queue.process
             raise not_found(name)
         finally:

@@ -11,6 +11,8 @@ from forebay.util.qualified_names import split
 
 PREFIX = "share/"
 """A key continues with the name of the queue. Its value is the number and size of the messages allowed in addition."""
+BURST_MESSAGES = 100_000
+"""The lowest limit while a member is connected, since a burst enters the queue before any member has its turn."""
 
 
 @dataclass(slots=True)
@@ -27,7 +29,7 @@ class SharedLimits:
         self._context = context
         self._applied: dict[str, _Applied] = {}
 
-    def apply(self, queue: QueueProcess) -> None:
+    def apply(self, queue: QueueProcess, *, joining: bool = False) -> None:
         """Update the limits of a queue, and count what it has dropped."""
         if not queue.live:
             return
@@ -40,7 +42,8 @@ class SharedLimits:
         max_length = spec.max_length
         max_bytes = spec.max_bytes
         if max_length in (None, applied.max_length):
-            max_length = applied.max_length = context.settings.max_session_messages + count
+            burst = BURST_MESSAGES if joining or len(queue.live.dispatcher.consumers) else 0
+            max_length = applied.max_length = max(context.settings.max_session_messages + count, burst)
         if max_bytes in (None, applied.max_bytes):
             max_bytes = applied.max_bytes = context.settings.max_session_bytes + size
         if (max_length, max_bytes) != (spec.max_length, spec.max_bytes):

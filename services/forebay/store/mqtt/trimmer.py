@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Collection
+from heapq import nlargest
 
 from forebay.store.mqtt.backlog_space import INDEX_SHARE, BacklogSpace
 from forebay.store.mqtt.context import Context, Drop
@@ -62,7 +63,16 @@ class Trimmer:
                     self._dropped(session, "backlog-limit", session.outbox.drop_transient(only_stored=True))
             log.flush()
             full = self._space.measure(log)
-        self._space.full = full
+        known = self._space.full
+        self._space.full = {
+            host: known[host] if host in known and not everywhere else f"{problem}; {self._name_largest(host)}"
+            for host, problem in full.items()
+        }
+
+    def _name_largest(self, host: str) -> str:
+        sessions = (each for each in self._sessions if each.key.host == host)
+        largest = nlargest(3, sessions, key=lambda each: each.outbox.size_bytes + each.outbox.in_flight_bytes)
+        return "the largest have the client IDs " + ", ".join(f"{each.key.client_id!r:.60}" for each in largest)
 
     def limit_memory(self, retained: int) -> None:
         """Shorten the longest queues of messages in memory. `retained` is the number of retained messages."""

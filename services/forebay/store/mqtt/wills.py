@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from struct import Struct
 
+from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
@@ -20,6 +21,9 @@ _RECORD = Struct(">IQ")
 """The delay in seconds, and the time at which it is due or 0 while connected. The message follows."""
 INTERRUPTED = "interrupted/"
 """A key continues with that of a will. Its value is the position of the log from which messages are newer."""
+KEEP_ALIVE = "keep-alive/"
+"""The same keys, for the keep-alive of a client that may sleep for longer than the default grace period."""
+DEFAULT_GRACE_SECONDS = MqttSettings().reconnect_grace_period.total_seconds()
 WILL_BYTES = 1500
 """Estimated memory, without the message."""
 
@@ -66,9 +70,10 @@ class Wills:
                 self._publish(client)
             else:
                 self.connection_interrupted(client, position)
-        for key, _ in context.records(INTERRUPTED):
-            if key not in self._table.values:
-                self._table.delete(INTERRUPTED + key)
+        for prefix in INTERRUPTED, KEEP_ALIVE:
+            for key, _ in context.records(prefix):
+                if key not in self._table.values:
+                    self._table.delete(prefix + key)
 
     def connection_interrupted(self, client: ClientKey, position: int) -> None:
         """Publish a will after the grace period, unless it would replace a retained message from this position on."""
@@ -77,9 +82,12 @@ class Wills:
             if INTERRUPTED + will.key not in self._table.values and _message(self._table.values[will.key]).mqtt.retain:
                 self._table.put(INTERRUPTED + will.key, b"%d" % position)
             left = (will.due_ms - context.now_ms) / 1000 if will.due_ms else will.delay
+            if not will.due_ms and context.grace_seconds >= DEFAULT_GRACE_SECONDS:
+                # A sleeping client notices only when it wakes. A shortened grace period asks for quick wills instead.
+                left = max(left, 1.5 * int(self._table.values.get(KEEP_ALIVE + will.key, 0)))
             will.timer = asyncio.get_running_loop().call_later(max(left, context.grace_seconds), self._publish, client)
 
-    def replace(self, client: ClientKey, message: pb.Message | None, delay: int) -> None:
+    def replace(self, client: ClientKey, message: pb.Message | None, delay: int, keep_alive: int) -> None:
         """Set the will of a new connection, and cancel a delayed one. Raises `MqttError` at the memory limit."""
         value = _RECORD.pack(delay, 0) + message.SerializeToString() if message else b""
         previous = self._table.values[self._wills[client].key] if client in self._wills else b""
@@ -91,6 +99,8 @@ class Wills:
             self._wills[client] = _Will(key, delay)
             self._context.charge(client, _size(value))
             self._table.put(key, value)
+            if 1.5 * keep_alive > DEFAULT_GRACE_SECONDS:
+                self._table.put(KEEP_ALIVE + key, b"%d" % keep_alive)
 
     def cancel(self, client: ClientKey) -> None:
         """Discard a will."""
@@ -149,6 +159,7 @@ class Wills:
         self._context.charge(client, -_size(self._table.values[will.key]))
         self._table.delete(will.key)
         self._table.delete(INTERRUPTED + will.key)
+        self._table.delete(KEEP_ALIVE + will.key)
 
 
 def _message(record: bytes) -> pb.Message:

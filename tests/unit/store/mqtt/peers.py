@@ -56,11 +56,13 @@ class Peer:
         assert await self.call(packets.UNSUBSCRIBE, FIRST + string("unused")) == (packets.UNSUBACK, FIRST)
 
 
-async def connect(core, name="device", *, clean=False, will=b"", retain=False, user=None):
+async def connect(core, name="device", *, clean=False, will=b"", retain=False, user=None, keep_alive=0):
     peer = Peer(core, user)
     flags = 0x80 | clean << 1 | bool(will) << 2 | retain << 5
     payload = string(name) + (TOPIC + string(will) if will else b"") + string("guest")
-    head, (peer.resumed, code) = await peer.call(packets.CONNECT, string("MQTT") + bytes([4, flags, 0, 0]) + payload)
+    head, (peer.resumed, code) = await peer.call(
+        packets.CONNECT, string("MQTT") + bytes([4, flags, 0, keep_alive]) + payload
+    )
     assert (head, code) == (packets.CONNACK, 0)
     return peer
 

@@ -137,7 +137,32 @@ async def test_shared_backlog_of_a_release_without_limits_stays_whole(core):
     await core.broker.queues.create(pb.QueueDeclaration(name=GROUP_QUEUE, durable=True))
     await core.publish(GROUP_QUEUE, *numbered(5), exchange="")
     configure(core, max_session_messages=2)
-    assert await (await subscriber(core, pattern=GROUP)).payloads(5) == numbered(5)
+    (await subscriber(core, pattern=GROUP)).send(DISCONNECT)
+    core.mqtt.sessions.subscriptions.groups.apply_limits()
+    assert await core.contents(GROUP_QUEUE) == numbered(5)
+
+
+async def test_connected_group_gets_a_burst_above_the_session_limit(core):
+    configure(core, max_session_messages=2)
+    member = await subscriber(core, pattern=GROUP)
+    member.transport.protocol.pause_writing()
+    sender = await connect(core, "sender")
+    for payload in numbered(10):
+        sender.send(PUBLISH, string("jobs") + payload)
+        await sender.assert_idle()
+    member.transport.protocol.resume_writing()
+    assert await member.payloads(10) == numbered(10)
+
+
+async def test_short_backlogs_get_a_margin_when_another_has_filled_the_space(core):
+    configure(core, max_backlog_bytes=1000)
+    for name in "abc":
+        (await subscriber(core, name=name, pattern=name)).send(DISCONNECT)
+    await core.publish("a", bytes(1000))
+    await core.until(lambda: "client IDs 'a'" in str(core.mqtt.space.full))
+    assert await core.publish("b", bytes(100)) == [pb.OUTCOME_CONFIRMED]
+    await core.mqtt.sessions.dispatcher.catch_up()
+    assert await core.publish("c", b"x") == [pb.OUTCOME_REFUSED]
 
 
 async def test_nothing_is_delivered_until_the_primary_knows_that_it_leads(core):

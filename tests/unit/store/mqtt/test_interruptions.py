@@ -88,3 +88,13 @@ async def test_client_cannot_publish_presence(core):
     await watch_presence(core)
     (await connect(core)).send(QOS_1, string("$presence/guest/other") + FIRST + b"{}")
     assert await presence(core, 2) == ["connected", "ACCESS_DENIED"]
+
+
+async def test_will_of_a_sleeping_device_waits_for_its_keep_alive_after_a_restart(core, monkeypatch):
+    monkeypatch.setattr("forebay.store.mqtt.wills.DEFAULT_GRACE_SECONDS", 0.01)
+    await connect(core, "asleep", will=b"asleep", keep_alive=255)
+    await connect(core, "gone", will=b"gone")
+    await core.restart(clean=False)
+    configure(core, reconnect_grace_period=timedelta(milliseconds=10))
+    await core.until(lambda: core.status("orders").ready)
+    assert await core.contents("orders") == [b"gone"]
