@@ -132,7 +132,9 @@ def prioritize(channel):
     channel.queue_declare("urgent", durable=True, arguments=QUORUM)
     for priority in (0, 4, 5, 9):
         publish(channel, "", "urgent", str(priority), priority=priority)
-    return drain(channel, "urgent")
+    # RabbitMQ 4 mixes normal messages in, so only the first one and the order within each level are the same.
+    first, *others = drain(channel, "urgent")
+    return [first, *sorted(others, key=lambda body: int(body) < 5)]
 
 
 def shard(channel):
