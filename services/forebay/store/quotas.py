@@ -52,11 +52,6 @@ class Quota:
         self.costs.clear()
         self.total_cost = 0
 
-    @property
-    def is_limited(self) -> bool:
-        """Whether any virtual host has a configured limit."""
-        return any(self.limit(host) is not None for host in self._tenants.limits)
-
     def limit(self, host: str) -> int | None:
         """Return the configured limit of a virtual host."""
         return getattr(self._tenants.limits.get(host), self._setting, None)

@@ -161,7 +161,7 @@ class StoreService(BaseService[Store, Selection]):
             self._authenticator.replace(self._read_users(selection))
             tenants = self._connections.quotas.tenants
             users = self._authenticator.users.by_name.values()
-            tenants.with_users = frozenset(host for user in users for host in user.hosts)
+            tenants.with_users = frozenset(host for user in users for host in user.hosts if not user.only_watches(host))
             if selection.resource:
                 tenants.set_limits(selection.resource.spec.virtual_hosts)
             self._callers.end_changed(previous)

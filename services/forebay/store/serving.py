@@ -65,7 +65,13 @@ class ServingStore:
         quotas.retained.item_cost = TOPIC_BYTES
         self._undo_copies = UndoCopies(lifecycle, hub.inspect, clock)
         self._disk = DiskShares(
-            hub, quotas.stored_bytes, self.broker.gates, self.mqtt.stored_bytes, self._undo_copies, clock
+            hub,
+            self.broker.table,
+            quotas.stored_bytes,
+            self.broker.gates,
+            self.mqtt.stored_bytes,
+            self._undo_copies,
+            clock,
         )
         self._running: list[asyncio.Task[None]] = []
 
@@ -73,6 +79,7 @@ class ServingStore:
         """Recover what clients have declared and subscribed to."""
         await self.broker.load(self._tasks)
         self.imports.load()
+        self._disk.load()
         await self.mqtt.load()
         await self._management.open()
 
@@ -87,7 +94,11 @@ class ServingStore:
             self.mqtt.start(self._tasks)
             self.hub.memory.on_check = self._disk.check
             self._running.append(self._tasks.spawn("disk shares", self._disk.run))
-            self._running.append(self._tasks.spawn("undo copies", partial(self._undo_copies.run, self._disk.shortage)))
+            self._running.append(
+                self._tasks.spawn(
+                    "undo copies", partial(self._undo_copies.run, self._disk.shortage, self._disk.protected)
+                )
+            )
 
     def review_bindings(self, spec: StoreSpec) -> None:
         """Suspend the bindings that the present users and grants do not allow, and resume the others."""
@@ -121,6 +132,8 @@ class ServingStore:
         for task in self._running:
             task.cancel()
         await asyncio.gather(*self._running, return_exceptions=True)
+        if self.started:
+            self._disk.save()
         await self._management.close()
         await self.mqtt.close()
         await self.broker.close()

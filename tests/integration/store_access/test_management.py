@@ -50,6 +50,8 @@ async def test_bad_requests_get_their_status(store):
         ("queues/%2F/a%2Fb%20c", "keda:keda@"): 404,
         ("queues/missing",): 404,
         ("shovels",): 404,
+        ("users/keda",): 404,
+        ("permissions/%2F/guest",): 200,
         ("queues/%2F?page=0",): 400,
         ("queues/%2F?page=1&use_regex=true&name=(",): 400,
         ("queues/" + "x" * 9000,): 400,
@@ -90,7 +92,9 @@ async def test_policies_are_reported_apart_from_the_arguments_and_survive_an_exp
     store.queue("orders", ttl="1s")
     store.policy("cap", "^ord", applyTo="ClassicQueues", maxLength=9)
     store.policy("hard", ".", exclude="^tmp", operator=True, maxLength=5)
+    store.users["guest"]["tags"] = ["monitoring"]
     await store.applied()
+    assert await get(store, "policies", "keda:keda@") == (200, [])
     _, queue = await get(store, "queues/%2F/orders")
     assert (queue["policy"], queue["operator_policy"]) == ("cap", "hard")
     assert (queue["arguments"], queue["effective_policy_definition"]) == ({"x-message-ttl": 1000}, {"max-length": 5})
@@ -107,7 +111,7 @@ async def test_no_route_shows_another_virtual_host_or_a_password(store):
     store.spec["virtualHosts"] = [{"name": "hidden", "limits": {"maxQueues": 5}}]
     store.policy("cap", ".", virtualHost="hidden", maxLength=1)
     store.queue("private", virtualHost="hidden")
-    store.user("hidden", "hidden", permissions=[{"virtualHost": "hidden", "read": ".*"}])
+    store.user("hidden", "hidden", tags=["monitoring"], permissions=[{"virtualHost": "hidden", "read": ".*"}])
     store.users["guest"]["tags"] = ["administrator"]
     await store.applied()
     routes = "overview queues exchanges bindings connections consumers vhosts"
@@ -139,6 +143,7 @@ async def test_health_check_fails_during_an_alarm(store):
 
     assert not await fails()
     store.spec["storage"] = {"size": "2TiB", "freeLimit": "1TiB"}
+    store.users["guest"]["permissions"] = []
     await store.applied()
     await eventually(fails)
     assert (await get(store, "nodes"))[1][0]["disk_free_alarm"]

@@ -12,6 +12,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from integration.store_access.clients import assert_ended, connect, connections, secure
 from support.common.eventually import eventually
+from support.peers.amqp_client import connect_amqp
 
 EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")
 pytestmark = pytest.mark.slow
@@ -132,6 +133,44 @@ async def test_full_virtual_host_is_stopped_alone_until_it_has_room(server, dela
         await waiting
     assert channel.basic_get("big")[2] == b"kept"
     channel.connection.close()
+
+
+async def test_delayed_message_counts_until_it_has_left_also_after_a_restart(server):
+    async def uses(low, high):
+        return low <= (await usage(server, "stored bytes"))[0] <= high
+
+    async def is_parked():
+        return (await store.queue("amq.delayed")).status.dead_letter_problem
+
+    await start(server)
+    async with server.client() as store:
+        await store.declare_queue("shop::one", arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+        await store.publish("one", b"", exchange="shop::")
+        await store.publish("one", bytes(50_000), exchange="shop::", delay=0.01)
+        await store.publish("orders", bytes(50_000), delay=3600)
+        await eventually(is_parked)
+    await server.stop()
+    await server.start()
+    assert await uses(50_000, 51_000)
+    async with server.client() as store:
+        for _ in range(2):
+            await eventually(lambda: store.get("shop::one"))
+    await eventually(lambda: uses(0, 0))
+
+
+async def test_blocked_client_that_gives_up_frees_its_connection(server):
+    async def is_blocked():
+        client.publish(0, "", "big", bytes(200_000))
+        return any(each.blocked for each in await connections(server))
+
+    async def is_gone():
+        return not await connections(server)
+
+    await start(server, maxStoredBytes="1MiB")
+    async with connect_amqp(server.amqp_port, "shop", "shop") as client:
+        await client.call(pika.spec.Queue.Declare(queue="big"))
+        await eventually(is_blocked)
+    await eventually(is_gone)
 
 
 async def test_disk_pressure_erases_a_deleted_queue_but_not_one_that_left_the_configuration(server):

@@ -7,7 +7,7 @@ from itertools import takewhile
 from typing import Any
 
 from pika import frame
-from pika.spec import Basic, BasicProperties, Channel, Confirm, Connection
+from pika.spec import FRAME_HEARTBEAT, Basic, BasicProperties, Channel, Confirm, Connection
 
 FRAME_MAX, FRAME_HEADER = 131_072, 7
 BODY_MAX = FRAME_MAX - FRAME_HEADER - 1
@@ -79,7 +79,8 @@ class AmqpClient:
 
     async def _read_frame(self) -> Any:
         try:
-            header = await self._reader.readexactly(FRAME_HEADER)
+            while (header := await self._reader.readexactly(FRAME_HEADER))[0] == FRAME_HEARTBEAT:
+                await self._reader.readexactly(1)
             return frame.decode_frame(header + await self._reader.readexactly(int.from_bytes(header[3:]) + 1))[1]
         except asyncio.IncompleteReadError:
             raise ConnectionError("the broker closed the socket") from None

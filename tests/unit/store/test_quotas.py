@@ -7,7 +7,6 @@ from hypothesis import strategies as st
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.quotas import Quota, Tenants
-from forebay.store.tenancy.delayed_bytes import DelayedBytes
 from support.store.broker import FakeUser
 
 BUDGET = 120
@@ -40,13 +39,21 @@ def test_reserve_remains_whatever_the_others_take(demands):
     assert all(take(quota, host) >= 10 for host in "abc")
 
 
-def test_delayed_messages_count_until_they_are_due_or_purged():
-    delayed = DelayedBytes()
-    delayed.add("a", 100, 0, 1000)
-    delayed.add("b", 50, 0, 60_000)
-    assert delayed.measure(999, 500) == {"a": 100, "b": 50}
-    assert delayed.measure(1100, 400) == {"a": 0, "b": 50}
-    assert delayed.measure(1200, 0) == {"a": 0, "b": 0}
+async def test_imported_binding_belongs_to_its_possible_users_and_a_deleted_one_does_not_keep_it(core):
+    def user(name, allowed=True):
+        found = FakeUser()
+        found.name = name
+        found.may_enter = lambda host: True
+        found.may = lambda *_: allowed
+        return found
+
+    owners = core.broker.binding_owners
+    owners.review({"a": user("a"), "b": user("b")}, [])
+    await core.session().bind(pb.Binding(exchange="amq.fanout", destination="orders"), owned=False)
+    owners.review({"a": user("a"), "b": user("b", allowed=False)}, [])
+    assert not owners.suspended
+    owners.review({"b": user("b", allowed=False)}, [])
+    assert owners.suspended
 
 
 async def test_narrowed_grant_suspends_the_binding_of_a_deleted_user(core):

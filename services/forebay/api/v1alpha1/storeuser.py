@@ -15,6 +15,7 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 Pattern = Annotated[str, RegularExpression()]
 
+MAX_PERMISSIONS = 100
 MAX_REVOKED = 10_000
 MAX_MQTT_RULES = 20_000
 MAX_FILTERS = 250
@@ -142,7 +143,7 @@ class StoreUserSpec(Model):
     """A fleet of MQTT clients that log in as this user, each with its own password or certificate."""
     loopback_only: Flag = False
     """Whether the user may only connect from a loopback address."""
-    permissions: Annotated[Items[Permission], Field(max_length=100)] = ()
+    permissions: Annotated[Items[Permission], Field(max_length=MAX_PERMISSIONS)] = ()
     """Permissions by virtual host. The user has no access to other virtual hosts."""
     tags: Annotated[Items[UserTag], Field(max_length=len(UserTag))] = ()
     """`monitoring` lists all objects and connections of the user's virtual hosts. `administrator` can also close those

@@ -148,6 +148,11 @@ class User(TopicAccess):
             return granted is not None
         return granted is not None and matches(getattr(granted, permission), name)
 
+    def only_watches(self, host: str) -> bool:
+        """Return whether it monitors a virtual host without any permission in it, and so needs no reserve."""
+        granted = self.hosts[host]
+        return self.may_monitor(host) and {granted.configure, granted.write, granted.read} <= {"", "^$"}
+
     def may_enter(self, host: str) -> bool:
         """See `Principal`."""
         return host in self.hosts

@@ -28,6 +28,7 @@ CLOSE_SECONDS = 3.0
 """Time that a client has to read and answer `connection.close`."""
 FLUSH_SECONDS = 10.0
 """Time that it has to read its last deliveries after its own close."""
+PROBE_HEARTBEAT = 2
 CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2400
 """Estimated memory of each."""
 _OPEN, _CLOSE, _CLOSE_OK = map(LONG.pack, (Method.CHANNEL_OPEN, Method.CHANNEL_CLOSE, Method.CHANNEL_CLOSE_OK))
@@ -253,6 +254,9 @@ class AmqpConnection(ClientProtocol):
         if self._congested:
             self._report_blocked(self._gate.blocked)
             self._gate.resume()
+            if self._gate.full and self._congested:
+                # Only a write reveals that a blocked client has gone, and frees its place in the limits.
+                interval = min(interval or PROBE_HEARTBEAT, PROBE_HEARTBEAT)
         if self._has_read or self._pending or self._congested:
             self._has_read = False
             self._read_at = now

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
+from itertools import islice
 from typing import NamedTuple
 
 import structlog
@@ -30,7 +31,7 @@ class Owner(NamedTuple):
 
 
 class BindingOwners:
-    """A binding without owners, as from an import or an earlier release, is never suspended."""
+    """Deleted users count only while a binding has no other owners. One without any is never suspended."""
 
     def __init__(self, exchanges: Exchanges, topology: Topology) -> None:
         self._exchanges = exchanges
@@ -52,6 +53,16 @@ class BindingOwners:
             self._exchanges.set_owners(binding, json.dumps([*others, owner][-MAX_OWNERS:]).encode())
         self._topology.suspend(binding, False)
 
+    def presume(self, binding: Binding) -> None:
+        """Give a binding from an import or an earlier release the applications that could have created it."""
+        if self._exchanges.bindings[binding]:
+            return
+        host = split(binding.source)[0]
+        applications = (each for each in self._users.values() if each.may_enter(host) and not each.may_administer(host))
+        able = (Owner(each.name, each.team) for each in applications if self._permits(each, binding))
+        owners = list(islice(able, MAX_OWNERS + 1))
+        self._exchanges.set_owners(binding, json.dumps(owners if len(owners) <= MAX_OWNERS else []).encode())
+
     def review(self, users: Mapping[str, Principal], grants: Iterable[Grant]) -> None:
         """Suspend and resume bindings, if the users or grants have changed."""
         by_team = {grant.namespace: grant for grant in grants}
@@ -62,10 +73,13 @@ class BindingOwners:
         self._grants = by_team
         before = set(self._suspended)
         self._suspended = []
-        for binding, record in self._exchanges.bindings.items():
-            owners = self._update(binding, _parse(record), changed)
+        for binding in self._exchanges.bindings:
+            self.presume(binding)
+            owners = self._update(binding, _parse(self._exchanges.bindings[binding]), changed)
+            existing = [each for each in owners if not each.user or each.user in users]
             allowed = (
-                each.permitted and (not each.team or _granted(by_team.get(each.team), binding)) for each in owners
+                each.permitted and (not each.team or _granted(by_team.get(each.team), binding))
+                for each in existing or owners
             )
             suspended = bool(owners) and not any(allowed)
             self._topology.suspend(binding, suspended)

@@ -178,7 +178,8 @@ class Session:
         if status.durable and self.broker.disk_full:
             problem = f"the disk is full, and deleting {subject} would retain its messages: purge it first"
             raise FailedPreconditionError(problem, reason="DISK_FULL")
-        self.record("queue deleted", queue=name, messages=status.ready + status.unacked)
+        messages = status.ready + status.unacked + status.delayed + status.dead_letters_pending
+        self.record("queue deleted", queue=name, messages=messages)
         await asyncio.shield(queues.delete(queues.by_name[name], "deleted"))
         return status.ready
 
@@ -248,6 +249,8 @@ class Session:
         exchanges.bind(binding, durable=durable and source.durable)
         if owned:
             self.broker.binding_owners.add(binding, self.principal)
+        else:
+            self.broker.binding_owners.presume(binding)
         if durable and source.durable:
             await self.broker.table.flush()
 

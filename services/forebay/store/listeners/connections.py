@@ -183,15 +183,19 @@ class Connection(asyncio.Protocol):
             raise
 
     def _open(self, virtual_host: str) -> None:
+        if virtual_host or self.listener != MANAGEMENT:  # A health check needs none.
+            self._check_host(virtual_host)
+        self._check_certificate()
+        self._owner.admit(self, virtual_host=virtual_host)
+        self.virtual_host = virtual_host
+
+    def _check_host(self, virtual_host: str) -> None:
         if virtual_host not in self._owner.authenticator.users.hosts:
             problem = f"virtual host {virtual_host!r} not found: add it to spec.virtualHosts of the Store"
             raise NotFoundError(problem, reason="UNKNOWN_VIRTUAL_HOST")
         if self.user is None or virtual_host not in self.user.hosts:
             problem = f"no access to the virtual host {virtual_host!r}: add it to spec.permissions of the StoreUser"
             raise PermissionDeniedError(problem, reason="ACCESS_DENIED")
-        self._check_certificate()
-        self._owner.admit(self, virtual_host=virtual_host)
-        self.virtual_host = virtual_host
 
     @property
     def is_current(self) -> bool:

@@ -1,5 +1,7 @@
 """The routes that list and close connections, and that read users and their permissions."""
 
+from collections.abc import Awaitable, Callable
+from functools import partial
 from http import HTTPStatus
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -22,12 +24,16 @@ class ClientReports:
             Route("GET", "connections", self.connections),
             Route("GET", "vhosts/{host}/connections", self.connections),
             Route("GET", "connections/username/{user}", self.connections),
-            Route("GET", "connections/{name}", self._connection),
+            Route("GET", "connections/{name}", partial(_single, self.connections)),
             Route("DELETE", "connections/username/{user}", self._close),
             Route("DELETE", "connections/{name}", self._close),
             Route("GET", "whoami", self._whoami),
             Route("GET", "users", self.users),
             Route("GET", "permissions", self.permissions),
+            Route("GET", "users/{user}", partial(_single, self.users)),
+            Route("GET", "users/{user}/permissions", self.permissions),
+            Route("GET", "vhosts/{host}/permissions", self.permissions),
+            Route("GET", "permissions/{host}/{user}", partial(_single, self.permissions)),
         ]
 
     async def connections(self, request: Request) -> list[Json]:
@@ -63,11 +69,6 @@ class ClientReports:
     async def _whoami(self, request: Request) -> Json:
         return _describe_user(self._connections.authenticator.without_credentials(request.session.principal.name))
 
-    async def _connection(self, request: Request) -> Json:
-        if found := await self.connections(request):
-            return found[0]
-        raise NotFoundError(f"the connection {request.path['name']!r} does not exist, or the user may not see it")
-
     async def _close(self, request: Request) -> Reply:
         reason = request.headers.get("X-Reason", "").encode(errors="replace").decode()
         selection = pb.CloseConnectionsRequest(
@@ -80,9 +81,16 @@ class ClientReports:
         return sorted(self._connections.authenticator.users.by_name.values(), key=lambda user: user.name)
 
 
+async def _single(listing: Callable[[Request], Awaitable[list[Json]]], request: Request) -> Json:
+    if found := await listing(request):
+        return found[0]
+    raise NotFoundError(f"{request.path.get('name') or request.path['user']!r} does not exist, or is not visible")
+
+
 def _shown_hosts(request: Request, user: User) -> list[str]:
     caller = request.session.principal
-    return [host for host in user.hosts if user is caller or caller.may_administer(host)]
+    hosts = filter(request.covers, user.hosts) if request.path.get("user") in (None, user.name) else ()
+    return [host for host in hosts if user is caller or caller.may_administer(host)]
 
 
 def _describe_user(user: User) -> Json:

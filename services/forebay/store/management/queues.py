@@ -86,6 +86,8 @@ class QueueReports:
             "messages": status.ready + status.unacked,
             "messages_ready": status.ready,
             "messages_unacknowledged": status.unacked,
+            "messages_dlx": status.dead_letters_pending,
+            "messages_delayed": status.delayed,
             "message_bytes": status.ready_bytes + status.unacked_bytes,
             "message_bytes_ready": status.ready_bytes,
             "message_bytes_unacknowledged": status.unacked_bytes,

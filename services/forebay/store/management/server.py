@@ -148,7 +148,9 @@ async def _answer(broker: Broker, route: Route, request: web.Request) -> web.Res
     principal = await client.login(*credentials)
     if principal.device:
         raise errors.PermissionDeniedError("a device may use only MQTT: log in as another StoreUser")
-    client.opened(request.match_info.get("host", principal.default_host))
+    client.opened(
+        request.match_info.get("host", principal.default_host if principal.may_enter(principal.default_host) else "")
+    )
     # A form on another site can send a POST with the browser's login, but not with this type.
     if route.method == "POST" and request.content_type != "application/json":
         raise errors.InvalidArgumentError("expected the header Content-Type: application/json")

@@ -226,6 +226,8 @@ class QueueHub:
         return int(self._clock.wall() * 1000)
 
     def _forward(self, source: QueueSpec, letters: Sequence[pb.Message], done: Callable[[Forwarded], None]) -> Accepted:
+        if source.delays:
+            done = self.router.delayed_bytes.releasing(letters, done)
         return self.router.forward(source, letters, self._now_ms, done)
 
     # Inspection

@@ -1,6 +1,7 @@
 """Stops the publishers of a virtual host that exceeds its stored bytes, or would take the reserve of another."""
 
 import asyncio
+import json
 from collections.abc import Callable, Mapping
 
 import structlog
@@ -8,19 +9,21 @@ import structlog
 from forebay.runtime.clock import Clock
 from forebay.store.alarms import HYSTERESIS
 from forebay.store.broker.publish_gate import PublishGate
+from forebay.store.broker.table import Table
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, Admitted
 from forebay.store.queueing.stored_bytes import size_of
 from forebay.store.quotas import Quota, Reserves
-from forebay.store.tenancy.delayed_bytes import DelayedBytes
 from forebay.store.tenancy.undo_copies import UndoCopies
 from forebay.util.qualified_names import split
 
 log = structlog.stdlib.get_logger(__name__)
 
 CHECK_SECONDS = 0.25
+DELAYED_KEY = "delayed-bytes"
+"""Its record in the table is a JSON object with the bytes of each virtual host."""
 
 
 class DiskShares:
@@ -29,6 +32,7 @@ class DiskShares:
     def __init__(
         self,
         hub: QueueHub,
+        table: Table,
         quota: Quota,
         gates: Mapping[str, PublishGate],
         mqtt_bytes: Callable[[], Mapping[str, int]],
@@ -45,7 +49,8 @@ class DiskShares:
         self._mqtt_bytes = mqtt_bytes
         self._undo_copies = undo_copies
         self._clock = clock
-        self._delayed = DelayedBytes()
+        self._table = table
+        self._delayed = hub.router.delayed_bytes
         self._free = 0
         self._reserved = 0
         quota.budget = lambda: quota.total_cost + max(0, self._free - self.free_limit)
@@ -59,6 +64,22 @@ class DiskShares:
         while True:
             await self._clock.sleep(CHECK_SECONDS)
             self.check()
+            self.save()
+
+    def load(self) -> None:
+        """Restore the attribution of the delayed messages, once the table is loaded."""
+        self._delayed.by_host.update(json.loads(self._table.values.get(DELAYED_KEY, b"{}")))
+
+    def save(self) -> None:
+        """Store it, if it has changed."""
+        if sizes := +self._delayed.by_host:
+            self._table.put(DELAYED_KEY, json.dumps(sizes, sort_keys=True).encode())
+        else:
+            self._table.delete(DELAYED_KEY)
+
+    def protected(self) -> Callable[[str], int]:
+        """Return the bytes of undo copies that a virtual host keeps: its unused reserve, unless the alarm is near."""
+        return self._quota.reserves().unused if self._free >= self.free_limit * (1 + HYSTERESIS) else lambda _: 0
 
     def check(self) -> None:
         """Measure, and stop or release publishers."""
@@ -71,17 +92,14 @@ class DiskShares:
         for host in {*hosts, *self.full}:
             if bool(problem := self._problem(host, reserves)) != (host in self.full):
                 self._set_full(host, problem)
-        router = self._hub.router
-        router.screen = (
-            self._screen if is_shared or self.full or self._quota.is_limited or DELAYED in router.internal else None
-        )
+        self._hub.router.screen = self._screen if self.full else None
 
     def _measure(self) -> None:
         storage = self._hub.storage
         sizes = self._hub.memory.queues.stored_bytes()
         sizes.update(self._mqtt_bytes())
         if (delayed := self._hub.router.internal.get(DELAYED)) and delayed.live:
-            sizes.update(self._delayed.measure(int(self._clock.wall() * 1000), size_of(delayed.live)))
+            sizes.update(self._delayed.measure(size_of(delayed.live)))
         # The queues of a fanout share their bodies, which must not inflate the budget and thereby the reserves.
         scale = min(1.0, storage.size_bytes / max(1, sizes.total() + self._undo_copies.size_bytes))
         self._quota.clear()
@@ -113,17 +131,10 @@ class DiskShares:
             asyncio.get_running_loop().call_soon(gate.resume)
 
     def _screen(self, incoming: IncomingBatch, admitted: Admitted) -> None:
-        if not self.full and DELAYED not in self._hub.router.internal:
-            return
-        for queue, admission in admitted:
-            # AMQP and MQTT route their own messages, and wait at the gate. A gRPC stream can serve several hosts.
-            if self.full and not incoming.messages.targets:
+        # AMQP and MQTT route their own messages, and wait at the gate. A gRPC stream can serve several hosts.
+        if not incoming.messages.targets:
+            for queue, admission in admitted:
                 self._refuse(incoming, admission, "" if queue.spec.internal else queue.spec.name)
-            if queue.spec.delays:
-                for at in admission.kept:
-                    message = incoming.messages.read[at]
-                    size = incoming.sizes[at]
-                    self._delayed.add(split(message.exchange)[0], size, incoming.taken_ms, message.delay_ms)
 
     def _refuse(self, incoming: IncomingBatch, admission: Admission, queue: str) -> None:
         """Refuse the messages of full virtual hosts. `queue` is empty if all virtual hosts share it."""

@@ -3,7 +3,7 @@
 import base64
 from collections import defaultdict
 
-from forebay.api.v1alpha1.storeuser import UserTag
+from forebay.api.v1alpha1.storeuser import MAX_PERMISSIONS, UserTag
 from forebay.cli.manifests.rabbitmq.definitions import Definitions, Permission, User
 from forebay.cli.manifests.rabbitmq.patterns import without_lookahead
 from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subject
@@ -27,12 +27,17 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
             continue
         key, value = ("passwordHash", user.password_hash) if _has_usable_hash(user) else ("password", user.password)
         secret = f"{resources.store}-user-{subject.resource_name()}"
+        tags = _tags(user, resources)
+        granted = permissions.pop(user.name, [])
+        if not granted and {UserTag.MONITORING, UserTag.ADMINISTRATOR} & set(tags):  # It sees all virtual hosts.
+            granted = _empty_permissions(definitions, resources)
+            resources.note(subject, "permissions", "added with empty patterns, so that it can monitor")
         spec = {
             "username": user.name,
             f"{key}From": {"secretRef": {"name": secret, "key": key}},
             "loopbackOnly": user.name == "guest" or None,
-            "permissions": permissions.pop(user.name, []),
-            "tags": _tags(user, resources),
+            "permissions": granted,
+            "tags": tags,
             "limits": resources.limits(subject, user.limits, LIMITS) or None,
         }
         if not resources.add(subject, "StoreUser", spec):
@@ -44,6 +49,16 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
             resources.note(subject, "loopbackOnly", "set, as in RabbitMQ's default configuration")
     for name in permissions:
         resources.skip(f"permissions of {name}", "the user was not imported")
+
+
+def _empty_permissions(definitions: Definitions, resources: Resources) -> list[Manifest]:
+    entries = [{"virtualHost": name} for name in dict.fromkeys(each.name for each in definitions.vhosts)]
+    valid = [
+        each
+        for each in entries
+        if not resources.problem("StoreUser", {"certificateName": "any", "permissions": [each]})
+    ]
+    return valid[:MAX_PERMISSIONS]
 
 
 def _tags(user: User, resources: Resources) -> list[str]:

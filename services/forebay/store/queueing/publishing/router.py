@@ -16,6 +16,7 @@ from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.group_committer import GroupCommitter
 from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.delayed_bytes import DelayedBytes
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import TOO_LARGE, UNROUTED, PendingConfirm
@@ -50,6 +51,7 @@ class MessageRouter:
         """Like `reconfiguring`, while the clients' declarations are being read."""
         self.reconfiguring = True
         """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
+        self.delayed_bytes = DelayedBytes()
         self.screen: Callable[[IncomingBatch, Admitted], None] | None = None
         """Sees what the queues have admitted from a publisher, and may refuse more."""
         self.screen_mqtt: Callable[[IncomingBatch, Admission], Set[int]] | None = None
@@ -280,6 +282,8 @@ class MessageRouter:
                 delays=spec.delays,
                 expires=not spec.internal,
             )
+            if spec.delays:
+                self.delayed_bytes.add(incoming.contents[at] for at in admission.kept)
             if spec.high_priority and arrivals.priorities:
                 arrivals.priorities = [int(priority >= spec.high_priority) for priority in arrivals.priorities]
             queue.enter(arrivals, admission, incoming, confirm)
