@@ -53,7 +53,7 @@ class Tenant(AsyncExitStack):
 
     async def bindings(self) -> None:
         await self._amqp.call(
-            Queue.Bind(queue=BACKLOG, exchange="amq.topic", routing_key=next(self._names) + ".x" * 20)
+            Queue.Bind(queue=BACKLOG, exchange="amq.topic", routing_key=next(self._names) + ".x" * 110)
         )
 
     async def sessions(self) -> None:
@@ -63,7 +63,7 @@ class Tenant(AsyncExitStack):
     async def retained(self) -> None:
         if self._mqtt is None:
             self._mqtt = await self.enter_async_context(connect_mqtt(self._cluster.endpoint.mqtt_port, user=self._user))
-        self._mqtt.publish(1, next(self._names) + "/y" * 20, b"x", 1, retain=True)
+        self._mqtt.publish(1, next(self._names) + "/y" * 31, b"x", 1, retain=True)
         if (await self._mqtt.read()).refused:
             raise ConnectionError(f"{self._host!r} may retain no more")
 
