@@ -39,21 +39,38 @@ def test_reserve_remains_whatever_the_others_take(demands):
     assert all(take(quota, host) >= 10 for host in "abc")
 
 
-async def test_imported_binding_belongs_to_its_possible_users_and_a_deleted_one_does_not_keep_it(core):
-    def user(name, allowed=True):
-        found = FakeUser()
-        found.name = name
-        found.may_enter = lambda host: True
-        found.may = lambda *_: allowed
-        return found
+ROLES = {
+    "all": lambda permission, name: True,
+    "producer": lambda permission, name: permission == "write",
+    "worker": lambda permission, name: name == "orders",
+}
 
+
+def users(roles):
+    found = {name: FakeUser() for name in roles}
+    for name, user in found.items():
+        user.name = name
+        user.may_enter = lambda host: True
+        user.may = ROLES[roles[name]]
+    return found
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "suspended"),
+    [
+        ({"a": "all"}, {"a": "worker"}, True),
+        ({"a": "all"}, {"a": "producer"}, False),
+        ({"a": "all", "b": "worker"}, {"a": "worker", "b": "worker"}, False),
+        ({"a": "all", "b": "all"}, {"a": "all", "b": "worker"}, False),
+        ({"a": "all", "b": "all"}, {"b": "worker"}, True),
+    ],
+)
+async def test_imported_binding_stops_only_when_all_its_readers_have_lost_the_source(core, before, after, suspended):
     owners = core.broker.binding_owners
-    owners.review({"a": user("a"), "b": user("b")}, [])
+    owners.review(users(before), [])
     await core.session().bind(pb.Binding(exchange="amq.fanout", destination="orders"), owned=False)
-    owners.review({"a": user("a"), "b": user("b", allowed=False)}, [])
-    assert not owners.suspended
-    owners.review({"b": user("b", allowed=False)}, [])
-    assert owners.suspended
+    owners.review(users(after), [])
+    assert bool(owners.suspended) == suspended
 
 
 async def test_narrowed_grant_suspends_the_binding_of_a_deleted_user(core):

@@ -28,6 +28,8 @@ class Owner(NamedTuple):
     team: str
     permitted: bool = True
     """By the user's last valid permissions. Deleting a user, or losing its Secret, must not cost a queue messages."""
+    presumed: bool = False
+    """Whether it only could have created the binding. It then stops it only while it still reads the destination."""
 
 
 class BindingOwners:
@@ -54,14 +56,16 @@ class BindingOwners:
         self._topology.suspend(binding, False)
 
     def presume(self, binding: Binding) -> None:
-        """Give a binding from an import or an earlier release the applications that could have created it."""
+        """Give a binding from an import or an earlier release to the applications that read its destination."""
         if self._exchanges.bindings[binding]:
             return
         host = split(binding.source)[0]
         applications = (each for each in self._users.values() if each.may_enter(host) and not each.may_administer(host))
-        able = (Owner(each.name, each.team) for each in applications if self._permits(each, binding))
-        owners = list(islice(able, MAX_OWNERS + 1))
-        self._exchanges.set_owners(binding, json.dumps(owners if len(owners) <= MAX_OWNERS else []).encode())
+        readers = list(islice((each for each in applications if _reads(each, binding)), MAX_OWNERS + 1))
+        # A reader that could not have created it shows that an administrator has set it up on purpose.
+        is_theirs = len(readers) <= MAX_OWNERS and all(self._permits(each, binding) for each in readers)
+        owners = [Owner(each.name, each.team, presumed=True) for each in readers if is_theirs]
+        self._exchanges.set_owners(binding, json.dumps(owners).encode())
 
     def review(self, users: Mapping[str, Principal], grants: Iterable[Grant]) -> None:
         """Suspend and resume bindings, if the users or grants have changed."""
@@ -90,12 +94,15 @@ class BindingOwners:
 
     def _update(self, binding: Binding, owners: tuple[Owner, ...], users: Mapping[str, Principal]) -> tuple[Owner, ...]:
         updated = tuple(
-            Owner(user.name, user.team, self._permits(user, binding)) if (user := users.get(each.user)) else each
-            for each in owners
+            self._judged(each, user, binding) if (user := users.get(each.user)) else each for each in owners
         )
         if updated != owners:
             self._exchanges.set_owners(binding, json.dumps(updated).encode())
         return updated
+
+    def _judged(self, owner: Owner, user: Principal, binding: Binding) -> Owner:
+        permitted = self._permits(user, binding) or (owner.presumed and not _reads(user, binding))
+        return owner._replace(team=user.team, permitted=permitted)
 
     def _permits(self, user: Principal, binding: Binding) -> bool:
         source = self._topology.exchanges.get(binding.source)
@@ -118,6 +125,10 @@ def describe_suspended(bindings: list[Binding]) -> str:
 @lru_cache(1024)
 def _parse(record: bytes) -> tuple[Owner, ...]:
     return tuple(Owner(*each) for each in json.loads(record or b"[]"))
+
+
+def _reads(user: Principal, binding: Binding) -> bool:
+    return user.may(Permission.READ, binding.destination)
 
 
 def _granted(grant: Grant | None, binding: Binding) -> bool:
