@@ -102,7 +102,8 @@ class ServingStore:
 
     def review_bindings(self, spec: StoreSpec) -> None:
         """Suspend the bindings that the present users and grants do not allow, and resume the others."""
-        self.broker.binding_owners.review(self._connections.authenticator.users.by_name, spec.grants)
+        users = self._connections.authenticator.users
+        self.broker.binding_owners.review(users.by_name, spec.grants, users.configured)
 
     def degradations(self) -> Iterator[Degradation]:
         """Yield the problems of single tenants."""

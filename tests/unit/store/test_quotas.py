@@ -73,6 +73,13 @@ async def test_imported_binding_stops_only_when_all_its_readers_have_lost_the_so
     assert bool(owners.suspended) == suspended
 
 
+async def test_invalid_user_keeps_a_binding_that_another_has_lost(core):
+    for user in users({"a": "all", "b": "all"}).values():
+        await core.session(user).bind(pb.Binding(exchange="amq.fanout", destination="orders"))
+    core.broker.binding_owners.review(users({"b": "worker"}), [], configured={"a", "b"})
+    assert not core.broker.binding_owners.suspended
+
+
 async def test_narrowed_grant_suspends_the_binding_of_a_deleted_user(core):
     user = FakeUser()
     user.team = "red"

@@ -38,6 +38,8 @@ class Users:
     """The users with password files, by the names in those."""
     logins: dict[str, LoginSettings] = field(default_factory=dict)
     """By login name. A user gets its settings when the configuration is applied."""
+    configured: set[str] = field(default_factory=set)
+    """All login names, also those of invalid users."""
     hosts: set[str] = field(default_factory=lambda: {DEFAULT_HOST})
     serves_mqtt: bool = False
     violations: dict[str, FieldViolation] = field(default_factory=dict)
@@ -66,6 +68,7 @@ class Users:
             elif reading.kind == KIND:
                 with suppress(KeyError, TypeError):
                     if (reading.namespace, manifest["spec"]["storeRef"]["name"]) == store:
+                        users.configured.add(str(manifest["spec"].get("username") or reading.identity[2]))
                         valid += [resource] if isinstance(resource, StoreUser) else []
                         users.by_certificate[manifest["spec"]["certificateName"]] = None
         counts = Counter(key for resource in valid for key in _unique_fields(resource))

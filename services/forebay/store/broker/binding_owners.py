@@ -1,7 +1,7 @@
 """Remembers who created each binding, and suspends it while none of them would be allowed to create it again."""
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from functools import lru_cache
 from itertools import islice
 from typing import NamedTuple
@@ -39,6 +39,7 @@ class BindingOwners:
         self._exchanges = exchanges
         self._topology = topology
         self._users: Mapping[str, Principal] = {}
+        self._configured: Collection[str] = ()
         self._grants: dict[str, Grant] | None = None
         self._suspended: list[Binding] = []
 
@@ -67,20 +68,21 @@ class BindingOwners:
         owners = [Owner(each.name, each.team, presumed=True) for each in readers if is_theirs]
         self._exchanges.set_owners(binding, json.dumps(owners).encode())
 
-    def review(self, users: Mapping[str, Principal], grants: Iterable[Grant]) -> None:
-        """Suspend and resume bindings, if the users or grants have changed."""
+    def review(self, users: Mapping[str, Principal], grants: Iterable[Grant], configured: Collection[str] = ()) -> None:
+        """Suspend and resume bindings, if the users or grants have changed. `configured` includes invalid users."""
         by_team = {grant.namespace: grant for grant in grants}
-        if (users, by_team) == (self._users, self._grants):
+        if (users, by_team, configured) == (self._users, self._grants, self._configured):
             return
         changed = {name: user for name, user in users.items() if user is not self._users.get(name)}
         self._users = users
+        self._configured = configured
         self._grants = by_team
         before = set(self._suspended)
         self._suspended = []
         for binding in self._exchanges.bindings:
             self.presume(binding)
             owners = self._update(binding, _parse(self._exchanges.bindings[binding]), changed)
-            existing = [each for each in owners if not each.user or each.user in users]
+            existing = [each for each in owners if not each.user or each.user in users or each.user in configured]
             allowed = (
                 each.permitted and (not each.team or _granted(by_team.get(each.team), binding))
                 for each in existing or owners
