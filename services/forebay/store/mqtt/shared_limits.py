@@ -20,6 +20,8 @@ class _Applied:
     max_length: int | None = None
     max_bytes: int | None = None
     dropped: int = 0
+    offline_burst: int | None = None
+    """The limit that a burst has left when the last member went; None while one is connected."""
 
 
 class SharedLimits:
@@ -42,7 +44,8 @@ class SharedLimits:
         max_length = spec.max_length
         max_bytes = spec.max_bytes
         if max_length in (None, applied.max_length):
-            burst = BURST_MESSAGES if joining or len(queue.live.dispatcher.consumers) else 0
+            connected = joining or len(queue.live.dispatcher.consumers) > 0
+            burst = self._burst_limit(applied, depth.ready + depth.unacked, connected=connected)
             max_length = applied.max_length = max(context.settings.max_session_messages + count, burst)
         if max_bytes in (None, applied.max_bytes):
             max_bytes = applied.max_bytes = context.settings.max_session_bytes + size
@@ -52,6 +55,16 @@ class SharedLimits:
         if core.counters.dropped > applied.dropped:
             self._count_drops(spec.name, core.counters.dropped - applied.dropped)
         applied.dropped = core.counters.dropped
+
+    def _burst_limit(self, applied: _Applied, count: int, *, connected: bool) -> int:
+        """Return the lowest limit. A burst outlasts a reconnect or a restart, with room for what arrives meanwhile."""
+        if connected:
+            applied.offline_burst = None
+            return BURST_MESSAGES
+        if applied.offline_burst is None:
+            limit = self._context.settings.max_session_messages
+            applied.offline_burst = min(count + limit, BURST_MESSAGES) if count > limit else 0
+        return applied.offline_burst
 
     def _allowance(self, name: str, count: int, size: int) -> list[int]:
         table = self._context.table

@@ -154,6 +154,17 @@ async def test_connected_group_gets_a_burst_above_the_session_limit(core):
     assert await member.payloads(10) == numbered(10)
 
 
+async def test_burst_of_a_group_outlasts_the_reconnect_of_its_member(core):
+    configure(core, max_session_messages=2)
+    member = await subscriber(core, pattern=GROUP)
+    await core.publish(GROUP_QUEUE, *numbered(10), exchange="")
+    member.send(DISCONNECT)
+    await core.until(lambda: core.hub.queue(GROUP_QUEUE).ready_messages)
+    core.mqtt.sessions.subscriptions.groups.apply_limits()
+    await core.publish(GROUP_QUEUE, b"meanwhile", exchange="")
+    assert await core.contents(GROUP_QUEUE) == [*numbered(10), b"meanwhile"]
+
+
 async def test_short_backlogs_get_a_margin_when_another_has_filled_the_space(core):
     configure(core, max_backlog_bytes=1000)
     for name in "abc":
