@@ -63,6 +63,7 @@ def users(roles):
         ({"a": "all", "b": "worker"}, {"a": "worker", "b": "worker"}, False),
         ({"a": "all", "b": "all"}, {"a": "all", "b": "worker"}, False),
         ({"a": "all", "b": "all"}, {"b": "worker"}, True),
+        ({"a": "all", "b": "all"}, {"a": "producer", "b": "worker"}, True),
     ],
 )
 async def test_imported_binding_stops_only_when_all_its_readers_have_lost_the_source(core, before, after, suspended):

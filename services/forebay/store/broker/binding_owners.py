@@ -83,9 +83,11 @@ class BindingOwners:
             self.presume(binding)
             owners = self._update(binding, _parse(self._exchanges.bindings[binding]), changed)
             existing = [each for each in owners if not each.user or each.user in users or each.user in configured]
+            # A presumed owner that has stopped reading must not keep the binding alive for one that lost access.
+            concerned = [each for each in existing if not self._has_left(each, binding)]
             allowed = (
                 each.permitted and (not each.team or _granted(by_team.get(each.team), binding))
-                for each in existing or owners
+                for each in concerned or existing or owners
             )
             suspended = bool(owners) and not any(allowed)
             self._topology.suspend(binding, suspended)
@@ -93,6 +95,10 @@ class BindingOwners:
                 self._suspended.append(binding)
         if new := [each for each in self.suspended if each not in before]:
             log.warning("bindings suspended", problem=describe_suspended(new))
+
+    def _has_left(self, owner: Owner, binding: Binding) -> bool:
+        user = self._users.get(owner.user)
+        return owner.presumed and user is not None and not _reads(user, binding)
 
     def _update(self, binding: Binding, owners: tuple[Owner, ...], users: Mapping[str, Principal]) -> tuple[Owner, ...]:
         updated = tuple(
