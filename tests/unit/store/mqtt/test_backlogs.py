@@ -127,6 +127,7 @@ async def test_qos_0_is_dropped_before_an_older_acknowledged_message(core, cause
 async def test_abandoned_shared_subscription_keeps_only_its_newest_acknowledged_messages(core):
     configure(core, max_session_messages=2)
     (await subscriber(core, pattern=GROUP)).send(DISCONNECT)
+    await core.until(lambda: core.hub.queue(GROUP_QUEUE).spec.max_length == 2)
     await core.publish("jobs", *numbered(5))
     (await connect(core, "sender")).send(PUBLISH, string("jobs") + b"unacknowledged")
     await core.until(lambda: +core.mqtt.context.drops == {"session-limit": 3, "offline": 1})
