@@ -2,6 +2,7 @@
 
 import json
 import re
+import subprocess
 from functools import partial
 
 import pytest
@@ -9,6 +10,7 @@ import yaml
 
 from integration.chart.samples import each_sample, rendered
 from support.common.eventually import eventually
+from support.kube.access import OLDEST_PROGRAMS
 from support.kube.apiserver import CRDS
 from support.kube.client import KubeClient
 from support.kube.helm_chart import CHART, HelmError, helm, of_kind, only, render
@@ -63,9 +65,9 @@ def test_the_operators_pod_is_admitted_where_pods_are_restricted(apiserver, name
 
 
 def test_chart_admits_no_kubernetes_older_than_the_tested_one(apiserver):
-    version = json.loads(apiserver.admin.kubectl("get", "--raw", "/version"))
+    version = subprocess.check_output([OLDEST_PROGRAMS / "kube-apiserver", "--version"], text=True)
     with pytest.raises(HelmError, match="requires kubeVersion"):
-        helm("template", CHART, WITHOUT_CRDS, f"--kube-version=1.{int(version['minor']) - 1}.0")
+        helm("template", CHART, WITHOUT_CRDS, f"--kube-version=1.{int(version.split('.')[1]) - 1}.0")
 
 
 def test_install_notes_list_the_next_steps(release):

@@ -5,21 +5,20 @@ import pytest
 from integration.operator.conftest import running_operator
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
-from support.kube.access import CACHE
+from support.kube.access import OLDEST_PROGRAMS
 from support.kube.apiserver import ApiServer, missing_prerequisites
 from support.kube.operator_namespace import resource
 
 pytestmark = pytest.mark.external
-PROGRAMS = CACHE / "oldest-kubernetes" / "bin"
 
 
 @pytest.fixture
 def oldest(tmp_path_factory):
     if reason := missing_prerequisites():
         missing(reason)
-    if not PROGRAMS.is_dir():
-        missing(f"needs {PROGRAMS}: run tests/cluster/binaries.sh")
-    server = ApiServer(tmp_path_factory.mktemp("oldest"), PROGRAMS)
+    if not OLDEST_PROGRAMS.is_dir():
+        missing(f"needs {OLDEST_PROGRAMS}: run tests/cluster/binaries.sh")
+    server = ApiServer(tmp_path_factory.mktemp("oldest"), OLDEST_PROGRAMS)
     try:
         server.start()
         yield server

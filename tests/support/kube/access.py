@@ -11,6 +11,9 @@ from typing import Any
 
 from support.common.environment import CACHE
 
+OLDEST_PROGRAMS = CACHE / "oldest-kubernetes" / "bin"
+"""The servers of the oldest Kubernetes that the chart allows."""
+
 
 def binaries() -> Path:
     """Return the directory that holds kube-apiserver, etcd, helm and optionally kubectl."""
