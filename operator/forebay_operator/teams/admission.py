@@ -175,6 +175,8 @@ def _with_restrictions(stored: Body, current: Body, hosts: Collection[str]) -> B
 def _keys(body: Body) -> tuple[tuple[str, ...], ...]:
     """Return the names that must be unique in a Store: that of the resource, and the one that clients use."""
     kind, spec = body["kind"], body["spec"]
+    if kind not in NAME_FIELDS:  # Clients know a StoreImport by no name.
+        return ((kind, configured_name(body)),)
     name = spec.get(NAME_FIELDS[kind]) or name_of(body)
     return (kind, configured_name(body)), (kind, spec.get("virtualHost", DEFAULT_HOST), name)
 

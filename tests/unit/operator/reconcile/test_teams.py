@@ -316,3 +316,9 @@ async def test_statuses_show_the_effect_of_a_policy(env):
     await env.applied(child("StorePolicy", "all", pattern="", ttl="1s"))
     assert env.kube.objects["StorePolicy", "red", "all"]["status"]["queues"] == 1
     assert env.kube.objects["StoreQueue", "red", "red.jobs"]["status"]["settings"] == settings
+
+
+async def test_import_of_the_owner_is_applied_beside_the_resources_of_teams(env):
+    await env.applied(resource("StoreImport", "queues", storeRef={"name": "shop"}, queues=[{"name": "jobs"}]))
+    assert list(env.specs("StoreImport")) == ["queues"]
+    assert env.reason("StoreImport", "queues", "news") == "Applied"
