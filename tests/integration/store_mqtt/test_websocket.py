@@ -73,7 +73,7 @@ async def test_oversized_packet_is_refused_before_its_frame_has_arrived(server, 
     assert ("", "PACKET_TOO_LARGE") in await events(server)
 
 
-async def test_other_protocols_are_told_what_the_port_serves(server, open_socket):
+async def test_non_websocket_request_gets_an_error_that_names_the_protocol(server, open_socket):
     for request in (CONNECT, b"GET / HTTP/1.1\r\nHost: a\r\n\r\n", b"GET / HTTP/1.1\r\nHost: \xff\r\n\r\n"):
         with socket.create_connection(("127.0.0.1", server.listeners["ws"]), TIMEOUT) as client:
             client.sendall(request)

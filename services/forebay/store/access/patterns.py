@@ -21,7 +21,9 @@ _HIDES_CAPTURES = re.compile(r"\)[*+{]|\(\?[-imsU]|\\Q")
 def compile_pattern(pattern: str) -> Any:
     """Compile a regular expression that searches bytes in linear time. Raises `ValueError`."""
     options = re2.Options()
-    options.log_errors, options.never_capture, options.max_mem = False, True, PATTERN_BYTES
+    options.log_errors = False
+    options.never_capture = True
+    options.max_mem = PATTERN_BYTES
     try:
         return re2.compile(pattern.encode(), options)
     except re2.error:

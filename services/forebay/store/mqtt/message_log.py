@@ -13,9 +13,14 @@ from itertools import islice
 from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.mqtt.messages import Publication
 
-READ_MESSAGES, READ_BYTES = 512, 1 << 20
-ENTRY_BYTES, REFERENCE_BYTES, CACHED_BYTES, PIN_BYTES, CALLBACK_BYTES = 300, 100, 700, 100, 400
-"""Estimated memory of each, without the content."""
+READ_MESSAGES = 512
+READ_BYTES = 1 << 20
+# Estimated memory of each, without the content.
+ENTRY_BYTES = 300
+REFERENCE_BYTES = 100
+CACHED_BYTES = 700
+PIN_BYTES = 100
+CALLBACK_BYTES = 400
 
 
 @dataclass(slots=True, eq=False)
