@@ -38,82 +38,84 @@ plugins:
 
 nav:
   - index.md
-  - Guides:
+  - Start:
       - getting-started.md
-      - store/workers.md
-      - store/migration.md
-      - store/mosquitto.md
-      - guides/devices.md
-      - guides/table.md
-      - telemetry.md
-      - guides/failover.md
-      - guides/production.md
-  - Overview:
       - concepts.md
-      - architecture.md
       - guarantees.md
       - limits.md
       - performance.md
-      - clients.md
-      - console.md
-  - Store:
+  - Move to Forebay:
+      - store/migration.md
+      - store/mosquitto.md
+  - Write applications:
       - store/index.md
+      - store/workers.md
+      - clients.md
       - store/queues.md
-      - store/policies.md
-      - store/memory.md
-      - store/disk.md
-      - store/replication.md
-      - AMQP: store/amqp.md
-      - MQTT: store/mqtt.md
+      - store/amqp.md
+  - Connect devices:
+      - guides/devices.md
+      - store/mqtt.md
       - store/mqtt-access.md
       - store/mqtt-applications.md
-      - Users and permissions: store/users.md
-      - Limits and repairs for teams: store/tenants.md
-      - Management API: store/management.md
-      - store/spark.md
+  - Fill tables:
+      - guides/table.md
+      - telemetry.md
       - store/archive.md
       - store/columns.md
       - store/shared-tables.md
       - store/replay.md
-  - Outfeed:
-      - outfeed/index.md
-      - outfeed/peers.md
-      - outfeed/operations.md
-      - outfeed/durability.md
-      - outfeed/inn.md
-      - outfeed/migration.md
-      - outfeed/reports.md
-  - Announcer:
-      - announcer/index.md
-      - announcer/forwarding.md
-      - announcer/migration.md
-  - Router:
-      - router/index.md
-      - router/simple-api.md
-      - router/links.md
-  - Conduit:
-      - conduit/index.md
-      - conduit/durable.md
-      - conduit/networks.md
-      - conduit/wire-protocol.md
-      - conduit/bridge.md
-  - shovel.md
-  - Operations:
-      - Installation: operations/installation.md
-      - operations/kubernetes.md
-      - operations/teams.md
-      - operations/host.md
-      - operations/kubectl.md
-      - operations/security.md
-      - operations/monitoring.md
-      - operations/tracing.md
-      - operations/troubleshooting.md
-      - operations/data-lifecycle.md
-      - operations/backup-restore.md
-      - operations/redis.md
+      - store/spark.md
       - operations/compaction.md
       - operations/object-storage.md
+  - Deploy:
+      - operations/installation.md
+      - operations/kubernetes.md
+      - operations/host.md
+      - guides/production.md
+      - store/replication.md
+      - guides/failover.md
+      - operations/security.md
+      - store/users.md
+      - operations/teams.md
+      - store/tenants.md
+  - Operate:
+      - operations/troubleshooting.md
+      - console.md
+      - operations/kubectl.md
+      - store/management.md
+      - operations/monitoring.md
+      - operations/tracing.md
+      - store/policies.md
+      - store/memory.md
+      - store/disk.md
+      - operations/data-lifecycle.md
+      - operations/backup-restore.md
       - operations/upgrade.md
+  - Other services:
+      - Outfeed:
+          - outfeed/index.md
+          - outfeed/peers.md
+          - outfeed/operations.md
+          - outfeed/durability.md
+          - outfeed/inn.md
+          - outfeed/migration.md
+          - outfeed/reports.md
+      - Announcer:
+          - announcer/index.md
+          - announcer/forwarding.md
+          - announcer/migration.md
+      - Router:
+          - router/index.md
+          - router/simple-api.md
+          - router/links.md
+      - Conduit:
+          - conduit/index.md
+          - conduit/durable.md
+          - conduit/networks.md
+          - conduit/bridge.md
+      - shovel.md
+      - operations/redis.md
   - Reference:
       - reference/cli.md
       - reference/resources.md
@@ -121,3 +123,6 @@ nav:
       - reference/metrics.md
       - reference/python-api.md
       - reference/grpc-api.md
+  - Contributing:
+      - contributing/architecture.md
+      - contributing/conduit-protocol.md

@@ -9,7 +9,7 @@ from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.framing import FrameBuffer
 from support.common.environment import CHECKOUT
 
-PAGE = (CHECKOUT / "docs" / "conduit/wire-protocol.md").read_text()
+PAGE = (CHECKOUT / "docs" / "contributing/conduit-protocol.md").read_text()
 NAMES = {
     "SCOUT": "Scout",
     "HELLO": "Hello",
