@@ -39,6 +39,7 @@ class Consuming:
         self._subscribe = subscribe
         self._fail = fail
         self._shared = SharedPrefetch()
+        self._has_priorities = False
         self._holders: dict[Subscription, None] = {}
         """Those of `basic.get` and of cancelled consumers, while they have unsettled deliveries."""
         self._getters: dict[QueueProcess, Subscription] = {}
@@ -69,6 +70,7 @@ class Consuming:
         subscription = self._subscribe(queue, consumer, self)
         subscription.start(immediate=True)
         self.consumers[tag] = subscription
+        self._has_priorities |= priority != 0
         self._encoders[subscription] = DeliveryEncoder(self._channel, self._link.frame_max, tag)
 
     async def get(self, queue: QueueProcess, *, no_ack: bool) -> bool:
@@ -112,7 +114,15 @@ class Consuming:
 
     def _request(self, tag: str) -> None:
         if subscription := self.consumers.get(tag):
+            for preferred in self._outranking(subscription) if self._has_priorities else ():
+                preferred.request()
             subscription.request()
+
+    def _outranking(self, subscription: Subscription) -> list[Subscription]:
+        """Return the channel's consumers of the same queue that may use its turn first, in that order."""
+        rivals = (each for each in self.consumers.values() if each.queue is subscription.queue)
+        higher = (each for each in rivals if each.consumer.priority > subscription.consumer.priority)
+        return sorted(higher, key=lambda each: -each.consumer.priority)
 
     def wake(self) -> None:
         """Let every consumer ask for more."""

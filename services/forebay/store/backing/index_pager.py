@@ -8,6 +8,9 @@ from forebay.msgstore import EntryBatch, QueueIndex
 from forebay.msgstore.queue_index.segment import MAX_DELIVERIES
 from forebay.store.backing.run import Run
 
+MAX_COUNTED = MAX_DELIVERIES - 1
+"""Counting stops here, because the highest value marks a rejected message."""
+
 
 class IndexPager:
     """A `Pager` backed by the index. Transient messages are indexed only when they are paged out."""
@@ -64,7 +67,7 @@ def count_delivery(index: QueueIndex, run: Run) -> None:
     if run.deliveries is None:
         index.deliver(range(run.first, run.first + len(run.ids)), 1)
     else:
-        record_deliveries(index, run.first, (times + 1 for times in run.deliveries))
+        record_deliveries(index, run.first, (min(times + 1, MAX_COUNTED) for times in run.deliveries))
 
 
 def deliveries_after_requeue(run: Run) -> "array[int] | None":
@@ -73,7 +76,7 @@ def deliveries_after_requeue(run: Run) -> "array[int] | None":
         return run.deliveries
     if run.deliveries is None:
         return array("H", (1,)) * len(run)
-    return array("H", [min(times + 1, MAX_DELIVERIES) for times in run.deliveries])
+    return array("H", [min(times + 1, MAX_COUNTED) for times in run.deliveries])
 
 
 def record_deliveries(index: QueueIndex, first: int, deliveries: Iterable[int]) -> None:

@@ -81,6 +81,19 @@ async def test_lower_priority_gets_only_what_exceeds_the_prefetch_of_the_higher(
     assert [(await peer.receive()).consumer_tag for _ in range(500)] == ["high"] * 450 + ["low"] * 50
 
 
+@pytest.mark.parametrize("prefetch", [1, 4])
+async def test_priorities_hold_within_the_prefetch_of_a_channel(core, peer, prefetch):
+    await consume_from(core, peer, "ab", prefetch)
+    await peer.call(Basic.Consume(0, "a", "high", arguments={"x-priority": 5}))
+    for name in "ab":
+        await core.publish(name, *numbers(30), exchange="")
+    served = set()
+    for tag in range(1, 21):
+        served.add((await peer.receive()).consumer_tag)
+        peer.send(Basic.Ack(tag))
+    assert served == {"high", "b1"}
+
+
 async def test_stalled_consumer_loses_its_priority(core):
     RecordingConsumer(core.hub, "orders", priority=5)
     low = RecordingConsumer(core.hub, "orders")

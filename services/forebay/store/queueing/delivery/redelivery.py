@@ -6,7 +6,7 @@ from itertools import groupby
 from math import inf
 from typing import Protocol
 
-from forebay.msgstore.queue_index.segment import MAX_DELIVERIES
+from forebay.store.backing.index_pager import MAX_COUNTED
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing import dead_letters as dead_letters_module
@@ -52,7 +52,7 @@ class Redelivery:
         """Like `failed`, with a delay that is stored. `done` is called when it is durable."""
         core, waiting = self._core, []
         for run, before in _by_count(core.backing.held(spans)):
-            set_deliveries(core.backing, run.span, min(before + 1, MAX_DELIVERIES))
+            set_deliveries(core.backing, run.span, min(before + 1, MAX_COUNTED))
             if 0 < core.spec.delivery_limit <= before + 1:
                 self._dead_letter(run)
             else:
@@ -83,7 +83,7 @@ class Redelivery:
             return
         ready = []
         for run, before in _by_count(core.backing.held(spans)):
-            set_deliveries(core.backing, run.span, min(before + 1, MAX_DELIVERIES))
+            set_deliveries(core.backing, run.span, min(before + 1, MAX_COUNTED))
             if 0 < spec.delivery_limit <= before + 1:
                 self._dead_letter(run)
             elif spec.redelivery_delay_ms:
