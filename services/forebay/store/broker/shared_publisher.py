@@ -198,6 +198,7 @@ class SharedPublisher:
         for share in shares:
             share.outcomes = outcomes
         self._finished += shares
+        shares.clear()  # The outcomes refer to this list, and collecting such cycles would pause the Store.
         self._report()
 
     def _report(self) -> None:

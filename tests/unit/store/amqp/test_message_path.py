@@ -1,6 +1,7 @@
 """The shortcuts on a message's path change no result, and keep its cost low."""
 
 import asyncio
+import gc
 import sys
 from collections import Counter
 
@@ -8,6 +9,7 @@ import pytest
 from pika.spec import Basic, Confirm, Queue, Tx
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.python_gc import collection_paused
 from forebay.store.access.principal import UNRESTRICTED
 from support.store.amqp_peer import AmqpPeer, encode_method, publish_frames
 
@@ -40,6 +42,20 @@ async def test_lone_task_takes_few_calls(peer, layers, max_calls):
     finally:
         sys.setprofile(None)
     assert 0 < calls.total() <= 10 * max_calls, calls
+
+
+@pytest.mark.parametrize("delivery_mode", [1, 2])
+async def test_messages_leave_no_reference_cycles(peer, delivery_mode):
+    messages = 100
+    await peer.call(Confirm.Select())
+    await peer.call(Basic.Consume(0, "orders", "worker"))
+    with collection_paused():
+        gc.collect(0)
+        for tag in range(1, messages + 1):
+            peer.publish(b"x", delivery_mode=delivery_mode)
+            assert {(await peer.receive()).NAME for _ in range(2)} == {"Basic.Ack", "Basic.Deliver"}
+            peer.send(Basic.Ack(tag))
+        assert gc.collect(0) < messages
 
 
 async def test_deliveries_from_several_queues_share_one_write(core, peer):
