@@ -1,5 +1,5 @@
 site_name: Forebay
-site_description: Message distribution services for Kubernetes
+site_description: A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
 site_dir: build/manual
 strict: true
 exclude_docs: _generate/
@@ -97,7 +97,6 @@ nav:
           - outfeed/index.md
           - outfeed/peers.md
           - outfeed/operations.md
-          - outfeed/durability.md
           - outfeed/inn.md
           - outfeed/migration.md
           - outfeed/reports.md
@@ -121,8 +120,16 @@ nav:
       - reference/resources.md
       - reference/conditions.md
       - reference/metrics.md
+      - reference/alerts.md
       - reference/python-api.md
       - reference/grpc-api.md
+      - reference/spark-data.md
+      - reference/innfeed.md
   - Contributing:
       - contributing/architecture.md
+      - contributing/formats.md
+      - contributing/outfeed.md
+      - contributing/announcer.md
+      - contributing/router.md
+      - contributing/conduit.md
       - contributing/conduit-protocol.md

@@ -548,7 +548,7 @@ async def test_compactor_discovers_the_master_through_sentinel():
 
 
 async def test_the_documented_acl_allows_compaction_in_parts(filled, valkey):
-    with Compactor.connect(await documented_user(valkey, "outfeed/durability.md"), "outfeed", "uid") as compactor:
+    with Compactor.connect(await documented_user(valkey, "job"), "outfeed", "uid") as compactor:
         plan = compactor.plan("peer")
         cut = replace(plan, inputs=plan.of(Kind.BACKLOG)[:1])
         outputs = compactor.stage(cut, Kind.BACKLOG, [(1, b"B")], 100)

@@ -61,8 +61,8 @@ def compact_everything(url):
 async def test_documented_acls_work_with_every_kind_of_url(any_server, kind):
     async with deployment(kind) as (servers, url):
         for server in servers:
-            await documented_user(server, "operations/redis.md", "service")
-            await documented_user(server, "outfeed/durability.md", "job")
+            await documented_user(server, "service")
+            await documented_user(server, "job")
         async with asyncio.timeout(120), connect(url.replace("//", "//service:secret@", 1)) as spill:
             spool = spill.spool("peer")
             await spool.load()

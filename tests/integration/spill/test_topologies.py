@@ -274,7 +274,7 @@ async def test_spool_works_with_a_minimal_acl_restricted_to_forebay_keys() -> No
 
 
 async def test_the_documented_acl_allows_all_calls_of_a_timetable() -> None:
-    async with run_valkey() as valkey, connect(await documented_user(valkey, "operations/redis.md")) as spill:
+    async with run_valkey() as valkey, connect(await documented_user(valkey, "service")) as spill:
         table = spill.timetable("retained")
         await table.load()
         await table.change([Row(b"key", 1, b"value")], [])

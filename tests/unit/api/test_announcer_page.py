@@ -1,4 +1,4 @@
-"""docs/announcer lists every metric, and names nothing that is missing."""
+"""The manual lists every metric of the announcer, and names nothing that is missing."""
 
 import re
 import sys
@@ -13,12 +13,13 @@ from support.common.fake_clock import FakeClock
 
 DOCS = Path(__file__).parents[3] / "docs"
 PAGE = "\n".join(page.read_text() for page in sorted(DOCS.glob("announcer/*.md")))
+METRICS = (DOCS / "reference/metrics.md").read_text()
 OBJECT = "object"
 
 
 def rows(introduction):
     """Return the rows of the table after `introduction`, as lists of cells."""
-    table = PAGE.split(introduction)[1].partition("\n| ")[2].partition("\n\n")[0]
+    table = METRICS.split(introduction)[1].partition("\n| ")[2].partition("\n\n")[0]
     return [[cell.strip() for cell in row.split("|")[1:-1]] for row in table.split("\n") if row.startswith("| `")]
 
 
@@ -49,7 +50,7 @@ async def test_announcer_docs_list_every_metric(tmp_path):
         families = list(service_metrics(tracker))
     finally:
         await tracker.upstreams.close()
-    documented = set(re.findall(r"`([a-z_]+)`", " ".join(row[0] for row in rows("\n## Metrics\n"))))
+    documented = set(re.findall(r"`([a-z_]+)`", " ".join(row[0] for row in rows("\n## Announcer\n"))))
     exported = {
         family.name.removeprefix(f"{PREFIX}_") + ("_total" if family.type == "counter" else "") for family in families
     }

@@ -1,4 +1,4 @@
-"""docs/conduit/index.md lists every metric, and its commands and code examples are valid."""
+"""The manual lists every conduit metric, and its commands and code examples are valid."""
 
 import ast
 import re
@@ -18,6 +18,7 @@ from support.common.fake_clock import FakeClock
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "conduit/index.md").read_text()
+METRICS = (ROOT / "docs" / "reference/metrics.md").read_text()
 
 
 async def test_conduit_docs_list_every_metric():
@@ -25,7 +26,7 @@ async def test_conduit_docs_list_every_metric():
     transport = transport_settings(spec, "127.0.0.1", [])
     node = ServiceNode(node_settings(spec, b"1", {}), transport, ClientSettings(), FakeClock(), Supervisor())
     exported = {f"{each.name}_total" if each.type == "counter" else each.name for each in service_metrics(node)}
-    assert set(re.findall(rf"`({PREFIX}_\w+)`", PAGE)) == exported
+    assert set(re.findall(rf"`({PREFIX}_\w+)`", METRICS)) == exported
 
 
 @pytest.mark.slow

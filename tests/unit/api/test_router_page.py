@@ -1,4 +1,4 @@
-"""docs/router/index.md lists every metric, notice and alarm, and its commands and excerpts exist."""
+"""The manual lists every router metric, notice and alarm, and its commands and excerpts exist."""
 
 import re
 from pathlib import Path
@@ -17,12 +17,13 @@ from support.common.fake_clock import FakeClock
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "router/index.md").read_text()
+METRICS = (ROOT / "docs" / "reference/metrics.md").read_text()
 
 
 async def test_router_docs_list_every_metric():
     node = RouterNode(RouterSettings(), LinksSettings(), FakeClock(), Supervisor())
     exported = {f"{each.name}_total" if each.type == "counter" else each.name for each in service_metrics(node)}
-    assert set(re.findall(rf"`({PREFIX}_\w+)`", PAGE)) == exported
+    assert set(re.findall(rf"`({PREFIX}_\w+)`", METRICS)) == exported
 
 
 @pytest.mark.parametrize("notice", skal.NOTICES)

@@ -52,7 +52,7 @@ def test_every_condition_reason_is_documented():
 
 
 def test_every_alert_is_documented():
-    listed = re.findall(r"^\| `(Forebay\w+)` \|", PAGES, re.MULTILINE)
+    listed = re.findall(r"^\| `(Forebay\w+)` \|", (DOCS / "reference" / "alerts.md").read_text(), re.MULTILINE)
     assert listed == re.findall(r"alert: (\w+)", (CHART / "files" / "alerts.yaml").read_text())
 
 

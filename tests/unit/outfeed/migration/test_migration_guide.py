@@ -17,7 +17,7 @@ LETTERS = "<>BCFGHINOPQSTUW"
 
 
 def rows():
-    return re.findall(r"(?m)^\| `(\S+)` \| (.+) \|$", (DOCS / "outfeed/migration.md").read_text())
+    return re.findall(r"(?m)^\| `(\S+)` \| (.+) \|$", (DOCS / "reference/innfeed.md").read_text())
 
 
 @pytest.mark.slow
