@@ -123,6 +123,7 @@ class MqttServer:
     def reconfigure(self, settings: MqttSettings) -> None:
         """Apply new settings, and soon also the present permissions of the users."""
         self.context.settings = settings
+        self.routes.groups.reconfigure()
         self._users_changed = True
         self._broker.topology.changed()
 
@@ -183,7 +184,7 @@ class MqttServer:
                     dispatcher.retained.sweep(self.context.now_ms)
                 dispatcher.save_all()
                 dispatcher.log.work.set()  # It then notices a crash of its queue.
-                self.sessions.subscriptions.groups.apply_limits()
+                self.sessions.subscriptions.groups.limits.update()
                 await dispatcher.trimmer.run(everywhere=not turn % SAVES_PER_SWEEP)
                 for host, problem in self.space.full.items():
                     self.context.report("BACKLOG_SPACE_FULL", problem, host)

@@ -10,6 +10,7 @@ from forebay.store.broker.subscription import Subscription, SubscriptionFactory
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import Publication
+from forebay.store.mqtt.shared_limits import SharedLimits
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.queue_process import QueueProcess
 
@@ -28,10 +29,13 @@ class SharedDelivery(NamedTuple):
 class SharedConsumer:
     """A `Receiver`. It calls `send` when it has added to `unsent`."""
 
-    def __init__(self, link: Link, subscribe: SubscriptionFactory, prefetch: int, send: Callable[[], None]) -> None:
+    def __init__(
+        self, link: Link, subscribe: SubscriptionFactory, limits: SharedLimits, prefetch: int, send: Callable[[], None]
+    ) -> None:
         self.unsent: deque[tuple[SharedDelivery, Publication]] = deque()
         self._link = link
         self._subscribe = subscribe
+        self._limits = limits
         self._prefetch = prefetch
         self._send = send
         self._active: dict[str, Subscription] = {}
@@ -43,12 +47,14 @@ class SharedConsumer:
         if name not in self._active:
             consumer = Consumer(name, self._link.client.peer, prefetch=self._prefetch)
             subscription = self._subscribe(queue, consumer, self)
+            self._limits.members_change(queue, 1)
             subscription.start()
             self._active[name] = subscription
 
     def stop(self, name: str) -> None:
         """Stop consuming for a filter."""
         if subscription := self._active.pop(name, None):
+            self._limits.members_change(subscription.queue, -1)
             subscription.cancel()
             self._cancelled.append(subscription)
         for finished in [each for each in self._cancelled if not each.consumer.outstanding.count]:
@@ -63,6 +69,9 @@ class SharedConsumer:
     def close(self) -> None:
         """Return the unacknowledged messages, for the other members of their groups."""
         self.unsent.clear()
+        for subscription in self._active.values():
+            if subscription.started:
+                self._limits.members_change(subscription.queue, -1)
         for subscription in (*self._active.values(), *self._cancelled):
             subscription.close()
 

@@ -28,7 +28,7 @@ class SharedGroups:
     def __init__(self, context: Context, queues: DeclaredQueues, routes_changed: Callable[[], None]) -> None:
         self.names: set[str] = set()
         """The queues that have members."""
-        self._limits = SharedLimits(context)
+        self.limits = SharedLimits(context)
         self._context = context
         self._queues = queues
         self._routes_changed = routes_changed
@@ -44,7 +44,8 @@ class SharedGroups:
                     self.join(*self._recovered[-1])
 
     def start(self) -> None:
-        """Begin the grace period."""
+        """Begin the grace period, and limit the recovered queues."""
+        self.reconfigure()
         while self._recovered:
             asyncio.get_running_loop().call_later(self._context.grace_seconds, self.leave, *self._recovered.pop())
 
@@ -53,15 +54,15 @@ class SharedGroups:
         self.join(host, shared)
         asyncio.get_running_loop().call_later(self._context.grace_seconds, self.leave, host, shared)
 
-    def apply_limits(self) -> None:
-        """Update the limits of all queues, and count their drops."""
+    def reconfigure(self) -> None:
+        """Have the limits of all queues follow new settings and policies."""
         for name in self.names:
             if queue := self._queues.by_name.get(name):
-                self._limits.apply(queue.process)
+                self.limits.watch(queue.process)
 
     def admits_qos_0(self, name: str) -> bool:
         """See `SharedLimits`."""
-        return name in self._queues.by_name and self._limits.admits_qos_0(self._queues.by_name[name].process)
+        return name in self._queues.by_name and self.limits.admits_qos_0(self._queues.by_name[name].process)
 
     def matching(self, host: str, topic: str) -> list[str]:
         """Return the queues that take a topic."""
@@ -84,9 +85,10 @@ class SharedGroups:
             self.names.remove(name)
             if not members:
                 self._tree.remove(host, shared.pattern)
-            if (queue := self._queues.by_name.get(name)) and not self._context.stopping:
-                self._limits.forget(name)
-                self._queues.delete(queue, "auto-delete")
+            if not self._context.stopping:
+                self.limits.forget(name)
+                if queue := self._queues.by_name.get(name):
+                    self._queues.delete(queue, "auto-delete")
 
     async def open(self, host: str, shared: Filter) -> QueueProcess:
         """Return the queue, creating it if necessary. Raises `ServiceError`."""
@@ -97,7 +99,7 @@ class SharedGroups:
             if name not in self._queues.by_name:
                 await self._queues.create(pb.QueueDeclaration(name=name, durable=True))
             if queue := self._queues.by_name.get(name):
-                self._limits.apply(queue.process, joining=True)
+                self.limits.watch(queue.process)
                 return queue.process
             raise not_found(name)
         finally:

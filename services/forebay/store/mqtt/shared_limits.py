@@ -3,82 +3,129 @@
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from math import inf
+from typing import TYPE_CHECKING
 
 from forebay.runtime.errors import UnavailableError
 from forebay.store.mqtt.context import Context
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.util.qualified_names import split
 
+if TYPE_CHECKING:
+    from forebay.store.queueing.live_queue import LiveQueue
+
 PREFIX = "share/"
-"""A key continues with the name of the queue. Its value is the number and size of the messages allowed in addition."""
-BURST_MESSAGES = 100_000
-"""The lowest limit while a member is connected, since a burst enters the queue before any member has its turn."""
+"""A key continues with the name of the queue. Its value is the number and size of the messages in the allowance."""
+BURST_FACTOR = 10
+"""A connected group may exceed a low limit by this factor, since a burst is queued before any member has its turn."""
+MAX_BURST = 100_000
 
 
 @dataclass(slots=True)
-class _Applied:
+class _Group:
+    queue: QueueProcess
+    is_measured: bool = False
     max_length: int | None = None
+    """The last limit that was set here, like `max_bytes`. Any other comes from a policy."""
     max_bytes: int | None = None
     dropped: int = 0
-    offline_burst: int | None = None
-    """The limit that a burst has left when the last member went; None while one is connected."""
 
 
 class SharedLimits:
-    """A longer backlog from a release without these limits is allowed in addition, until it has been consumed."""
+    """A queue may hold its allowance, and as much as a session in addition.
+
+    The allowance is the backlog at the last start, join or leave, so that none of these drops a message. It never grows
+    beyond a burst, or a member that keeps reconnecting would lift the limit. Only the first one can be larger, which
+    keeps the backlog of a release without limits.
+    """
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._applied: dict[str, _Applied] = {}
+        self._groups: dict[str, _Group] = {}
+        self._changed: set[str] = set()
+        """The queues that have started, dropped messages or got new settings."""
 
-    def apply(self, queue: QueueProcess, *, joining: bool = False) -> None:
-        """Update the limits of a queue, and count what it has dropped."""
-        if not queue.live:
+    def watch(self, queue: QueueProcess) -> None:
+        """Limit a queue from the next `update` on."""
+        name = queue.spec.name
+        self._changed.add(name)
+        if name in self._groups and self._groups[name].queue is queue:
             return
-        context = self._context
-        spec = queue.spec
-        core = queue.live.core
-        applied = self._applied.setdefault(spec.name, _Applied())
-        depth = core.depth
-        count, size = self._allowance(spec.name, depth.ready + depth.unacked, depth.ready_bytes + depth.unacked_bytes)
-        max_length = spec.max_length
-        max_bytes = spec.max_bytes
-        if max_length in (None, applied.max_length):
-            connected = joining or len(queue.live.dispatcher.consumers) > 0
-            burst = self._burst_limit(applied, depth.ready + depth.unacked, connected=connected)
-            max_length = applied.max_length = max(context.settings.max_session_messages + count, burst)
-        if max_bytes in (None, applied.max_bytes):
-            max_bytes = applied.max_bytes = context.settings.max_session_bytes + size
-        if (max_length, max_bytes) != (spec.max_length, spec.max_bytes):
-            with suppress(UnavailableError):
-                queue.change(replace(spec, max_length=max_length, max_bytes=max_bytes))
-        if core.counters.dropped > applied.dropped:
-            self._count_drops(spec.name, core.counters.dropped - applied.dropped)
-        applied.dropped = core.counters.dropped
+        self._groups[name] = _Group(queue)
+        on_started = queue.on_started
 
-    def _burst_limit(self, applied: _Applied, count: int, *, connected: bool) -> int:
-        """Return the lowest limit. A burst outlasts a reconnect or a restart, with room for what arrives meanwhile."""
-        if connected:
-            applied.offline_burst = None
-            return BURST_MESSAGES
-        if applied.offline_burst is None:
-            limit = self._context.settings.max_session_messages
-            applied.offline_burst = min(count + limit, BURST_MESSAGES) if count > limit else 0
-        return applied.offline_burst
+        def watch_drops(live: "LiveQueue") -> None:
+            live.core.on_overflow = lambda _: self._changed.add(name)
 
-    def _allowance(self, name: str, count: int, size: int) -> list[int]:
-        table = self._context.table
-        settings = self._context.settings
-        if 2 * count <= settings.max_session_messages and 2 * size <= settings.max_session_bytes:
-            table.put(PREFIX + name, b"0 0")
-        elif PREFIX + name not in table.values:
-            table.put(PREFIX + name, b"%d %d" % (count, size))
-        return [int(each) for each in table.values[PREFIX + name].split()]
+        def started(live: "LiveQueue") -> None:
+            on_started(live)
+            watch_drops(live)
+            self._changed.add(name)
+
+        queue.on_started = started
+        if queue.live:
+            watch_drops(queue.live)
 
     def forget(self, name: str) -> None:
         """Handle the removal of a queue."""
-        self._applied.pop(name, None)
+        self._groups.pop(name, None)
         self._context.table.delete(PREFIX + name)
+
+    def members_change(self, queue: QueueProcess, difference: int) -> None:
+        """Call it before a member joins (1) or leaves (-1), because the messages that it returns need room."""
+        group = self._groups.get(queue.spec.name)
+        if group and group.queue is queue:
+            group.is_measured = False
+            self._apply(group, difference)
+
+    def update(self) -> None:
+        """Set the limits of the queues that have changed, and count their drops."""
+        for name in list(self._changed):
+            self._changed.remove(name)
+            if group := self._groups.get(name):
+                self._apply(group)
+
+    @property
+    def _burst(self) -> int:
+        limit = self._context.settings.max_session_messages
+        return max(limit, min(BURST_FACTOR * limit, MAX_BURST))
+
+    def _apply(self, group: _Group, joining: int = 0) -> None:
+        queue = group.queue
+        spec = queue.spec
+        if not queue.live:
+            self._changed.add(spec.name)
+            return
+        if not group.is_measured:
+            self._measure(spec.name, queue.live)
+            group.is_measured = True
+        settings = self._context.settings
+        count, size = self._allowance(spec.name)
+        if spec.max_length in (None, group.max_length):
+            is_connected = len(queue.live.dispatcher.consumers) + joining > 0
+            group.max_length = max(count + settings.max_session_messages, self._burst if is_connected else 0)
+            spec = replace(spec, max_length=group.max_length)
+        if spec.max_bytes in (None, group.max_bytes):
+            group.max_bytes = size + settings.max_session_bytes
+            spec = replace(spec, max_bytes=group.max_bytes)
+        if spec != queue.spec:
+            with suppress(UnavailableError):
+                queue.change(spec)
+        if dropped := queue.counters.dropped - group.dropped:
+            group.dropped += dropped
+            self._count_drops(spec.name, dropped)
+
+    def _measure(self, name: str, live: "LiveQueue") -> None:
+        depth = live.core.depth
+        count = depth.ready + depth.unacked
+        size = depth.ready_bytes + depth.unacked_bytes
+        if PREFIX + name in self._context.table.values:
+            last_count, last_size = self._allowance(name)
+            count = min(count, max(last_count, self._burst))
+            size = min(size, max(last_size, self._context.settings.max_session_bytes))
+        self._context.table.put(PREFIX + name, b"%d %d" % (count, size))
+
+    def _allowance(self, name: str) -> list[int]:
+        return [int(each) for each in self._context.table.values[PREFIX + name].split()]
 
     def admits_qos_0(self, queue: QueueProcess) -> bool:
         """Return whether a member is connected and the queue is less than half full. Otherwise count a drop."""

@@ -98,7 +98,11 @@ class Subscribing:
         queue = await self._subscriptions.groups.open(self._session.key.host, parsed)
         if not self._link.closed:
             self._delivering.shared = self._delivering.shared or SharedConsumer(
-                self._link, self._broker.subscription, self._delivering.window, self._delivering.send
+                self._link,
+                self._broker.subscription,
+                self._subscriptions.groups.limits,
+                self._delivering.window,
+                self._delivering.send,
             )
             self._delivering.shared.start(name, queue)
 

@@ -139,7 +139,7 @@ async def test_shared_backlog_of_a_release_without_limits_stays_whole(core):
     await core.publish(GROUP_QUEUE, *numbered(5), exchange="")
     configure(core, max_session_messages=2)
     (await subscriber(core, pattern=GROUP)).send(DISCONNECT)
-    core.mqtt.sessions.subscriptions.groups.apply_limits()
+    core.mqtt.sessions.subscriptions.groups.limits.update()
     assert await core.contents(GROUP_QUEUE) == numbered(5)
 
 
@@ -161,7 +161,7 @@ async def test_burst_of_a_group_outlasts_the_reconnect_of_its_member(core):
     await core.publish(GROUP_QUEUE, *numbered(10), exchange="")
     member.send(DISCONNECT)
     await core.until(lambda: core.hub.queue(GROUP_QUEUE).ready_messages)
-    core.mqtt.sessions.subscriptions.groups.apply_limits()
+    core.mqtt.sessions.subscriptions.groups.limits.update()
     await core.publish(GROUP_QUEUE, b"meanwhile", exchange="")
     assert await core.contents(GROUP_QUEUE) == [*numbered(10), b"meanwhile"]
 
@@ -214,3 +214,38 @@ async def test_message_that_was_only_watched_is_no_duplicate_when_it_is_publishe
         source.send([message("a", b"x")])
         assert await source.outcomes(1) == [outcome]
         source.session.close()
+
+
+async def leave_group(core, member):
+    member.send(DISCONNECT)
+    await core.until(lambda: not len(core.hub.queue(GROUP_QUEUE).live.dispatcher.consumers))
+    core.mqtt.routes.groups.limits.update()
+
+
+@pytest.mark.parametrize("limit", [{"max_session_messages": 10}, {"max_session_bytes": 1000}])
+async def test_nearly_full_group_has_room_for_what_arrives_during_a_reconnect(core, limit):
+    configure(core, **limit)
+    bodies = [each * 100 for each in numbered(9)]
+    member = await subscriber(core, pattern=GROUP)
+    await core.publish("jobs", *bodies)
+    await leave_group(core, member)
+    await core.publish("jobs", *bodies)
+    assert await (await connect(core, "device")).payloads(18) == bodies * 2
+
+
+async def test_burst_of_a_connected_group_follows_a_changed_session_limit(core):
+    await subscriber(core, pattern=GROUP)
+    assert core.hub.queue(GROUP_QUEUE).spec.max_length == 100_000
+    configure(core, max_session_messages=5)
+    await core.until(lambda: core.hub.queue(GROUP_QUEUE).spec.max_length == 50)
+
+
+async def test_member_that_keeps_reconnecting_cannot_lift_the_limit_of_its_group(core):
+    configure(core, max_session_messages=1)
+    for _ in range(4):
+        member = await connect(core, "device")
+        if not core.mqtt.routes.groups.names:
+            await member.subscribe(1, GROUP)
+        await core.publish("jobs", *numbered(8))
+        await leave_group(core, member)
+    assert len(await core.contents(GROUP_QUEUE)) == 11
