@@ -18,9 +18,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture
 def forebay_store(request: pytest.FixtureRequest) -> Iterator[TemporaryStore]:
-    """Run a new Store, with the queues of the closest `pytest.mark.forebay_store`."""
+    """Run a new Store, with the queues of the closest `pytest.mark.forebay_store`, if any."""
     marker = request.node.get_closest_marker("forebay_store")
-    if marker is None:
-        pytest.fail('the fixture forebay_store needs queues: add @pytest.mark.forebay_store(["jobs"])', pytrace=False)
-    with TemporaryStore(*marker.args, **marker.kwargs) as store:
+    with TemporaryStore(*marker.args, **marker.kwargs) if marker else TemporaryStore() as store:
         yield store

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterable, Mapping
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
 from importlib.util import find_spec
@@ -22,8 +22,9 @@ from forebay.runtime.errors import ForebayError
 HOST = "127.0.0.1"
 START_SECONDS = 120.0
 POLL_SECONDS = 0.02
-PORT_ATTEMPTS = 3
-"""Another process may take a free port before the Store binds it."""
+LISTENERS = ("grpc", "health", "amqp", "mqtt", "management")
+GUEST = "guest"
+"""The name and the password of the user."""
 DEFAULT_SPEC = {"fsync": {"mode": "none"}, "storage": {"freeLimit": "64MiB"}}
 
 
@@ -42,25 +43,28 @@ class TemporaryStore:
     """
 
     def __init__(
-        self, queues: Mapping[str, Mapping[str, Any]] | Iterable[str], spec: Mapping[str, Any] | None = None
+        self, queues: Mapping[str, Mapping[str, Any]] | Iterable[str] = (), spec: Mapping[str, Any] | None = None
     ) -> None:
         """Describe the Store.
 
         Args:
-            queues: Queue names, or the `spec` of each StoreQueue by name, without `storeRef`.
+            queues: Queue names, or the `spec` of each StoreQueue by name, without `storeRef`. Clients can
+                also declare their own.
             spec: Fields of the Store's `spec`, except `listeners`. By default, it does not sync to disk.
         """
         names = [queues] if isinstance(queues, str) else queues
         self._queues = dict(queues) if isinstance(queues, Mapping) else {name: {} for name in names}
-        self._spec = DEFAULT_SPEC | dict(spec or {})
+        self._spec: dict[str, Any] = DEFAULT_SPEC | dict(spec or {})
         self._directory: TemporaryDirectory[str] | None = None
         self._process: subprocess.Popen[bytes] | None = None
-        self._ports = (0, 0)
+        self._ports: dict[str, int] = {}
+        self._reservations = ExitStack()
 
     def __enter__(self) -> Self:
         self._directory = TemporaryDirectory(prefix="forebay-")
         try:
-            self._start_on_free_ports()
+            self._ports = {name: self._reserve_port() for name in LISTENERS}
+            self.start()
         except BaseException:
             self.__exit__()
             raise
@@ -68,6 +72,7 @@ class TemporaryStore:
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+        self._reservations.close()
         if self._directory is not None:
             self._directory.cleanup()
             self._directory = None
@@ -81,8 +86,27 @@ class TemporaryStore:
     @property
     def address(self) -> str:
         """The Store's `host:port`, for the clients. It stays the same across `stop` and `start`."""
-        self._path()
-        return f"{HOST}:{self._ports[0]}"
+        return f"{HOST}:{self._port('grpc')}"
+
+    @property
+    def amqp_url(self) -> str:
+        """The URL for AMQP clients, with the login guest, which may do everything in all virtual hosts."""
+        return f"amqp://{GUEST}:{GUEST}@{HOST}:{self._port('amqp')}"
+
+    @property
+    def mqtt_url(self) -> str:
+        """The URL for MQTT clients, which need no login."""
+        return f"mqtt://{HOST}:{self.mqtt_port}"
+
+    @property
+    def mqtt_port(self) -> int:
+        """The MQTT port on 127.0.0.1, for clients that take no URL."""
+        return self._port("mqtt")
+
+    @property
+    def management_url(self) -> str:
+        """The URL of the management API, with the login, and without `/api`."""
+        return f"http://{GUEST}:{GUEST}@{HOST}:{self._port('management')}"
 
     @property
     def log(self) -> str:
@@ -118,17 +142,16 @@ class TemporaryStore:
                 raise StoreStartError(f"the temporary Store did not start:\n{self.log}")
             time.sleep(POLL_SECONDS)
 
-    def _start_on_free_ports(self) -> None:
-        for attempt in range(1, PORT_ATTEMPTS + 1):
-            with socket.create_server((HOST, 0)) as grpc, socket.create_server((HOST, 0)) as health:
-                self._ports = grpc.getsockname()[1], health.getsockname()[1]
-            try:
-                self.start()
-            except StoreStartError as error:
-                if attempt == PORT_ATTEMPTS or "in use" not in str(error):
-                    raise
-            else:
-                return
+    def _reserve_port(self) -> int:
+        """Return a free port. While it is bound here, the Store can listen on it, but nobody else is assigned it."""
+        reservation = self._reservations.enter_context(socket.socket())
+        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reservation.bind((HOST, 0))
+        return int(reservation.getsockname()[1])
+
+    def _port(self, listener: str) -> int:
+        self._path()
+        return self._ports[listener]
 
     def _path(self, name: str = "") -> Path:
         if self._directory is None:
@@ -136,9 +159,11 @@ class TemporaryStore:
         return Path(self._directory.name, name)
 
     def _resources(self) -> list[dict[str, Any]]:
-        listeners = {"grpc": {"port": self._ports[0]}, "health": {"port": self._ports[1]}}
+        listeners = {name: {"port": port} for name, port in self._ports.items()}
+        mqtt = {"anonymousUser": GUEST, **self._spec.get("mqtt", {})}
         return [
-            _resource("Store", "test", self._spec | {"listeners": listeners}),
+            _resource("Store", "test", self._spec | {"listeners": listeners, "mqtt": mqtt}),
+            *_guest(self._spec.get("virtualHosts", ())),
             *(
                 _resource("StoreQueue", name, {**spec, "storeRef": {"name": "test"}})
                 for name, spec in self._queues.items()
@@ -147,7 +172,10 @@ class TemporaryStore:
 
     def _is_ready(self) -> bool:
         # Not over gRPC, after which the test's process could no longer fork.
-        with suppress(OSError, HTTPException), closing(HTTPConnection(HOST, self._ports[1], timeout=5)) as connection:
+        with (
+            suppress(OSError, HTTPException),
+            closing(HTTPConnection(HOST, self._port("health"), timeout=5)) as connection,
+        ):
             connection.request("GET", "/readyz")
             return connection.getresponse().status == HTTPStatus.OK
         return False
@@ -155,6 +183,19 @@ class TemporaryStore:
 
 def _resource(kind: str, name: str, spec: Mapping[str, Any]) -> dict[str, Any]:
     return {"apiVersion": "forebay.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def _guest(virtual_hosts: Iterable[object]) -> list[dict[str, Any]]:
+    """Return the user and its Secret. Invalid virtual hosts are left for the Store to report."""
+    hosts = dict.fromkeys(["/", *(each.get("name", "/") for each in virtual_hosts if isinstance(each, Mapping))])
+    spec = {
+        "storeRef": {"name": "test"},
+        "passwordFrom": {"secretRef": {"name": GUEST, "key": "password"}},
+        "tags": ["administrator"],
+        "permissions": [{"virtualHost": host, "configure": ".*", "write": ".*", "read": ".*"} for host in hosts],
+    }
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": GUEST}, "stringData": {"password": GUEST}}
+    return [_resource("StoreUser", GUEST, spec), secret]
 
 
 def _forebay_command() -> list[str]:

@@ -8,8 +8,12 @@ import subprocess
 import sys
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from urllib.parse import urlsplit
 from urllib.request import ProxyHandler, build_opener
 
+import aiohttp
+import paho.mqtt.publish
+import pika
 import pytest
 
 from forebay.client import Store, make_message
@@ -192,6 +196,21 @@ async def test_a_temporary_store_can_be_restarted_and_leaves_nothing_behind():
         assert (await store.resume_publisher("importer")).next_number == 3
     assert not directory.exists()
     assert process.returncode is not None
+
+
+async def test_a_temporary_store_serves_amqp_mqtt_and_the_management_api():
+    with (
+        TemporaryStore(spec={"virtualHosts": [{"name": "shop"}]}) as server,
+        pika.BlockingConnection(pika.URLParameters(server.amqp_url)) as connection,
+    ):
+        channel = connection.channel()
+        channel.queue_declare("readings")
+        channel.queue_bind("readings", "amq.topic", "plant.#")
+        mqtt = urlsplit(server.mqtt_url)
+        paho.mqtt.publish.single("plant/oven", "180", qos=1, hostname=mqtt.hostname, port=mqtt.port)
+        assert channel.basic_get("readings")[2] == b"180"
+        async with aiohttp.request("GET", f"{server.management_url}/api/vhosts") as response:
+            assert [each["name"] for each in await response.json()] == ["/", "shop"]
 
 
 def test_a_temporary_store_names_an_invalid_field():
