@@ -1,6 +1,6 @@
 apiVersion: v2
 name: forebay
-description: The operator and CRDs of Forebay, a message distribution system for Kubernetes.
+description: A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
 type: application
 version: 0.4.0
 appVersion: "0.4.0"

@@ -16,7 +16,7 @@ import uvloop
 from forebay.runtime import Address, ForebayError, parse_address
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.python_gc import tune_garbage_collector
-from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, import_structlog_without_rich
+from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_python_types, import_structlog_without_rich
 from forebay.util.extras import install_hint
 from forebay_operator.errors import OperatorError, SettingsFileError
 
@@ -28,6 +28,7 @@ chart's Deployment to 0 and run the operator locally with KUBECONFIG and POD_NAM
 EPILOG = "Example: `POD_NAMESPACE=forebay forebay-operator --settings settings.yaml --http 127.0.0.1:8080`"
 DEFAULT_HTTP = str(Address(EVERYWHERE, 8080))
 
+hide_python_types()
 app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_markup_mode="markdown")
 
 

@@ -1,1 +1,1 @@
-"""Forebay: message distribution services for Kubernetes."""
+"""A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables."""

@@ -20,7 +20,14 @@ def parse_seconds(text: str) -> float:
 
 
 def duration_option(
-    name: str, help: str, *, low: float = 0, high: float = math.inf, hidden: bool = False, may_be_empty: bool = False
+    name: str,
+    help: str,
+    *,
+    low: float = 0,
+    high: float = math.inf,
+    hidden: bool = False,
+    may_be_empty: bool = False,
+    panel: str | None = None,
 ) -> Any:
     """Return an option whose value is a number of seconds from `low` to `high`, or None if it is empty."""
 
@@ -36,4 +43,4 @@ def duration_option(
             raise typer.BadParameter(f"{value} is out of range; use {remedy}")
         return seconds
 
-    return typer.Option(name, metavar="DURATION", parser=duration, help=help, hidden=hidden)
+    return typer.Option(name, metavar="DURATION", parser=duration, help=help, hidden=hidden, rich_help_panel=panel)

@@ -12,26 +12,31 @@ from forebay.cli.backup import commands as backup
 from forebay.cli.channel.command import channel
 from forebay.cli.errors import INTERRUPTED, report_error
 from forebay.cli.grpc_tuning import tune_grpc
+from forebay.cli.help_panels import in_panels
 from forebay.cli.hosting.commands import serve, up
 from forebay.cli.manifests.commands import apply, import_, init, validate
-from forebay.cli.outfeed import commands as outfeed
 from forebay.cli.service_groups import SERVICE_GROUPS
 from forebay.cli.spark import commands as spark
 from forebay.cli.spill import commands as spill
 from forebay.cli.status.command import status
+from forebay.cli.top.command import top
 from forebay.cli.version import version
 from forebay.runtime.python_gc import tune_garbage_collector
-from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, import_structlog_without_rich
+from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_python_types, import_structlog_without_rich
 
-HELP = """Run and manage Forebay, a message distribution system for Kubernetes and single hosts.
+HELP = """A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
 
-Forebay has five services: outfeed (Usenet feeds), store (message queues), announcer (BitTorrent tracker), router
-(messages between named threads) and conduit (publish/subscribe over lossy networks).
-Shovels move messages between them.
-
-To get started, write example manifests with `forebay init demo`, then run them with `forebay up -f demo`.
-Shell completion: `forebay --install-completion`.
+To get started, run `forebay up`: it starts the broker, which is called a Store, on this machine and prints its URLs.
+To move from RabbitMQ or Mosquitto, see `forebay import`.
 """
+PANELS = {
+    "Run": ("up", "serve"),
+    "Configure": ("init", "import", "validate", "apply"),
+    "Work with messages": ("store", "spark", "shovel"),
+    "Observe": ("status", "top", "version"),
+    "Manage data": ("backup", "restore", "detached", "spill"),
+    "Use the other services": ("outfeed", "channel", "announcer", "router", "conduit"),
+}
 
 
 # No child process uses gRPC, so its fork support would only log noise.
@@ -47,6 +52,7 @@ class Application(typer.Typer):
     """A Typer application that reports errors without a traceback."""
 
     def __init__(self, **options: Any) -> None:
+        hide_python_types()
         super().__init__(**{"callback": _root, "context_settings": CONTEXT_SETTINGS, **options})
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
@@ -75,18 +81,23 @@ class Application(typer.Typer):
 
 
 app = Application(
-    name="forebay", help=HELP, no_args_is_help=True, pretty_exceptions_enable=False, rich_markup_mode="markdown"
+    name="forebay",
+    help=HELP,
+    cls=in_panels(PANELS),
+    no_args_is_help=True,
+    pretty_exceptions_enable=False,
+    rich_markup_mode="markdown",
 )
-app.command(epilog="Example: `forebay init outfeed store demo`")(init)
-app.command(epilog="Example: `forebay up -f demo --offer demo/articles`")(up)
+app.command(epilog="Example: `forebay init store demo`")(init)
+app.command(epilog="Example: `forebay up --port amqp=5673`")(up)
 app.add_typer(serve, name="serve")
 app.command(epilog="Example: `forebay status --output json`")(status)
 app.command(epilog="Example: `forebay apply -f demo`")(apply)
 app.command(epilog="Example: `forebay validate -f demo`")(validate)
-app.command("import", epilog="Example: `forebay import innfeed.conf newsfeeds --to manifests`")(import_)
+app.command("import", epilog="Example: `forebay import definitions.json --to manifests`")(import_)
 app.command(epilog="Example: `forebay channel --journal /var/spool/news/outgoing/forebay.journal`")(channel)
 app.command(epilog="Example: `forebay version --output json`")(version)
-app.command(epilog="Example: `forebay top --address hub:7119 --address spare:7119`")(outfeed.top)
+app.command(epilog="Example: `forebay top --once`")(top)
 app.add_typer(backup.group, name="backup")
 app.command(epilog="Example: `forebay restore main.tar --data /var/lib/forebay`")(backup.restore)
 for name, group in SERVICE_GROUPS.items():

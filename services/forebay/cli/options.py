@@ -106,6 +106,10 @@ TracesOption = Annotated[
     ),
 ]
 InsecureOption = Annotated[bool, typer.Option("--insecure", help="Allow gRPC without TLS on non-loopback addresses.")]
+IntervalOption = Annotated[float, duration_option("--interval", "Sampling interval.", low=0.1, high=3600)]
+OnceOption = Annotated[
+    bool, typer.Option("--once", help="Sample twice, print the rates and exit. Exits with 3 if unreachable.")
+]
 PeerArgument = Annotated[str, typer.Argument(metavar="PEER", help="Name of the Peerfeed.")]
 NamesArgument = Annotated[
     list[str] | None, typer.Argument(metavar="[PEER]...", help="Names of Peerfeeds. Default: all.")

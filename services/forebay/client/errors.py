@@ -25,7 +25,8 @@ class NotStoredError(ClientError):
         reason = confirm.reason
         if confirm.outcome == store_pb2.OUTCOME_UNROUTED:
             named = f" {message_address!r}" if message_address else ""
-            reason = f"no queue is bound to its address{named}: bind one, or publish to another"
+            remedy = "bind one, or use the exchange '' to publish to a queue by its name"
+            reason = f"no queue is bound to its address{named}: {remedy}"
         others = f" (and {count - 1} more like it)" if count > 1 else ""
         super().__init__(f"message {confirm.first} was not stored{others}: {reason}")
         self.count = count

@@ -3,9 +3,10 @@
 import sys
 from importlib import import_module
 from importlib.metadata import version
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
+from typer.core import TyperArgument, TyperOption
 
 CONTEXT_SETTINGS = {"help_option_names": ["-h", "--help"]}
 
@@ -19,6 +20,21 @@ def _show_version(requested: bool) -> None:
 VersionOption = Annotated[
     bool, typer.Option("--version", callback=_show_version, is_eager=True, help="Show the version and exit.")
 ]
+
+
+def hide_python_types() -> None:
+    """Keep types such as `<bool>` and `<list[Path]>` out of the help. Typer has no setting for that."""
+    for parameter_class in (TyperArgument, TyperOption):
+        parameter_class.display_type_rich = _value_label  # type: ignore[method-assign]
+
+
+def _value_label(self: Any, ctx: Any) -> str | None:
+    if isinstance(self, TyperArgument) or self.is_flag:
+        return None
+    if self.metavar:
+        return str(self.metavar)
+    choices: str = self.display_type(ctx).strip("<>")
+    return choices if "|" in choices else self.opts[0].rpartition("-")[2].upper()
 
 
 def import_structlog_without_rich() -> None:

@@ -1,6 +1,7 @@
 """Command-line definitions of `forebay up` and `forebay serve`."""
 
 import inspect
+import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -12,7 +13,6 @@ from forebay.cli.errors import InputError
 from forebay.cli.options import (
     AnyFilesOption,
     DataOption,
-    FilesOption,
     InsecureOption,
     OperatorOption,
     Output,
@@ -23,12 +23,37 @@ from forebay.cli.options import (
 )
 
 if TYPE_CHECKING:
+    from forebay.cli.hosting.default_broker import DefaultBroker
     from forebay.cli.hosting.host_options import HostOptions
     from forebay.cli.hosting.service_kind import ServiceKind
+    from forebay.runtime.network.address import Address
+
+BROKER_PANEL = "Without -f"
+FEED_PANEL = "Feeding an Outfeed"
 
 
 def up(
-    files: FilesOption,
+    files: AnyFilesOption = None,
+    listen: Annotated[
+        str,
+        typer.Option(
+            "--listen",
+            metavar="IP",
+            help="Address for AMQP, MQTT, the management API and the console, instead of 127.0.0.1. Beyond loopback, "
+            "it requires FOREBAY_USERNAME and FOREBAY_PASSWORD, and applies to gRPC only with --tls or --insecure.",
+            rich_help_panel=BROKER_PANEL,
+        ),
+    ] = "",
+    port: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--port",
+            metavar="NAME=PORT",
+            help="Port of grpc, health, amqp, mqtt, management or ws (MQTT over WebSocket). The last four can be "
+            "`off`, as ws is by default. May be repeated.",
+            rich_help_panel=BROKER_PANEL,
+        ),
+    ] = None,
     data: DataOption = Path(".forebay"),
     redis: RedisOption = "",
     offer: Annotated[
@@ -37,6 +62,7 @@ def up(
             "--offer",
             metavar="DIR",
             help="Offer the article files in this directory to the Outfeed that has peers, and show the progress.",
+            rich_help_panel=FEED_PANEL,
         ),
     ] = None,
     start_later: Annotated[
@@ -53,9 +79,12 @@ def up(
             "--until-delivered",
             help="With --offer: exit once all articles are delivered to their peers, and print a delivery report. The "
             "exit status is 1 if any was not delivered.",
+            rich_help_panel=FEED_PANEL,
         ),
     ] = False,
-    deadline: Annotated[float, duration_option("--deadline", "Timeout for --until-delivered.")] = 300.0,
+    deadline: Annotated[
+        float, duration_option("--deadline", "Timeout for --until-delivered.", panel=FEED_PANEL)
+    ] = 300.0,
     pace: Annotated[
         float | None,
         typer.Option(
@@ -63,6 +92,7 @@ def up(
             metavar="RATE",
             min=0.01,
             help="With --offer: maximum articles to offer per second. Default: no limit.",
+            rich_help_panel=FEED_PANEL,
         ),
     ] = None,
     compact: Annotated[
@@ -72,9 +102,12 @@ def up(
             help="With --until-delivered: after offering, compact the backlogs with local Spark, like `forebay spark "
             "compact`. Services delayed by --start-later wait for it. Requires the spark extra. A failure is reported "
             "and delivery continues.",
+            rich_help_panel=FEED_PANEL,
         ),
     ] = False,
-    console: Annotated[str, typer.Option("--console", metavar="HOST:PORT", help=ADDRESS_HELP)] = DEFAULT_ADDRESS,
+    console: Annotated[
+        str | None, typer.Option("--console", metavar="HOST:PORT", help=f"{ADDRESS_HELP} Default: {DEFAULT_ADDRESS}.")
+    ] = None,
     no_console: Annotated[bool, typer.Option("--no-console", help="Do not serve the web console.")] = False,
     tls: TlsOption = None,
     insecure: InsecureOption = False,
@@ -82,22 +115,39 @@ def up(
     traces: TracesOption = "",
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Run all services in the manifests in one process, with an embedded Valkey for each managed Spill.
+    """Run a broker, or all services in the manifests, on this machine until SIGTERM or Ctrl-C.
 
-    Prints the URL of the web console. Send SIGHUP or run `forebay apply` to apply changes to the files. SIGTERM or
-    Ctrl-C shuts down gracefully.
+    Without -f, it runs a Store with gRPC, AMQP, MQTT, the management API and the web console, and prints their URLs.
+    The login is guest with the password guest, unless FOREBAY_USERNAME and FOREBAY_PASSWORD are set.
 
-    A Compaction with `archive.interval` runs as a child process, which requires the spark extra.
+    With -f, send SIGHUP or run `forebay apply` to apply changes to the files. Each managed Spill gets an embedded
+    Valkey. A Compaction with `archive.interval` runs as a child process, which requires the spark extra.
     """
+    from forebay.cli.hosting.default_broker import DefaultBroker, parse_host, parse_ports, read_login
     from forebay.cli.hosting.host_options import HostOptions
     from forebay.cli.hosting.run import UpOptions, run_up
     from forebay.cli.hosting.selection import parse_delays
     from forebay.cli.hosting.service_group import ServiceGroupConfig
 
+    if files and (listen or port):
+        raise InputError("--listen and --port cannot be combined with -f", "Set spec.listeners in the manifests.")
+    if offer and not files:
+        raise InputError("--offer requires -f", "Write example manifests with `forebay init outfeed DIR`.")
     hosting = HostOptions(data, tls, insecure, operator, traces)
-    config = ServiceGroupConfig(hosting, files, redis, parse_delays(start_later or ()))
-    address = None if no_console else console_address("--console", console, insecure)
+    broker = None
+    if not files:
+        broker = DefaultBroker(hosting, parse_host(listen), parse_ports(port or ()), read_login(os.environ))
+    config = ServiceGroupConfig(hosting, files or (), redis, parse_delays(start_later or ()), broker)
+    address = None if no_console else _console_address(console, broker, insecure)
     run_up(config, UpOptions(offer, until_delivered, deadline, output, pace, compact, address))
+
+
+def _console_address(text: str | None, broker: "DefaultBroker | None", insecure: bool) -> "Address":
+    """Return where the console listens. Its token is a login, so --listen applies to it."""
+    if text is not None:
+        return console_address("--console", text, insecure or bool(broker and broker.is_public))
+    default = console_address("--console", DEFAULT_ADDRESS, insecure)
+    return default._replace(host=broker.host) if broker else default
 
 
 serve = typer.Typer(no_args_is_help=True, help="Run a single service in the foreground.")
@@ -173,8 +223,8 @@ def _add(title: str, example: str, *, uses_redis: bool = True) -> None:
     serve.command(title.lower(), help=inspect.cleandoc(description), epilog=epilog)(run)
 
 
-_add("Outfeed", "hub")
 _add("Store", "main", uses_redis=False)
+_add("Outfeed", "hub")
 _add("Announcer", "lan")
 _add("Router", "chat")
 _add("ConduitNode", "press")

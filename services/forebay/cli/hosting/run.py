@@ -1,6 +1,7 @@
 """Implements `forebay up`."""
 
 import asyncio
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -65,7 +66,9 @@ def run_up(config: ServiceGroupConfig, options: UpOptions) -> None:
         raise InputError(
             "--compact requires --until-delivered", "To compact a running service, use `forebay spark compact`."
         )
-    configure_logs("info" if options.offer is None else "warning")
+    # On a terminal, routine entries would push the broker's URLs off the screen.
+    is_quiet = options.offer or (config.broker and sys.stderr.isatty())
+    configure_logs("warning" if is_quiet else "info")
     run_loop(exit_on_drain_timeout(up(config, options)))
 
 

@@ -15,6 +15,7 @@ from forebay.api.v1alpha1 import Shovel, Spill, Store
 from forebay.cli.errors import InputError
 from forebay.cli.hosting.addresses import names_by_address, nntp_host, service_aliases
 from forebay.cli.hosting.data_directories import warn_of_unused
+from forebay.cli.hosting.default_broker import DefaultBroker
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.managed_spills import EmbeddedValkeys
 from forebay.cli.hosting.revocations import StatedRules
@@ -44,6 +45,8 @@ class ServiceGroupConfig:
     """Redis URL for managed Spills. If empty, each gets an embedded Valkey."""
     delays: Mapping[str, float] = field(default_factory=dict)
     """Start delays in seconds, by service name."""
+    broker: DefaultBroker | None = None
+    """Runs instead of files."""
 
 
 class DelayedHost(Host):
@@ -120,7 +123,8 @@ class ServiceGroup:
                 await host.started.wait()
         self.started.set()
         if output:
-            print_summary(self.resources.values(), self._config.hosting, delayed, output, console)
+            urls = self._config.broker.urls() if self._config.broker else None
+            print_summary(self.resources.values(), self._config.hosting, delayed, output, console, urls)
         if output is Output.TABLE:
             for identity, host in self.hosts.items():
                 warn_if_refused(identity, host.configuration.revisions.results)
@@ -199,6 +203,9 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
             f"{data} is in use by {holder}", "Stop that process, or specify another directory with --data."
         )
     try:
+        if config.broker:
+            config.broker.check_data()
+            config.broker.check_ports()
         group = ServiceGroup(config, select, valkeys)
         if not config.redis:
             await valkeys.start(referenced_spills(group.manifests, group.resources.values()))
@@ -211,7 +218,8 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
 
 def read_manifests(config: ServiceGroupConfig) -> Manifests:
     """Read the manifest files and assign UIDs. Raises `ManifestError` or `UidsError`."""
-    return with_uids(read_files(config.files), config.hosting.data)
+    manifests = config.broker.manifests if config.broker else read_files(config.files)
+    return with_uids(manifests, config.hosting.data)
 
 
 def referenced_spills(manifests: Manifests, services: Iterable[ServiceResource]) -> list[Spill]:

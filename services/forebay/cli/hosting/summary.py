@@ -1,7 +1,7 @@
 """The summary that `forebay up` prints once its services have started."""
 
 import sys
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 
 from forebay.api.v1alpha1 import Service
 from forebay.cli.hosting.addresses import join_host_port
@@ -12,6 +12,8 @@ from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.runtime import ResourceResult
 from forebay.runtime.config.changes import Identity
+
+LABELS = {"grpc": "gRPC", "amqp": "AMQP", "mqtt": "MQTT", "ws": "WebSocket", "management": "Management"}
 
 
 def listener_addresses(resource: Service, hosting: HostOptions) -> dict[str, str]:
@@ -27,9 +29,17 @@ def listener_addresses(resource: Service, hosting: HostOptions) -> dict[str, str
 
 
 def print_summary(
-    resources: Iterable[Service], hosting: HostOptions, delayed: Collection[str], output: Output, console: str = ""
+    resources: Iterable[Service],
+    hosting: HostOptions,
+    delayed: Collection[str],
+    output: Output,
+    console: str = "",
+    urls: Mapping[str, str] | None = None,
 ) -> None:
-    """Print the services, their addresses and the console's URL. `delayed` names those that start later."""
+    """Print the services, their addresses and the console's URL. `delayed` names those that start later.
+
+    The `urls` of the default broker, by listener, replace the table.
+    """
     services, rows = [], []
     for resource in resources:
         listeners = listener_addresses(resource, hosting)
@@ -40,7 +50,11 @@ def print_summary(
         name = namespaced_name(resource).removeprefix("default/")
         rows.append((f"{resource.kind} {name}", state, listeners["grpc"], listeners["health"], others))
     if output is Output.JSON:
-        print_json({"data": str(hosting.data), "services": services, "console": console or None})
+        print_json({"data": str(hosting.data), "services": services, "console": console or None, "urls": urls or {}})
+    elif urls:
+        labeled = {LABELS[name]: url for name, url in urls.items()} | {"Console": console}
+        lines = (f"{label + ':':12}{url}" for label, url in labeled.items() if url)
+        echo(f"The broker is ready, with its data in {hosting.data}. Press Ctrl-C to stop it.", *lines, sep="\n")
     else:
         print_table(f"Services (data in {hosting.data})", ("service", "state", "gRPC", "health", "other"), rows)
         if console:

@@ -4,6 +4,7 @@ import os
 from typing import Any
 
 from forebay.cli.backup import commands as backup
+from forebay.cli.help_panels import in_panels
 from forebay.cli.kubectl import commands
 from forebay.cli.kubectl.mounting import client_commands, mount_command, mount_group
 from forebay.cli.main import Application
@@ -16,6 +17,13 @@ runs a temporary pod. The other commands call a service through a port-forward, 
 They are those of `forebay`, with the name of the service first: `kubectl forebay store queues main`.
 """
 NAME = "kubectl forebay"
+PANELS = {
+    "Observe": ("status", "console"),
+    "Work with messages": ("store", "shovel"),
+    "Manage access": ("clients", "access"),
+    "Manage data": ("backup", "upload-backup", "restore", "detached", "purges"),
+    "Use the other services": ("outfeed", "announcer", "router", "conduit"),
+}
 ALIASES = {
     "outfeed": ("peers", "top", "explain", "refusals", "dead-letters", "replay"),
     "announcer": ("forwarders", "queue", "swarms"),
@@ -39,6 +47,7 @@ class Plugin(Application):
 app = Plugin(
     name=NAME,
     help=HELP,
+    cls=in_panels(PANELS),
     no_args_is_help=True,
     add_completion=False,
     pretty_exceptions_enable=False,

@@ -21,7 +21,7 @@ ADDRESS_PARAMETERS = {"address", "addresses"}
 def mount_group(parent: typer.Typer, path: str, source: typer.Typer, group: ServiceGroup) -> typer.Typer:
     """Add the client commands of `source` and its subgroups, and return the new group. `path` is its command line."""
     summary = (source.info.help or "").partition("\n\n")[0]
-    mounted = typer.Typer(no_args_is_help=True, help=summary)
+    mounted = typer.Typer(no_args_is_help=True, help=summary, cls=source.info.cls)
     parent.add_typer(mounted, name=path.split()[-1])
     for name, command in client_commands(source).items():
         mount_command(mounted, f"{path} {name}", command, group)

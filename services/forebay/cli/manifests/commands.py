@@ -15,9 +15,9 @@ def init(
         list[str],
         typer.Argument(
             metavar="[SERVICE]... DIR",
-            help="Any of outfeed, store, announcer, router, conduit and shovel (default: all), or telemetry for a "
-            "pipeline from devices to a table, worker for a job queue, amqp for pika and Celery, or mqtt for an MQTT "
-            "broker; then the directory to write to.",
+            help="Any of store, outfeed, announcer, router, conduit and shovel (default: all), or one of: broker for "
+            "what `forebay up` runs without a file, worker for a job queue, amqp for pika and Celery, mqtt for "
+            "devices, and telemetry for a pipeline from devices to a table. Then the directory to write to.",
         ),
     ],
 ) -> None:
@@ -73,9 +73,9 @@ def import_(
             metavar="FILE...",
             exists=True,
             dir_okay=False,
-            help="INN's innfeed.conf and newsfeeds (specify both for a complete result), lists of tracker URLs, "
-            "retracker's forwarders.yml, RabbitMQ's definitions.json, or mosquitto.conf. The format is detected from "
-            "the file name or content.",
+            help="RabbitMQ's definitions.json, mosquitto.conf, INN's innfeed.conf and newsfeeds (specify both for a "
+            "complete result), lists of tracker URLs, or retracker's forwarders.yml. The format is detected from the "
+            "file name or content.",
         ),
     ],
     to: Annotated[Path, typer.Option("--to", metavar="DIR", help="Directory to write the manifests to.")],

@@ -54,6 +54,15 @@ EXAMPLES = {
         ),
         default=False,
     ),
+    "broker": Example(
+        {"broker": ""},
+        (
+            "forebay store declare-queue hello",
+            "forebay store publish hello --body 'one boat hook'",
+            "forebay store consume hello --idle 1s",
+        ),
+        default=False,
+    ),
     "amqp": Example(
         {"amqp": ""},
         (
@@ -109,7 +118,7 @@ def write_examples(examples: Sequence[Example], directory: Path) -> int:
         directory / target / path.name: path
         for example in examples
         for source, target in example.sources.items()
-        for path in sorted((_examples_root() / source).iterdir())
+        for path in sorted((examples_root() / source).iterdir())
         if path.is_file()
     }
     for file in files:
@@ -129,7 +138,7 @@ def next_steps(examples: Sequence[Example], directory: Path) -> str:
     return text.format(dir=shlex.quote(str(directory)), python=shlex.quote(sys.executable))
 
 
-def _examples_root() -> Path:
+def examples_root() -> Path:
     """Return the wheel's copy of the examples or, in an editable install, those of the checkout."""
     package = Path(__file__).parents[2]
     return package / "examples" if (package / "examples").is_dir() else package.parents[1] / "examples"

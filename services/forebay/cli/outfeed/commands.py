@@ -6,16 +6,17 @@ from typing import Annotated, Any
 
 import typer
 
-from forebay.cli.durations import duration_option
 from forebay.cli.options import (
     DEFAULT_ADDRESS,
     AddressOption,
     ArticleForm,
     ArticleFormOption,
     FormerRetryTimeoutOption,
+    IntervalOption,
     LimitOption,
     MessageIdsArgument,
     NamesArgument,
+    OnceOption,
     Output,
     OutputOption,
     PeerArgument,
@@ -67,10 +68,8 @@ def peers(
 @group.command(epilog="Example: `forebay outfeed top --interval 0.5`")
 def top(
     names: NamesArgument = None,
-    interval: Annotated[float, duration_option("--interval", "Sampling interval.", low=0.1, high=3600)] = 1.0,
-    once: Annotated[
-        bool, typer.Option("--once", help="Sample twice, print the rates and exit. Exits with 3 if unreachable.")
-    ] = False,
+    interval: IntervalOption = 1.0,
+    once: OnceOption = False,
     addresses: Annotated[
         list[str],
         typer.Option(

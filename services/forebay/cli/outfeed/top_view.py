@@ -1,4 +1,4 @@
-"""Implements `forebay top`: live peer statistics from one or more outfeeds."""
+"""Implements `forebay outfeed top`: live peer statistics from one or more outfeeds."""
 
 import asyncio
 import sys
@@ -29,7 +29,7 @@ class TopOptions:
     """Options of `forebay top`."""
 
     names: Sequence[str]
-    """Peerfeed names; empty means all."""
+    """Names to show; empty means all."""
     interval: float
     """Seconds between samples."""
     output: Output

@@ -43,10 +43,10 @@ async def show_status(
 ) -> None:
     """Print the status of the services. Raises `UnreachableError` or `IncompleteError` unless all are ready."""
     expected = dict.fromkeys(addresses, "") | _from_manifests(files) or read_record(data)
-    names = expected or {os.environ.get(variable) or default: "" for variable, default in DEFAULT_ADDRESSES.items()}
+    names = expected or dict.fromkeys(default_addresses(), "")
     rows = await asyncio.gather(*(_ask(name, address, tls) for address, name in names.items()))
     if not expected:
-        rows = [row for row in rows if row.state != UNREACHABLE or "connection refused" not in row.problems[0]]
+        rows = [row for row in rows if row.state != UNREACHABLE or not is_refused(row.problems[0])]
     _print(rows, output)
     if not rows:
         raise UnreachableError(
@@ -57,6 +57,16 @@ async def show_status(
         raise UnreachableError(f"{unreachable} of {len(rows)} services cannot be reached")
     if unhealthy := sum(row.state != READY for row in rows):
         raise IncompleteError(f"{unhealthy} of {len(rows)} services have problems")
+
+
+def default_addresses() -> list[str]:
+    """Return the address at which the client commands look for each kind of service."""
+    return [os.environ.get(variable) or default for variable, default in DEFAULT_ADDRESSES.items()]
+
+
+def is_refused(problem: str) -> bool:
+    """Return whether a call has failed because nothing listens at its address."""
+    return "connection refused" in problem
 
 
 def _from_manifests(files: Sequence[Path]) -> dict[str, str]:

@@ -8,9 +8,12 @@ import typer
 
 from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
+from forebay.cli.help_panels import in_panels
 from forebay.cli.options import (
     DEFAULT_STORE,
     FormerRetryTimeoutOption,
+    IntervalOption,
+    OnceOption,
     Output,
     OutputOption,
     RetryTimeoutOption,
@@ -19,7 +22,19 @@ from forebay.cli.options import (
 )
 from forebay.cli.store.settle_action import SettleAction
 
-group = typer.Typer(no_args_is_help=True, help="Publish and consume messages, and inspect or purge a store's queues.")
+PANELS = {
+    "Publish and consume": ("publish", "consume", "get", "browse", "replay"),
+    "Observe": ("status", "top", "queues", "queue", "exchanges", "bindings"),
+    "Manage queues": ("declare-queue", "purge", "release", "delete-queue", "delete-exchange", "delete-binding"),
+    "Manage AMQP and MQTT clients": ("connections", "client-events", "close-connection"),
+    "Manage MQTT state": ("sessions", "delete-session", "retained", "delete-retained"),
+    "Recover": ("promote",),
+}
+group = typer.Typer(
+    no_args_is_help=True,
+    cls=in_panels(PANELS),
+    help="Publish and consume messages, and manage a Store's queues and clients.",
+)
 FORMER_LIMIT = "Former name of --limit."
 QueueArgument = Annotated[
     str, typer.Argument(metavar="QUEUE", help="Name of the queue; HOST::NAME outside the virtual host /.")
@@ -30,11 +45,6 @@ ExchangeArgument = Annotated[
 AcceptDataLossOption = Annotated[
     bool, typer.Option("--accept-data-loss", help="Promote the pod, although confirmed messages may be lost.")
 ]
-
-
-@group.callback()
-def store() -> None:
-    """Publish and consume messages, and inspect or purge a store's queues."""
 
 
 @group.command(epilog="Example: `forebay store publish orders.eu.new --body 'one boat hook'`")
@@ -363,6 +373,28 @@ def retained(
     _run(show_retained(topic_filter, address, tls, output))
 
 
+@group.command(epilog="Example: `forebay store declare-queue orders --bind 'orders.#'`")
+def declare_queue(
+    queue: QueueArgument,
+    bind: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--bind",
+            metavar="PATTERN",
+            help="Addresses that the queue receives: `*` matches one word, and `#` any number. The MQTT topic "
+            "plant/oven has the address plant.oven. May be repeated. Default: the queue's name.",
+        ),
+    ] = None,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Create a durable queue unless it exists, and bind it to amq.topic."""
+    from forebay.cli.store import topology
+
+    _run(topology.declare_queue(queue, bind or [], address, tls, output))
+
+
 @group.command(epilog="Example: `forebay store delete-queue shop::forgotten`")
 def delete_queue(
     queue: QueueArgument,
@@ -449,6 +481,22 @@ def status(
     from forebay.cli.store.views import show_store
 
     _run(show_store(address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store top --interval 5s`")
+def top(
+    names: Annotated[list[str] | None, typer.Argument(metavar="[QUEUE]...", help="Show only these queues.")] = None,
+    interval: IntervalOption = 1.0,
+    once: OnceOption = False,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Show live rates of the queues, largest backlog first, until Ctrl-C."""
+    from forebay.cli.outfeed.top_view import TopOptions
+    from forebay.cli.top.run import show_top
+
+    _run(show_top(TopOptions(names or [], interval, output, once), [address], tls))
 
 
 @group.command(epilog="Example: `forebay store promote --address 127.0.0.1:7672`")

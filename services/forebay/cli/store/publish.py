@@ -15,8 +15,19 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo
-from forebay.client import Message, NotStoredError, PublishCounts, Publisher, Store, make_message
+from forebay.client import (
+    Message,
+    NotFoundError,
+    NotStoredError,
+    PublishCounts,
+    Publisher,
+    ServiceError,
+    Store,
+    make_message,
+)
 from forebay.client.store.publisher import MAX_MESSAGE_BYTES
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.qualified_names import qualify, split
 
 B = TypeVar("B", bytes, bytearray)
 
@@ -147,13 +158,30 @@ async def publish_messages(
                 await _send_all(publisher, template, batches)
         except NotStoredError as error:
             _print_outcomes(publisher, str(error), output)
-            raise IncompleteError(str(error)) from error
+            is_unrouted = error.confirm.outcome == pb.OUTCOME_UNROUTED
+            raise IncompleteError(str(error), await _routing_remedy(store, template) if is_unrouted else "") from error
         except (Exception, asyncio.CancelledError) as error:
             if sent := publisher.next_number - identity.first:
                 _print_outcomes(publisher, str(error) or "interrupted", output)
                 echo(_describe_progress(publisher, sent, identity.first), err=True)
             raise
     _print_outcomes(publisher, "", output)
+
+
+async def _routing_remedy(store: Store, template: MessageTemplate) -> str:
+    """Return what to do about an unrouted message, whose address may be meant as the name of a queue."""
+    host, exchange = split(template.exchange or "")
+    queue = qualify(host, template.address)
+    listing = "`forebay store bindings` lists what the queues receive."
+    try:
+        await store.queue(queue)
+    except NotFoundError:
+        if exchange not in ("", "amq.topic"):
+            return listing
+        return f"{listing} To create one for this address: forebay store declare-queue {shlex.quote(queue)}"
+    except ServiceError:
+        return listing
+    return f"{queue} is a queue. To publish directly to it, use --exchange {shlex.quote(qualify(host, ''))}. {listing}"
 
 
 async def _send_all(publisher: Publisher, template: MessageTemplate, batches: AsyncIterator[list[bytes]]) -> None:

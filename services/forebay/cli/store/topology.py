@@ -7,14 +7,36 @@ from typing import TypeVar
 
 from google.protobuf.message import Message
 
-from forebay.cli.errors import IncompleteError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_listing
-from forebay.cli.terminal import echo
+from forebay.cli.terminal import echo, echo_line
 from forebay.client import Store, UnimplementedError
 from forebay.client.store import tables
+from forebay.util.qualified_names import qualify, split
 
 M = TypeVar("M", bound=Message)
+
+
+async def declare_queue(name: str, patterns: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
+    """Declare a durable queue, and bind it to the patterns or, like a StoreQueue, to its name."""
+    for pattern in patterns:
+        if "/" in pattern and {"+", "#"}.intersection(pattern.split("/")):
+            converted = pattern.translate(str.maketrans("/.+", "./*"))
+            raise InputError(f"--bind {pattern}: an MQTT filter would match nothing", f"Use {converted!r}.")
+    host, local_name = split(name)
+    if not local_name:
+        raise InputError("QUEUE is empty", "Specify a name, e.g. orders.")
+    patterns = patterns or [local_name]
+    async with Store.connect(address, tls) as store:
+        with explaining_unimplemented():
+            await store.declare_queue(name)
+        for pattern in patterns:
+            await store.bind(qualify(host, "amq.topic"), name, pattern)
+    if output is Output.JSON:
+        print_json({"queue": name, "bindings": patterns})
+    else:
+        echo_line(f"The queue {name} receives: {', '.join(patterns)}")
 
 
 async def show_exchanges(address: str, tls: Path | None, output: Output) -> None:

@@ -92,5 +92,6 @@ def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: Certific
         return server.add_secure_port(str(address), server_credentials(certificates))
     except RuntimeError as error:
         raise AddressError(
-            f"cannot listen on {address}: the port is in use, or the address does not belong to this machine"
+            f"cannot listen on {address}: the port is in use, or the address does not belong to this machine; "
+            "free the port, or change spec.listeners.grpc"
         ) from error

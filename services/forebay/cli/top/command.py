@@ -1,0 +1,41 @@
+"""Defines `forebay top`. Its implementation is imported lazily to keep startup fast."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from forebay.cli.options import DataOption, IntervalOption, OnceOption, Output, OutputOption, TlsOption
+
+
+def top(
+    names: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="[NAME]...", help="Show only the queues, peers or services with these names."),
+    ] = None,
+    interval: IntervalOption = 1.0,
+    once: OnceOption = False,
+    addresses: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--address",
+            metavar="HOST:PORT",
+            envvar="FOREBAY_OUTFEED",
+            help="gRPC address of a service of any kind. May be repeated.",
+        ),
+    ] = None,
+    data: DataOption = Path(".forebay"),
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Show live rates, backlogs and problems of the running services, until Ctrl-C.
+
+    Without --address, it finds the services as `forebay status` does. Outfeeds alone are shown as by
+    `forebay outfeed top`. With --output json, it prints one object per line.
+    """
+    from forebay.cli.async_runner import run_call
+    from forebay.cli.outfeed.top_view import TopOptions
+    from forebay.cli.status.local_services import read_record
+    from forebay.cli.top.run import show_top
+
+    run_call(show_top(TopOptions(names or [], interval, output, once), addresses or [], tls, [*read_record(data)]))

@@ -1,0 +1,91 @@
+"""Implements `forebay top`: finds the running services, and shows their samples."""
+
+import asyncio
+import sys
+from collections.abc import Sequence
+from contextlib import AsyncExitStack, nullcontext
+from datetime import UTC, datetime
+from pathlib import Path
+
+from rich.live import Live
+
+from forebay.cli.errors import CliError, UnreachableError
+from forebay.cli.options import Output
+from forebay.cli.outfeed.top_view import TopOptions, watch_peers
+from forebay.cli.output import print_json_line, stdout
+from forebay.cli.status.report import default_addresses, is_refused
+from forebay.cli.top.sampler import Sampler
+from forebay.cli.top.view import as_json, as_tables, select_rows
+
+REMEDY = "Start the services with `forebay up`, or use --data or --address."
+
+
+async def show_top(
+    options: TopOptions, addresses: Sequence[str], tls: Path | None, recorded: Sequence[str] = ()
+) -> None:
+    """Show the services at `addresses`, or else at the `recorded` or default ones, until interrupted.
+
+    Raises `UnreachableError` unless one answers or, with `once`, all do.
+    """
+    expected = addresses or recorded
+    async with AsyncExitStack() as stack:
+        samplers = [await stack.enter_async_context(Sampler(each, tls)) for each in expected or default_addresses()]
+        await _sample(samplers)
+        if not expected:
+            samplers = [each for each in samplers if each.items or not is_refused(each.problems[0])]
+        if not any(each.items for each in samplers):
+            raise _unreachable(samplers)
+        is_plain_table = options.output is Output.TABLE and not options.names
+        if all(each.kind == "Outfeed" for each in samplers) and (addresses or is_plain_table):
+            await watch_peers(options, [each.address for each in samplers], tls)
+            return
+        for name in options.names:
+            if not select_rows(samplers, [name]):
+                raise CliError(f"no queue, peer or service is named {name!r}", "Omit the name to see them all.")
+        await (_show_once if options.once else _follow)(samplers, options)
+
+
+async def _sample(samplers: Sequence[Sampler]) -> None:
+    await asyncio.gather(*(each.sample() for each in samplers))
+
+
+def _unreachable(samplers: Sequence[Sampler]) -> UnreachableError:
+    problems = "\n".join(f"{each.address}: {each.problems[0]}" for each in samplers)
+    return UnreachableError(problems or "no service is running at a default address", REMEDY)
+
+
+async def _show_once(samplers: Sequence[Sampler], options: TopOptions) -> None:
+    await asyncio.sleep(options.interval)
+    await _sample(samplers)
+    _show(samplers, options, None)
+    if failed := [each for each in samplers if not each.items]:
+        raise _unreachable(failed)
+
+
+async def _follow(samplers: Sequence[Sampler], options: TopOptions) -> None:
+    is_live = sys.stdout.isatty() and options.output is Output.TABLE
+    screen = Live(console=stdout(), auto_refresh=False, screen=True) if is_live else None
+    # Each service has its own task, so that a slow one delays no other.
+    tasks = [asyncio.create_task(each.follow(options.interval)) for each in samplers]
+    try:
+        with screen or nullcontext():
+            while True:
+                _show(samplers, options, screen)
+                failed, _ = await asyncio.wait(tasks, timeout=options.interval)
+                for task in failed:
+                    task.result()
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.wait(tasks)
+
+
+def _show(samplers: Sequence[Sampler], options: TopOptions, screen: Live | None) -> None:
+    time = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    if screen:
+        tables = as_tables(samplers, options.names, f"{time}   Ctrl-C to exit", screen.console.height)
+        screen.update(tables, refresh=True)
+    elif options.output is Output.JSON:
+        print_json_line(as_json(samplers, options.names, time))
+    else:
+        stdout().print(as_tables(samplers, options.names, time))

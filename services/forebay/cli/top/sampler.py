@@ -1,0 +1,100 @@
+"""Samples a service of any kind with the console's observers, and converts its counters to rates."""
+
+import asyncio
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from forebay.cli.status.report import TIMEOUT, summarize
+from forebay.client import ConfigClient, ServiceError, Store
+from forebay.console.kinds import KINDS
+from forebay.console.model import Item
+from forebay.console.session import Session
+from forebay.console.source import Endpoint, Ref
+from forebay.pb.config.v1 import config_pb2 as pb
+from forebay.runtime.closing import Closing
+
+
+class Sampler(Closing):
+    """The latest sample of the service at one address."""
+
+    def __init__(self, address: str, tls: Path | None) -> None:
+        self.address = address
+        self.items: Sequence[Item] = ()
+        """The service, followed by its queues, peers or the like. Empty while it is unreachable."""
+        self.problems: Sequence[str] = ()
+        self._session = Session(Ref("", "", address), Endpoint(address, tls))
+        self._sampled_at = 0.0
+
+    @property
+    def kind(self) -> str:
+        """The kind of the service; empty until it has answered."""
+        return self._session.service.kind
+
+    async def sample(self) -> None:
+        """Call the service. A failure becomes one of the `problems`."""
+        items: Sequence[Item] = ()
+        try:
+            items = await asyncio.wait_for(self._observe(), TIMEOUT)
+        except TimeoutError:
+            self.problems = [f"no answer within {TIMEOUT:g} s"]
+        except ServiceError as error:
+            self.problems = [error.message]
+        now = time.monotonic()
+        before = {item.ref: item.values for item in self.items}
+        for item in items:
+            item.readings = readings(item, before.get(item.ref, {}), now - self._sampled_at)
+        self.items = items
+        self._sampled_at = now
+
+    async def follow(self, interval: float) -> None:
+        """Sample until cancelled."""
+        while True:
+            await asyncio.sleep(interval)
+            await self.sample()
+
+    async def close(self) -> None:
+        """Close the connections."""
+        await self._session.close()
+
+    async def _observe(self) -> Sequence[Item]:
+        session = self._session
+        status = await session.attempt(session.client(ConfigClient).status())
+        if status:
+            session.service = self._identify(status)
+        elif not self.kind:
+            # A StoreUser, or a client with narrow access rules, may only call the service's own API.
+            queues = await session.attempt(session.client(Store).queues())
+            session.service = Ref("Outfeed" if queues is None else "Store", "", self.address)
+        session.errors.clear()
+        observe = KINDS[self.kind].observe if self.kind else None
+        if observe is None:
+            self.problems = ["this version of the command does not know that kind of service"]
+            return ()
+        items = await observe(session)
+        problems = summarize("", self.address, status).problems if status else []
+        problems += [f"{item.label}: {problem.message}" for item in items for problem in item.problems]
+        if not items[0].values:
+            problems += [error.message for error in session.errors]
+        if problems:
+            items[0].state = "degraded"
+        self.problems = problems
+        return items
+
+    def _identify(self, status: pb.GetStatusResponse) -> Ref:
+        kind = next((name for name in KINDS if name.lower() == status.service.lower()), "")
+        own = (Ref(kind, each.namespace, each.name) for each in status.resources if each.kind == kind)
+        return next(own, Ref(kind, "", self.address))
+
+
+def readings(item: Item, before: Mapping[str, float], seconds: float) -> dict[str, float]:
+    """Return an item's gauges, and the rates of the counters that have an earlier value."""
+    found = {}
+    for metric in KINDS[item.ref.kind].metrics:
+        key = metric.key
+        if key in item.values and metric.unit != "rate":
+            found[key] = item.values[key]
+        elif key in item.values and key in before:
+            # A counter decreases when its service restarts.
+            found[key] = max(0, item.values[key] - before[key]) / seconds
+    return found

@@ -1,0 +1,77 @@
+"""`forebay up` without a file, with real clients."""
+
+import json
+import re
+import socket
+from contextlib import asynccontextmanager
+from urllib.parse import quote, urlsplit
+
+import aiohttp
+import paho.mqtt.publish
+import pika
+import pytest
+
+from integration.cli.command import forebay
+from support.common.environment import FOREBAY
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.common.processes import Running
+
+pytestmark = pytest.mark.slow
+
+
+def up_arguments(directory):
+    ports = [f"--port={name}={free_port()}" for name in ("grpc", "health", "amqp", "mqtt", "management")]
+    return ["up", "--data", directory / "data", "--console", f"127.0.0.1:{free_port()}", *ports]
+
+
+@asynccontextmanager
+async def broker(directory, log, **environment):
+    """Yield the printed URLs by label."""
+    process = Running([FOREBAY, *up_arguments(directory)], directory / log, environment)
+    try:
+        await eventually(lambda: "Console: " in process.log.read_text() or not process.running, within=180)
+        yield dict(re.findall(r"^(\w+): +(\S+)$", process.log.read_text(), re.MULTILINE))
+    finally:
+        assert process.stop() == 0, process.tail()
+
+
+def publish_reading(url, **options):
+    paho.mqtt.publish.single("plant/oven", "180", qos=1, hostname="127.0.0.1", port=urlsplit(url).port, **options)
+
+
+async def test_printed_urls_work_and_a_login_replaces_guest_without_losing_messages(tmp_path):
+    async with broker(tmp_path, "guest.log") as urls, aiohttp.ClientSession() as http:
+        await forebay("store", "declare-queue", "readings", "--bind", "plant.#", "--address", urls["gRPC"])
+        publish_reading(urls["MQTT"])
+        pika.BlockingConnection(pika.URLParameters(urls["AMQP"])).close()
+        for label, status in {"Management": 200, "Console": 303}.items():
+            async with http.get(urls[label], allow_redirects=False) as response:
+                assert response.status == status
+
+        top = await forebay("top", "readings", "--once", "--interval", "0.1", "--data", tmp_path / "data", "-o", "json")
+        [row] = json.loads(top.out)["items"]
+        assert (row["name"], row["ready"], row["published_per_second"]) == ("readings", 1, 0)
+
+        unrouted = await forebay("store", "publish", "readings", "--body", "1", "--address", urls["gRPC"])
+        assert unrouted.status == 1
+        assert "readings is a queue. To publish directly to it, use --exchange ''" in unrouted.err
+
+    password = "boat: hook@é"
+    async with broker(tmp_path, "app.log", FOREBAY_USERNAME="app", FOREBAY_PASSWORD=password) as urls:
+        with pytest.raises(pika.exceptions.ProbableAuthenticationError):
+            pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", urlsplit(urls["AMQP"]).port))
+        publish_reading(urls["MQTT"], auth={"username": "app", "password": password})
+        url = urls["AMQP"].replace("$FOREBAY_PASSWORD", quote(password))
+        with pika.BlockingConnection(pika.URLParameters(url)) as connection:
+            assert connection.channel().queue_declare("readings", durable=True).method.message_count == 2
+    assert not [path for path in tmp_path.rglob("*") if path.is_file() and b"boat" in path.read_bytes()]
+
+
+async def test_port_in_use_stops_the_start_and_names_the_option(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        port = other.getsockname()[1]
+        result = await forebay(*up_arguments(tmp_path), "--port", f"mqtt={port}")
+    assert (result.status, result.out) == (1, "")
+    assert f"cannot listen on 127.0.0.1:{port} for mqtt: address already in use" in result.err
+    assert "--port mqtt=" in result.err

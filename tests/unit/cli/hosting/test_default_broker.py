@@ -1,0 +1,77 @@
+"""The settings and checks of `forebay up` without a file."""
+
+from pathlib import Path
+
+import pytest
+
+from forebay.api import read_files, with_uids
+from forebay.api.v1alpha1 import Store
+from forebay.cli.errors import InputError
+from forebay.cli.hosting.default_broker import DefaultBroker, Login, parse_host, parse_ports, read_login
+from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.summary import listener_addresses
+from support.common.environment import CHECKOUT
+
+HOSTING = HostOptions(Path("unused"))
+LOGIN = Login("shop app", "boat hook")
+
+
+@pytest.mark.parametrize("page", ["README.md", "docs/getting-started.md"])
+def test_manual_shows_the_default_urls(page):
+    urls = DefaultBroker(HOSTING, parse_host(""), {}, None).urls()
+    assert list(urls) == ["grpc", "amqp", "mqtt", "management"]
+    assert all(f" {url}\n" in (CHECKOUT / page).read_text() for url in urls.values())
+
+
+@pytest.mark.parametrize(
+    ("host", "options", "public"),
+    [
+        ("0.0.0.0", {}, {"amqp", "mqtt", "management"}),
+        ("::", {"tls": Path("tls")}, {"amqp", "mqtt", "management", "grpc"}),
+        ("127.0.0.1", {"tls": Path("tls")}, set()),
+    ],
+)
+def test_only_listeners_with_a_login_leave_loopback(host, options, public):
+    hosting = HostOptions(Path("unused"), **options)
+    [store] = DefaultBroker(hosting, host, {}, LOGIN).manifests.of(Store)
+    addresses = listener_addresses(store, hosting)
+    assert {name for name, address in addresses.items() if not address.startswith("127.0.0.1:")} == public
+    assert store.spec.mqtt.anonymous_user is None
+
+
+def test_public_address_requires_a_login():
+    with pytest.raises(InputError, match="requires a user and a password"):
+        DefaultBroker(HOSTING, "0.0.0.0", {}, None)
+
+
+def test_urls_follow_the_ports_and_omit_a_chosen_password():
+    ports = parse_ports(["AMQP=5000", "mqtt=off", "management=off"])
+    assert DefaultBroker(HOSTING, "::", ports, LOGIN).urls() == {
+        "grpc": "127.0.0.1:7672",
+        "amqp": "amqp://shop%20app:$FOREBAY_PASSWORD@[::1]:5000",
+    }
+
+
+@pytest.mark.parametrize(
+    "text", ["5672", "stomp=1", "amqp=", "amqp=0", "amqp=65536", "amqp=²", "grpc=off", "mqtt=5672"]
+)
+def test_invalid_port_is_refused(text):
+    with pytest.raises(InputError, match="--port"):
+        DefaultBroker(HOSTING, "127.0.0.1", parse_ports([text]), None)
+
+
+@pytest.mark.parametrize(("username", "password"), [("app", ""), ("", "hook"), ("a:b", "hook"), ("app", "hook\udcff")])
+def test_invalid_login_is_refused_without_showing_the_password(username, password):
+    with pytest.raises(InputError, match="FOREBAY_") as caught:
+        read_login({"FOREBAY_USERNAME": username, "FOREBAY_PASSWORD": password})
+    assert "hook" not in caught.value.message
+
+
+def test_data_of_a_store_with_other_manifests_is_refused(tmp_path):
+    broker = DefaultBroker(HostOptions(tmp_path), "127.0.0.1", {}, LOGIN)
+    (tmp_path / "store" / "default.main").mkdir(parents=True)
+    with_uids(broker.manifests, tmp_path)
+    broker.check_data()
+    with_uids(read_files([CHECKOUT / "examples" / "store"]), tmp_path)
+    with pytest.raises(InputError, match="StoreQueue jobs"):
+        broker.check_data()
