@@ -17,6 +17,7 @@ PREFIXES = {
     "charts/forebay/Chart.yaml": r'^version: |^appVersion: "',
     "README.md": IMAGE,
     "docs/operations/compaction.md": IMAGE,
+    "docs/operations/host.md": IMAGE,
     "docs/operations/installation.md": IMAGE,
 }
 """The text that precedes the version in each file."""
