@@ -5,10 +5,12 @@ from dataclasses import replace
 import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
+from forebay.store.backing.index_pager import MAX_COUNTED
+from forebay.store.backing.run import Span
 from forebay.store.queueing import dead_letters
 from forebay.store.queueing.memory.usage import QueueMemory
 from support.common.eventually import eventually
-from support.store.hub import CONFIRMED, REFUSED, REJECT, RecordingConsumer, queue
+from support.store.hub import CONFIRMED, REFUSED, REJECT, REQUEUE, RecordingConsumer, queue
 
 BODIES = [b"%d" % number for number in range(12)]
 SOURCE = queue("q", dead_letter_address="dead")
@@ -209,6 +211,20 @@ async def test_rejected_messages_without_a_target_stay_rejected_after_a_power_lo
     await volatile.apply(source, queue("dead"))
     assert await RecordingConsumer(volatile.hub, "dead").bodies(8) == BODIES[2:10]
     assert await RecordingConsumer(volatile.hub, "q").bodies(5) == [*BODIES[:2], *BODIES[10:], b"later"]
+
+
+async def test_message_with_the_highest_delivery_count_is_not_taken_for_rejected(volatile):
+    await volatile.open(SOURCE)
+    await volatile.publish("q", b"requeued", b"rejected")
+    tap = RecordingConsumer(volatile.hub, "q")
+    await tap.deliveries(2)
+    volatile.hub.queue("q").live.core.backing.set_deliveries(Span(0, 0, 1), MAX_COUNTED, on_disk_only=False)
+    tap.settle(1, 1, REQUEUE)
+    await tap.deliveries(1)
+    tap.settle(2, 1, REJECT)
+    await tap.until(lambda: tap.deferred)
+    await volatile.restart(clean=True)
+    assert (volatile.status("q").ready, volatile.status("q").dead_letters_pending) == (1, 1)
 
 
 @pytest.mark.parametrize("from_policy", [False, True])
