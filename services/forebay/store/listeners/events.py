@@ -17,7 +17,10 @@ class ClientEvents:
 
     def add(self, host: str, event: pb.ClientEvent) -> None:
         """Record an event of a client on a host."""
-        earlier = self._events.pop(key := (host, event.user, event.client_id, event.reason), None)
+        # A failed login has no user, so only its message tells the clients of one host or proxy apart.
+        identity = event.message if event.reason == "LOGIN_FAILED" else event.user
+        key = (host, identity, event.client_id, event.reason)
+        earlier = self._events.pop(key, None)
         event.count = earlier.count + 1 if earlier else 1
         event.time.FromNanoseconds(time.time_ns())
         self._events[key] = event
