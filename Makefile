@@ -101,6 +101,7 @@ docs: venv ## Generate the reference pages and the performance chart of docs/, a
 	$(BIN)/python docs/_generate/generate_chart.py
 	$(BIN)/python docs/_generate/generate_from_innfeed.py
 	$(BIN)/python docs/_generate/generate_queue_settings.py
+	$(BIN)/python docs/_generate/generate_memory.py
 	$(BIN)/python docs/_generate/generate_performance_chart.py
 
 .PHONY: manual
@@ -176,6 +177,7 @@ check: venv manual ## Check format, lint, types, layers, protos, generated files
 	$(BIN)/python docs/_generate/generate_chart.py --check
 	$(BIN)/python docs/_generate/generate_from_innfeed.py --check
 	$(BIN)/python docs/_generate/generate_queue_settings.py --check
+	$(BIN)/python docs/_generate/generate_memory.py --check
 	$(BIN)/python docs/_generate/generate_performance_chart.py --check
 
 .PHONY: clean

@@ -127,6 +127,9 @@ nav:
       - reference/innfeed.md
   - Contributing:
       - contributing/architecture.md
+      - contributing/store-storage.md
+      - contributing/store-queues.md
+      - contributing/store-replication.md
       - contributing/formats.md
       - contributing/outfeed.md
       - contributing/announcer.md

@@ -1,0 +1,30 @@
+"""The table in docs/store/memory.md shows the shares that a Store uses."""
+
+import importlib
+from dataclasses import fields
+
+import pytest
+
+from forebay.store.memory_shares import MemoryShares
+from support.common.manual import DOCS
+
+
+@pytest.fixture
+def generator(monkeypatch):
+    monkeypatch.syspath_prepend(DOCS / "_generate")
+    return importlib.import_module("generate_memory")
+
+
+def test_memory_table_is_up_to_date(generator):
+    assert generator.PAGE.read_text() == generator.page(), "run `make docs`"
+
+
+def test_memory_table_has_every_share(generator):
+    limits = {field.name for field in fields(MemoryShares)} - {"check_after"}
+    assert {field for field, _, _ in generator.SHARES} == limits
+
+
+def test_memory_table_shows_sizes_and_counts_for_each_limit(generator):
+    page = generator.page()
+    assert "| One message or AMQP transaction | 16 MiB | 80 MiB | 336 MiB |" in page
+    assert "| Declared queues, counting each priority | 2,457 | 12,288 | 51,609 |" in page
