@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any, TypeAlias
 
-Body: TypeAlias = dict[str, Any]
-"""A Kubernetes object, or part of one, as JSON."""
+from forebay.api.pods.fields import Body as Body
+
 Identity: TypeAlias = tuple[str, str, str]
 """Kind, namespace and name."""
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from forebay.api.pods import private_ca
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import ResourceIssue, generation_of, truncate
 from forebay_operator.conditions.restore import restore_in_progress
@@ -10,6 +11,11 @@ from forebay_operator.conditions.restore import restore_in_progress
 MAX_DETAIL_LENGTH = 400
 """Maximum number of characters quoted from a Kubernetes message."""
 
+_INIT_FAILURES = {
+    "restore": ("RestoreFailed", "restore spec.restoreFrom"),
+    private_ca.CONTAINER: ("CertificateUnusable", "load its private CA"),
+}
+"""The reason and the failed action, by the name of an init container."""
 _PULLING = frozenset({"ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"})
 _CREATING = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
 
@@ -56,10 +62,11 @@ def _container_issues(pod: Body) -> Iterator[ResourceIssue]:
             yield ResourceIssue(
                 "ContainerNotCreated", f"Pod {name_of(pod)} cannot start: {detail}; see {_describe(pod)}"
             )
-        elif container.get("name") == "restore" and (crash := _crash(container)):
+        elif container.get("name") in _INIT_FAILURES and (crash := _crash(container)):
+            reason, action = _INIT_FAILURES[container["name"]]
             ended = container.get("state", {}).get("terminated") or container.get("lastState", {}).get("terminated", {})
             cause = " ".join(ended.get("message", "").rpartition("Error: ")[2].split())[:MAX_DETAIL_LENGTH] or crash
-            yield ResourceIssue("RestoreFailed", f"Pod {name_of(pod)} cannot restore spec.restoreFrom: {cause}")
+            yield ResourceIssue(reason, f"Pod {name_of(pod)} cannot {action}: {cause}")
         elif crash := _crash(container):
             yield ResourceIssue("PodCrashing", f"Pod {name_of(pod)} keeps crashing ({crash}); see {_logs(pod)}")
 

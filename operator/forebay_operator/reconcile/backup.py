@@ -4,7 +4,6 @@ import structlog
 
 from forebay.api.v1alpha1 import Outfeed, Store
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
-from forebay.runtime.s3.access import unset_keys
 from forebay_operator.body import is_terminating
 from forebay_operator.compactions import ScheduleError, observe_run, parse_schedule
 from forebay_operator.compactions.backups import BackupHealth, old_runs
@@ -18,9 +17,9 @@ from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.client_access import check_granted, ensure_client_certificate
 from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.object_storage import check_storage_secret
 from forebay_operator.reconcile.refusals import pod_refusal
 from forebay_operator.reconcile.run_objects import RunObjects, list_run_objects, recorded_runs
-from forebay_operator.reconcile.secret_store import secret_data
 from forebay_operator.resources.backup import ROLE, backup_job, certificate_secret
 from forebay_operator.resources.labels import UID
 from forebay_operator.workers import Outcome
@@ -111,14 +110,8 @@ class BackupReconciler:
 
     async def _ensure_access(self, backup: ScheduledBackup, target: Store | Outfeed) -> None:
         """Check the S3 credentials and the target's access rules, and issue the client certificate."""
-        namespace, secret = backup.metadata.namespace, backup.spec.object_storage.secret_ref.name
-        where = f"Secret {secret} (spec.objectStorage.secretRef)"
-        found = await self._context.secrets.find(namespace, secret)
-        if found is None:
-            raise MissingError("SecretMissing", f"{where} does not exist; create it")
-        if unset := unset_keys(secret_data(found)):
-            raise MissingError("SecretMissing", f"{where} has no value for {' and '.join(unset)}; add it")
-        principals = client_names(f"{backup.metadata.name}.scheduledbackup", namespace)
+        await check_storage_secret(self._context.secrets, backup)
+        principals = client_names(f"{backup.metadata.name}.scheduledbackup", backup.metadata.namespace)
         check_granted(target, principals, [METHOD], "the backup")
         await ensure_client_certificate(self._context, backup, ROLE, certificate_secret(backup), principals, [target])
 

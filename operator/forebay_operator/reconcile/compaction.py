@@ -179,7 +179,7 @@ class CompactionReconciler:
             if isinstance(target.resource, Store):
                 stores = [target.resource, *target.additional_stores]
                 await check_queues(self._context, compaction, stores, self._queues)
-            await check_storage(self._context, compaction)
+            authorities = await check_storage(self._context, compaction)
             if not isinstance(target.resource, Spill):
                 await ensure_access(self._context, compaction, [target.resource, *target.additional_stores])
             if policy := spark_policy(compaction):
@@ -187,7 +187,10 @@ class CompactionReconciler:
             for body in driver_rbac(compaction, self._context.settings):
                 await self._context.objects.ensure(body, depth)
             if decision.start:
-                observed.runs.append(await self._start(compaction, target, *decision.start))
+                new_run = SparkRun(
+                    compaction, target.resource, target.services, *decision.start, target.additional_stores, authorities
+                )
+                observed.runs.append(await self._start(new_run))
         except ReconcileError as error:
             observed.issue = to_issue(error)
             if compaction.spec.is_continuous and any(not run.state.is_final for run in observed.runs):
@@ -199,14 +202,14 @@ class CompactionReconciler:
             return
         observed.until = decision.until
 
-    async def _start(self, compaction: Compaction, target: CompactionTarget, trigger: Trigger, due: datetime) -> Run:
+    async def _start(self, run: SparkRun) -> Run:
         """Create a run's object, or adopt the one that an interrupted reconcile created."""
-        run = SparkRun(compaction, target.resource, target.services, trigger, due, target.additional_stores)
+        compaction = run.compaction
         build = spark_application if compaction.spec.engine is Engine.SPARK_APPLICATION else spark_job
         body = build(run, self._context.settings)
         try:
             created = await self._context.kube.create(body)
-            log.info("run started", run=run.name, trigger=trigger.value)
+            log.info("run started", run=run.name, trigger=run.trigger.value)
         except ConflictError:
             found = await self._context.kube.find(kind_of(body), compaction.metadata.namespace, run.name)
             if found is None:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from forebay.api.v1alpha1 import Compaction, Outfeed, Store
-from forebay.runtime.s3.access import unset_keys
+from forebay.api.v1alpha1.workload import CaSource
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 from forebay_operator.body import Body, name_of, referenced_name
 from forebay_operator.compactions.needs import called_methods, location_problem, uses_s3
@@ -14,27 +14,18 @@ from forebay_operator.principals import compaction_names
 from forebay_operator.reconcile.archive_monitor import StoreQueues
 from forebay_operator.reconcile.client_access import check_granted, ensure_client_certificate
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.secret_store import secret_data
+from forebay_operator.reconcile.object_storage import check_storage_secret
 from forebay_operator.resources import CompactionNames
 from forebay_operator.resources.spark_run import ROLE
 
 
-async def check_storage(context: ReconcileContext, compaction: Compaction) -> None:
-    """Raise `ReconcileError` if the job's location is unusable, or its S3 credentials are missing."""
+async def check_storage(context: ReconcileContext, compaction: Compaction) -> list[CaSource]:
+    """Return the private CA of the job's location. Raises `ReconcileError` if that or its credentials are unusable."""
     spec = compaction.spec
     if problem := location_problem(spec):
         raise ReconcileError("Invalid", problem)
     needs_keys = uses_s3(spec) and not any(key.endswith(".aws.credentials.provider") for key in spec.spark_conf)
-    if spec.object_storage is None:
-        if needs_keys:
-            raise ReconcileError("Invalid", "an S3 URI needs credentials: name a Secret in spec.objectStorage")
-        return
-    where = f"Secret {spec.object_storage.secret_ref.name} (spec.objectStorage.secretRef)"
-    found = await context.secrets.find(compaction.metadata.namespace, spec.object_storage.secret_ref.name)
-    if found is None:
-        raise MissingError("SecretMissing", f"{where} does not exist; create it")
-    if needs_keys and (absent := unset_keys(secret_data(found))):
-        raise MissingError("SecretMissing", f"{where} has no value for {' and '.join(absent)}; add it")
+    return await check_storage_secret(context.secrets, compaction, needs_keys=needs_keys)
 
 
 async def check_queues(

@@ -1,14 +1,8 @@
 """Helpers for building objects in the canonical form that the API server returns."""
 
-from typing import Any
-
+from forebay.api.pods.fields import non_empty as non_empty
 from forebay.api.quantities import format_size
 from forebay_operator.body import Body
-
-
-def non_empty(**fields: Any) -> Body:
-    """Return the fields that have a value, leaving the others to the API server's defaults."""
-    return {name: value for name, value in fields.items() if value}
 
 
 def with_memory(wanted: Body, requested: int, limit: int) -> Body:

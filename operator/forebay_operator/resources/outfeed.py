@@ -4,7 +4,6 @@ from ipaddress import ip_network
 
 from forebay.api.v1alpha1 import NntpListener, Outfeed
 from forebay_operator.body import Body
-from forebay_operator.resources.backup import with_restore
 from forebay_operator.resources.network import ANY_POD, MANAGED_PODS
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, is_exposed, service_objects
 from forebay_operator.settings import Settings
@@ -16,7 +15,7 @@ def outfeed_objects(outfeed: Outfeed, spill_hash: str, settings: Settings, *, mo
     `spill_hash` is its Spill's `server_digest`; `monitoring` is whether the ServiceMonitor CRD is installed.
     """
     resources = settings.service.resources
-    objects = service_objects(
+    return service_objects(
         outfeed,
         listeners(outfeed),
         resources,
@@ -25,7 +24,6 @@ def outfeed_objects(outfeed: Outfeed, spill_hash: str, settings: Settings, *, mo
         storage=outfeed.spec.storage.size,
         spill=spill_hash,
     )
-    return with_restore(objects, outfeed)
 
 
 def listeners(outfeed: Outfeed) -> list[Listener]:

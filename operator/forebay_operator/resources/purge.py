@@ -3,13 +3,15 @@
 from collections.abc import Iterator
 from typing import Any
 
+from forebay.api.pods.builder import build_pod
+from forebay.api.pods.container import ContainerSpec, Volume, secret_volume
 from forebay.api.v1alpha1 import Spill
 from forebay.api.v1alpha1.spill import PemSource, Persistence
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
 from forebay_operator.resources.names import SpillNames
 from forebay_operator.resources.ownership import owned
-from forebay_operator.resources.pod_spec import ContainerSpec, Volume, pod_template, secret_volume
+from forebay_operator.resources.pod_spec import pod_base, with_cpu_limit
 from forebay_operator.settings import Settings
 from forebay_operator.valkey_secret import URL
 
@@ -24,7 +26,8 @@ TTL_SECONDS = 600
 
 def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
     """Build the purge Job for a service. Jobs are immutable: create it, never re-apply it."""
-    template = pod_template(spill, ROLE, process(spill, kind, uid, settings), settings, settings.service, PodOptions())
+    base = pod_base(spill, ROLE, settings, settings.service)
+    template = build_pod(base, _pod_options(spill), process(spill, kind, uid, settings))
     template["spec"]["restartPolicy"] = "Never"
     spec: dict[str, Any] = {
         "backoffLimit": MAX_ATTEMPTS - 1,
@@ -34,6 +37,15 @@ def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
         "template": template,
     }
     return owned(spill, ROLE, "batch/v1", "Job", SpillNames.of(spill).purge(uid), spec=spec)
+
+
+def _pod_options(spill: Spill) -> PodOptions:
+    """Return those options of a managed server that admission policies ask of every pod."""
+    own = spill.spec.managed.pod if spill.spec.managed else None
+    shared = ("labels", "annotations", "securityContext", "resources", "serviceAccountName")
+    return PodOptions.model_validate(
+        {name: value for name, value in (own or PodOptions()).given().items() if name in shared}
+    )
 
 
 def ignore_disruptions() -> Body:
@@ -49,7 +61,7 @@ def process(spill: Spill, kind: str, uid: str, settings: Settings) -> ContainerS
         image=settings.image.name,
         command=("forebay", "spill", "purge", kind.lower(), uid, *url),
         volumes=volumes,
-        resources=RESOURCES,
+        resources=with_cpu_limit(RESOURCES, settings),
     )
 
 

@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from forebay.api.pods.builder import build_pod
+from forebay.api.pods.container import ContainerSpec, Port, Volume, secret_volume
 from forebay.api.v1alpha1 import ConduitNode, Router, Service, Shovel, Store
 from forebay.api.v1alpha1.workload import PodOptions, ServiceType
 from forebay_operator.body import Body
@@ -24,16 +26,9 @@ from forebay_operator.resources.network import (
     service_port,
 )
 from forebay_operator.resources.ownership import owned
-from forebay_operator.resources.pod_spec import (
-    ContainerSpec,
-    Port,
-    Volume,
-    add_variables,
-    pod_template,
-    prefer_separate_nodes,
-    secret_volume,
-)
+from forebay_operator.resources.pod_spec import pod_base, prefer_separate_nodes
 from forebay_operator.resources.probes import http_probes
+from forebay_operator.resources.restore import restore_containers
 from forebay_operator.resources.workload import VOLUME, disruption_budget, stateful_set
 from forebay_operator.settings import Settings
 
@@ -177,7 +172,8 @@ def service_set(
 ) -> Body:
     """Build the service's StatefulSet."""
     options = resource.spec.pod or PodOptions()
-    template = pod_template(resource, names.role, container, settings, settings.service, options, **digests)
+    base = pod_base(resource, names.role, settings, settings.service, **digests)
+    template = build_pod(base, options, container, restore_containers(resource, container))
     template["spec"] |= {
         "serviceAccountName": options.service_account_name or names.main,
         "terminationGracePeriodSeconds": GRACE_SECONDS,
@@ -208,7 +204,8 @@ def use_host_network(pod: Body) -> None:
     The host name is then the node's, so the pod's name is passed in an environment variable.
     """
     name = {"name": POD_VARIABLE, "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
-    add_variables(pod["containers"][0], [name])
+    [container] = pod["containers"]
+    container["env"] = [*(each for each in container.get("env", ()) if each["name"] != POD_VARIABLE), name]
     pod |= {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"}
     # Network sysctls are not allowed on the host network.
     pod["securityContext"].pop("sysctls", None)

@@ -1,10 +1,10 @@
 """Builds the Kubernetes objects of a Shovel."""
 
+from forebay.api.pods.container import secret_volume
 from forebay.api.v1alpha1 import Shovel
 from forebay_operator.body import Body
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.names import ServiceNames
-from forebay_operator.resources.pod_spec import secret_volume
 from forebay_operator.resources.service import grpc_listener, health_listener, service_objects
 from forebay_operator.settings import Settings
 

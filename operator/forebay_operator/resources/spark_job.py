@@ -6,8 +6,8 @@ from forebay_operator.body import Body
 from forebay_operator.compactions.needs import LOCAL, min_overhead
 from forebay_operator.resources.body import non_empty, quantity
 from forebay_operator.resources.purge import ignore_disruptions
-from forebay_operator.resources.spark_pods import DRIVER, pod_template
-from forebay_operator.resources.spark_run import MAIN_FILE, SparkRun, mebibytes, run_image, run_object
+from forebay_operator.resources.spark_pods import DRIVER, run_template
+from forebay_operator.resources.spark_run import MAIN_FILE, SparkRun, mebibytes, run_object
 from forebay_operator.settings import Settings
 
 SUBMIT = "/opt/spark/bin/spark-submit"
@@ -16,26 +16,17 @@ MIN_OVERHEAD = 384 * MEBIBYTE
 
 def spark_job(run: SparkRun, settings: Settings) -> Body:
     """Build a run's Job. Jobs are immutable: create it, never re-apply it."""
-    spec, pull = run.compaction.spec, settings.spark.image
-    container = {
-        "name": "spark",
-        "image": run_image(run, settings),
-        **non_empty(imagePullPolicy=pull.pull_policy if pull else ""),
-        "command": command(run),
-        "resources": resources(spec.driver, min_overhead(spec) or MIN_OVERHEAD),
-    }
-    more = {
-        "restartPolicy": "Never",
-        "automountServiceAccountToken": False,
-        **non_empty(imagePullSecrets=[{"name": name} for name in pull.pull_secrets] if pull else []),
-    }
+    spec = run.compaction.spec
+    size = resources(spec.driver, min_overhead(spec) or MIN_OVERHEAD)
+    template = run_template(run, DRIVER, settings, "spark", size, command(run))
+    template["spec"]["restartPolicy"] = "Never"
     limits = {"backoffLimit": spec.retries, "activeDeadlineSeconds": int(spec.deadline.total_seconds())}
     body = {
         # The operator restarts a continuous run, because a Job counts its failures over its whole lifetime.
         **({"backoffLimit": 0} if spec.is_continuous else limits),
         "ttlSecondsAfterFinished": int(spec.history.keep.total_seconds()),
         "podFailurePolicy": {"rules": [ignore_disruptions()]},
-        "template": pod_template(run, DRIVER, settings, container, **more),
+        "template": template,
     }
     return run_object(run, "batch/v1", "Job", body)
 

@@ -1,35 +1,23 @@
-"""Builds the driver and executor pod templates of a Compaction run, and their NetworkPolicy."""
+"""Describes the driver and the executors of a Compaction run to the pod builder, and builds their NetworkPolicy."""
 
 from collections.abc import Sequence
-from typing import Any
+from dataclasses import replace
 
+from forebay.api.pods.builder import USER, build_pod
+from forebay.api.pods.container import ContainerSpec, Volume, claim_volume, secret_volume
 from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
 from forebay_operator.compactions.continuous import STATUS_PORT
 from forebay_operator.compactions.needs import SCRATCH, called_methods, mounts_outfeed
-from forebay_operator.resources.body import non_empty
-from forebay_operator.resources.labels import labels, selector
+from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import CompactionNames, ServiceNames
 from forebay_operator.resources.network import ANY_POD, ingress_rule, network_policy
-from forebay_operator.resources.pod_spec import (
-    CONTAINER_SECURITY,
-    USER,
-    Volume,
-    environment,
-    mount,
-    placement,
-    pod_identity,
-    pod_metadata,
-    pod_security,
-    same_node,
-    secret_volume,
-    volume_source,
-)
+from forebay_operator.resources.pod_spec import pod_base, same_node
 from forebay_operator.resources.purge import server
 from forebay_operator.resources.service import TLS
-from forebay_operator.resources.spark_run import ROLE, RUN, SparkRun
+from forebay_operator.resources.spark_run import ROLE, RUN, SparkRun, run_image
 from forebay_operator.resources.workload import VOLUME, claim
 from forebay_operator.settings import Settings
 
@@ -39,44 +27,29 @@ REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PASSWD = "forebay.dev/passwd"  # noqa: S105 the name of an annotation
 
 
-def pod_template(run: SparkRun, component: str, settings: Settings, container: Body, **more: Any) -> Body:
-    """Build the pod template for the driver or the executors.
-
-    `container` holds the component's own container fields, including the name that Spark expects.
-    """
-    claims = run_volumes(run)
-    secrets, s3 = run_secrets(run), run.compaction.spec.object_storage
-    scratch = [{"name": name, "mountPath": path} for name, path in SCRATCH]
-    options = run_pod_options(run)
-    identity = pod_identity(options, settings)
-    template: Body = {
-        "metadata": pod_metadata(options, {**labels(run.compaction, ROLE), RUN: run.name, COMPONENT: component}, {}),
-        "spec": {
-            "containers": [
-                {
-                    **container,
-                    **environment(options),
-                    **non_empty(envFrom=[{"secretRef": {"name": s3.secret_ref.name}}] if s3 else []),
-                    "volumeMounts": [*(mount(volume) for volume in secrets), *(own[1] for own in claims), *scratch],
-                    "securityContext": CONTAINER_SECURITY,
-                    # If a job cannot write its result, keep the end of its log.
-                    "terminationMessagePolicy": "FallbackToLogsOnError",
-                }
-            ],
-            "volumes": [
-                *(volume_source(volume, identity) for volume in secrets),
-                *(own[0] for own in claims),
-                *({"name": name, "emptyDir": {}} for name, _ in SCRATCH),
-            ],
-            "securityContext": pod_security(identity),
-            "enableServiceLinks": False,
-            **non_empty(serviceAccountName=options.service_account_name),
-            **run_placement(run, settings, options),
-            **more,
-        },
-    }
-    if identity.run_as_user not in (None, USER):
-        add_passwd(template, f"forebay:x:{identity.run_as_user}:{identity.run_as_group or 0}::/tmp:/usr/sbin/nologin\n")
+def run_template(
+    run: SparkRun, component: str, settings: Settings, name: str, resources: Body, command: Sequence[str] = ()
+) -> Body:
+    """Return the pod template for the driver or the executors. `name` is that of its container."""
+    spec = run.compaction.spec
+    scratch = (Volume(volume, path, {"emptyDir": {}}) for volume, path in SCRATCH)
+    container = ContainerSpec(
+        name=name,
+        image=run_image(run, settings),
+        command=tuple(command),
+        volumes=(*run_secrets(run), *run_volumes(run), *scratch),
+        resources=resources,
+        storage_secret=spec.object_storage.secret_ref.name if spec.object_storage else "",
+        reports_errors=True,
+        runs_java=True,
+    )
+    base = replace(pod_base(run.compaction, ROLE, settings, settings.spark), authorities=run.authorities)
+    template = build_pod(base, run_pod_options(run), container)
+    template["metadata"]["labels"] |= {RUN: run.name, COMPONENT: component}
+    if mounts_outfeed(spec):
+        require_node_of_target(template["spec"], run)
+    if template["spec"]["securityContext"].get("runAsUser", USER) != USER:
+        add_passwd(template)
     return template
 
 
@@ -113,8 +86,10 @@ def run_pod_options(run: SparkRun) -> PodOptions:
     return options.model_copy(update={name: getattr(run.target.spec.pod, name) for name in shared})
 
 
-def add_passwd(template: Body, entry: str) -> None:
-    """Mount `entry` as /etc/passwd: Hadoop fails if the user has no name, and the image's file is read-only."""
+def add_passwd(template: Body) -> None:
+    """Mount an /etc/passwd: Hadoop fails if the user has no name, and the image's file is read-only."""
+    identity = template["spec"]["securityContext"]
+    entry = f"forebay:x:{identity['runAsUser']}:{identity.get('runAsGroup', 0)}::/tmp:/usr/sbin/nologin\n"
     template["metadata"].setdefault("annotations", {})[PASSWD] = entry
     file = {"path": "passwd", "fieldRef": {"fieldPath": f"metadata.annotations['{PASSWD}']"}}
     template["spec"]["volumes"].append({"name": "passwd", "downwardAPI": {"items": [file]}})
@@ -122,30 +97,21 @@ def add_passwd(template: Body, entry: str) -> None:
     template["spec"]["containers"][0]["volumeMounts"].append(mounted)
 
 
-def run_volumes(run: SparkRun) -> list[tuple[Body, Body]]:
-    """Return a volume and a mount for each claim that a run uses."""
+def run_volumes(run: SparkRun) -> list[Volume]:
+    """Return a volume for each claim that a run uses."""
     wanted = [(each.claim, each.path, each.read_only) for each in run.compaction.spec.volumes]
     if mounts_outfeed(run.compaction.spec):
         only_reads = run.compaction.spec.job is Job.VERIFY_MESSAGES
         wanted.insert(0, (claim(ServiceNames.of(run.target).main, 0), OUTFEED_DATA, only_reads))
-    found = []
-    for number, (name, path, read_only) in enumerate(wanted):
-        volume = Volume(f"{VOLUME}-{number}", path)
-        source = {"name": volume.name, "persistentVolumeClaim": {"claimName": name}}
-        found.append((source, {**mount(volume), **non_empty(readOnly=read_only)}))
-    return found
+    return [
+        claim_volume(f"{VOLUME}-{number}", path, name, read_only=read_only)
+        for number, (name, path, read_only) in enumerate(wanted)
+    ]
 
 
-def run_placement(run: SparkRun, settings: Settings, options: PodOptions) -> Body:
-    """Return the scheduling fields of a run's pods.
-
-    A run on an Outfeed's volume must share that pod's node, because the volume may be ReadWriteOnce.
-    """
-    wanted = placement(run.compaction, ROLE, settings.spark, options)
-    if not mounts_outfeed(run.compaction.spec):
-        return wanted
-    beside = same_node(run.target, ServiceNames.of(run.target).role)
-    affinity = wanted.get("affinity", {})
+def require_node_of_target(pod: Body, run: SparkRun) -> None:
+    """Place a pod beside its Outfeed's, because their volume may be ReadWriteOnce."""
+    affinity = pod.get("affinity", {})
     pods = affinity.get("podAffinity", {})
-    required = [*pods.get(REQUIRED, ()), beside]
-    return {**wanted, "affinity": {**affinity, "podAffinity": {**pods, REQUIRED: required}}}
+    required = [*pods.get(REQUIRED, ()), same_node(run.target, ServiceNames.of(run.target).role)]
+    pod["affinity"] = {**affinity, "podAffinity": {**pods, REQUIRED: required}}

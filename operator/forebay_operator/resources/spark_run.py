@@ -8,6 +8,7 @@ from forebay.api.archive_job import archive_arguments, one_line, store_arguments
 from forebay.api.quantities import format_duration, format_size
 from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill, Store
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
+from forebay.api.v1alpha1.workload import CaSource
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions import Trigger
@@ -42,6 +43,8 @@ class SparkRun:
     due: datetime
     """The scheduled time, or the current time for an unscheduled run."""
     additional_stores: Sequence[Store] = ()
+    authorities: Sequence[CaSource] = ()
+    """The private CA of its object storage, if there is one."""
 
     @property
     def name(self) -> str:

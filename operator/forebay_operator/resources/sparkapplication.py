@@ -3,9 +3,9 @@
 from forebay.api.v1alpha1 import CompactionSpec, SparkDriver, SparkExecutor
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import min_overhead
-from forebay_operator.resources.body import non_empty
+from forebay_operator.resources.body import non_empty, quantity
 from forebay_operator.resources.spark_account import driver_account
-from forebay_operator.resources.spark_pods import DRIVER, EXECUTOR, pod_template
+from forebay_operator.resources.spark_pods import DRIVER, EXECUTOR, run_template
 from forebay_operator.resources.spark_run import MAIN_FILE, SparkRun, mebibytes, run_image, run_object
 from forebay_operator.settings import Settings
 
@@ -82,5 +82,14 @@ def _size(part: SparkDriver | SparkExecutor) -> Body:
 
 
 def _template(run: SparkRun, component: str, settings: Settings, *, has_token: bool) -> Body:
-    container = {"name": f"spark-kubernetes-{component}"}
-    return pod_template(run, component, settings, container, automountServiceAccountToken=has_token)
+    part = run.compaction.spec.driver if component == DRIVER else run.compaction.spec.executor
+    memory = {"memory": quantity(part.memory)}
+    resources = {"requests": memory | {"cpu": part.core_request}, "limits": memory | non_empty(cpu=part.core_limit)}
+    template = run_template(run, component, settings, f"spark-kubernetes-{component}", resources)
+    pod = template["spec"]
+    pod["automountServiceAccountToken"] = has_token
+    # Spark sets these from the application. An init container keeps its own.
+    pod.pop("imagePullSecrets", None)
+    for field in ("image", "imagePullPolicy", "resources"):
+        pod["containers"][0].pop(field, None)
+    return template

@@ -6,7 +6,6 @@ from forebay.api.v1alpha1 import Store
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE
-from forebay_operator.resources.backup import with_restore
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import ServiceNames
@@ -49,7 +48,7 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
     if exposed:
         names = ServiceNames.of(store)
         objects.append(external_service(store, names.role, names.external, list(map(listener_port, exposed)), external))
-    return with_restore(objects, store)
+    return objects
 
 
 def store_leftovers(store: Store) -> list[tuple[Kind, str]]:

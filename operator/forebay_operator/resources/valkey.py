@@ -1,5 +1,7 @@
 """Builds the Valkey of a managed Spill: a single server that persists to its volume."""
 
+from forebay.api.pods.builder import build_pod
+from forebay.api.pods.container import ContainerSpec, Port, Volume, secret_volume
 from forebay.api.v1alpha1 import ManagedSpill, Spill
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.runtime.aof_repair import STRICT_LOADING, with_repair
@@ -8,7 +10,7 @@ from forebay_operator.body import Body
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.names import VALKEY_PORT, SpillNames
 from forebay_operator.resources.network import MANAGED_PODS, ingress_rule, network_policy, service, service_port
-from forebay_operator.resources.pod_spec import ContainerSpec, Port, Volume, pod_template, secret_volume
+from forebay_operator.resources.pod_spec import pod_base
 from forebay_operator.resources.probes import tcp_probes
 from forebay_operator.resources.workload import VOLUME, stateful_set
 from forebay_operator.settings import Settings
@@ -40,7 +42,7 @@ def valkey_set(spill: Spill, managed: ManagedSpill, password_hash: str, settings
     """Build the Valkey's StatefulSet."""
     name = SpillNames.of(spill).valkey
     server, options = process(spill, managed, settings), managed.pod or PodOptions()
-    template = pod_template(spill, ROLE, server, settings, settings.valkey, options, password=password_hash)
+    template = build_pod(pod_base(spill, ROLE, settings, settings.valkey, password=password_hash), options, server)
     template["spec"] |= {"terminationGracePeriodSeconds": GRACE_SECONDS}
     return stateful_set(
         spill,

@@ -6,10 +6,13 @@ import subprocess
 import time
 import uuid
 from contextlib import suppress
+from ipaddress import ip_address
 from pathlib import Path
 
+from cryptography.x509 import IPAddress
 from pyarrow.fs import AwsStandardS3RetryStrategy, FileSelector, FileType, S3FileSystem
 
+from support.common.certificate_authority import CertificateAuthority
 from support.common.environment import CACHE
 from support.common.ports import free_port
 
@@ -37,6 +40,10 @@ class S3Server:
         parts = ("master", "volume", "filer", "s3")
         self._ports = {f"{part}.port{kind}": free_port() for part in parts for kind in ("", ".grpc")}
         self.endpoint = f"http://127.0.0.1:{self._ports['s3.port']}"
+        self._ports["s3.port.https"] = free_port()
+        self.https_endpoint = f"https://127.0.0.1:{self._ports['s3.port.https']}"
+        self.authority = CertificateAuthority()
+        self.authority.write(directory / "tls", "s3", IPAddress(ip_address("127.0.0.1")))
         self.environment = {
             "AWS_ENDPOINT_URL": self.endpoint,
             "AWS_ACCESS_KEY_ID": ACCESS_KEY,
@@ -72,6 +79,8 @@ class S3Server:
             "filer.localSocket": "filer.sock",
             "s3": "true",
             "s3.config": "s3.json",
+            "s3.cert.file": "tls/tls.crt",
+            "s3.key.file": "tls/tls.key",
             "s3.localSocket": "s3.sock",
             "s3.port.iceberg": 0,
         }

@@ -361,7 +361,7 @@ class ObjectStorage(Model):
     secret_ref: NamedSecret
     """Secret whose keys become environment variables of the job: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and
     optionally `AWS_ENDPOINT_URL`, `AWS_REGION` and `AWS_SESSION_TOKEN`. `FOREBAY_S3_CREDENTIALS` selects a role in
-    place of the keys.
+    place of the keys. `ca.crt` holds the server's private CA.
     """
 
 

@@ -121,12 +121,16 @@ class ServerCertificateSecret(CertificateSecret):
     optional_keys: ClassVar[tuple[str, ...]] = ("ca.crt",)
 
 
+DataKey = Annotated[str, Text(r"^[-._a-zA-Z0-9]+$", "letters, digits, '-', '_' and '.'")]
+"""A key of a Secret or a ConfigMap."""
+
+
 class SecretReference(Model):
     """Reference to a key of a Secret in the same namespace."""
 
     name: Name
     """Name of the Secret."""
-    key: Annotated[str, Text(r"^[-._a-zA-Z0-9]+$", "letters, digits, '-', '_' and '.'")]
+    key: DataKey
     """Key within the Secret's data."""
 
 

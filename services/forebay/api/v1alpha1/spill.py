@@ -76,7 +76,10 @@ class UrlSource(Model):
 class ManagedSpill(VolumeOptions):
     """A Valkey server that Forebay runs for this Spill."""
 
-    transitions: ClassVar[tuple[Transition, ...]] = (memory_set_by("spec.managed.memory"),)
+    transitions: ClassVar[tuple[Transition, ...]] = (
+        memory_set_by("spec.managed.memory"),
+        ClusterRule("!self.?pod.?caFrom.hasValue()", "pod.caFrom", "cannot be set, since Valkey calls no server"),
+    )
 
     storage: Annotated[int, Size("1GiB", "64TiB")] = 8 * GIBIBYTE
     """Size of the server's volume in Kubernetes."""

@@ -6,11 +6,12 @@ from typing import Annotated, ClassVar
 from annotated_types import MaxLen
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import ClusterRule, Distinct, NotAbove, Rule, Transition
-from forebay.api.v1alpha1.metadata import WORD, Name
+from forebay.api.rules import ClusterRule, Distinct, ExactlyOne, NotAbove, Rule, Transition
+from forebay.api.v1alpha1.metadata import WORD, DataKey, Name
 from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
 from forebay.api.values import LABEL_KEY, Cpu, Integer, Size, StringMap, Text
 
+CA_KEY = "ca.crt"
 RESERVED_PREFIX = "forebay.dev/"
 RESERVED_LABELS = (
     RESERVED_PREFIX,
@@ -75,6 +76,31 @@ class EnvironmentVariable(Model):
     """Its value, as in a Pod."""
 
 
+class CaReference(Model):
+    """Reference to PEM certificates in an object of the same namespace."""
+
+    name: Name
+    """Name of the object."""
+    key: DataKey = CA_KEY
+    """Key within its data."""
+
+
+class CaSource(Model):
+    """Source of private certificate authorities."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("secretRef", "configMapRef")),)
+
+    secret_ref: CaReference | None = None
+    """A Secret with the certificates."""
+    config_map_ref: CaReference | None = None
+    """A ConfigMap with the certificates."""
+
+    @property
+    def reference(self) -> CaReference:
+        """The reference that is set."""
+        return next(filter(None, (self.secret_ref, self.config_map_ref)))
+
+
 class PodOptions(Model):
     """Metadata, placement and identity of pods. A field that is set, even if empty, replaces the chart's value."""
 
@@ -109,6 +135,13 @@ class PodOptions(Model):
     """An existing ServiceAccount to run as, e.g. one with a cloud role."""
     env: Annotated[Items[EnvironmentVariable], MaxLen(32)] = ()
     """Additional environment variables. Those that the operator sets take precedence."""
+    ca_from: CaSource | None = None
+    """CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read when a pod starts."""
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """The values of `env` by name."""
+        return {each.name: each.value for each in self.env}
 
 
 class ServiceType(StrEnum):

@@ -8,10 +8,12 @@ from contextlib import contextmanager
 from datetime import timedelta
 from io import BytesIO
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import BinaryIO
 
 from rich.filesize import decimal
 
+from forebay.api.pods.trust_store import trusted_certificates
 from forebay.backup.archive import CHUNK_BYTES, BackupInfo
 from forebay.backup.errors import BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
@@ -28,12 +30,26 @@ from forebay.runtime.s3.transfer import Upload
 @contextmanager
 def open_repository(location: str, optional_ca: Path | None = None) -> Iterator[BackupRepository]:
     """Provide a location with this process's credentials. An error that no retry can help becomes `InputError`."""
-    if optional_ca and optional_ca.exists():
-        os.environ["SSL_CERT_FILE"] = str(optional_ca)
     try:
-        yield BackupRepository(location, os.environ)
+        with _trusting(optional_ca):
+            yield BackupRepository(location, os.environ)
     except LocationError as error:
         raise InputError(str(error)) from error
+
+
+@contextmanager
+def _trusting(authority: Path | None) -> Iterator[None]:
+    """Add a CA to those that this process trusts, unless its file is absent or empty."""
+    if not (authority and authority.exists() and authority.read_bytes().strip()):
+        yield
+        return
+    with NamedTemporaryFile(buffering=0) as bundle:
+        try:
+            bundle.write(b"".join(trusted_certificates([authority])))
+        except ValueError as error:
+            raise InputError(str(error)) from error
+        os.environ["SSL_CERT_FILE"] = bundle.name
+        yield
 
 
 async def upload_backup(

@@ -10,10 +10,11 @@ from pathlib import Path
 import yaml
 
 from forebay.api import read_files
-from forebay.api.container_resources import with_overrides
+from forebay.api.pods.builder import PodBase, build_pod
+from forebay.api.pods.container import ContainerSpec, claim_volume
 from forebay.api.quantities import format_size, parse_size
 from forebay.api.v1alpha1 import Outfeed, OutfeedSpec, Store, StoreSpec
-from forebay.api.v1alpha1.workload import PodOptions
+from forebay.api.v1alpha1.workload import PodOptions, PodSecurityContext
 from forebay.cli.backup.restore import parse_name, print_result, verify_file
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.kubectl.cluster import PLURALS
@@ -26,10 +27,7 @@ from forebay.cli.terminal import echo
 POD_TIMEOUT = "--timeout=300s"
 
 DATA = "/var/lib/forebay"
-USER = 10001
-"""The default user and group of the service's pods, which must own the restored files."""
 PART_OF = {"app.kubernetes.io/part-of": "forebay"}
-PLACEMENT = ("nodeSelector", "tolerations", "affinity", "priorityClassName")
 RESOURCES = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
 """For users who cannot read the chart's values. A quota refuses a pod that states none."""
 MAX_SECONDS = 24 * 3600
@@ -213,37 +211,27 @@ def restore_pod(target: RestoreTarget, settings: Body, options: PodOptions | Non
 
     It is placed like the service's pods, because its node decides where a local or zonal volume is created.
     """
-    options = options or PodOptions()
-    own, image, service = options.given(), settings["image"], settings.get("service", {})
-    container = {
-        "name": "restore",
-        "image": image["name"],
-        "imagePullPolicy": image.get("pullPolicy", "IfNotPresent"),
-        "command": ["sleep", str(MAX_SECONDS)],
-        "resources": with_overrides(service.get("resources", RESOURCES), options.resources),
-        "volumeMounts": [{"name": "data", "mountPath": DATA}],
-        "securityContext": {
-            "readOnlyRootFilesystem": True,
-            "allowPrivilegeEscalation": False,
-            "capabilities": {"drop": ["ALL"]},
-        },
-    }
-    identity: Body = settings.get("podSecurityContext", {"runAsUser": USER, "runAsGroup": USER, "fsGroup": USER})
-    spec = {
-        "containers": [container],
-        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": target.claim}}],
-        "securityContext": {
-            "runAsNonRoot": True,
-            **own.get("securityContext", identity),
-            "seccompProfile": {"type": "RuntimeDefault"},
-        },
-        "imagePullSecrets": [{"name": name} for name in image.get("pullSecrets", ())],
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
-        "restartPolicy": "Never",
-        "terminationGracePeriodSeconds": 1,
-        **{key: value for key in PLACEMENT if (value := own.get(key, service.get(key)))},
-    }
-    labels = {**own.get("labels", {}), NAME: "restore", INSTANCE: target.name, **PART_OF}
-    metadata = {"name": target.pod, "labels": labels, "annotations": own.get("annotations", {})}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+    image = settings["image"]
+    service = settings.get("service", {})
+    identity = settings.get("podSecurityContext")
+    labels = {NAME: "restore", INSTANCE: target.name, **PART_OF}
+    base = PodBase(
+        labels=labels,
+        selector=labels,
+        placement=service,
+        identity=None if identity is None else PodSecurityContext.model_validate(identity),
+        pull_policy=image.get("pullPolicy", "IfNotPresent"),
+        pull_secrets=image.get("pullSecrets", ()),
+    )
+    container = ContainerSpec(
+        name="restore",
+        image=image["name"],
+        command=("sleep", str(MAX_SECONDS)),
+        volumes=(claim_volume("data", DATA, target.claim),),
+        resources=service.get("resources", RESOURCES),
+    )
+    # It calls no server, and the CA may be among the manifests that are applied afterwards.
+    pod = build_pod(base, (options or PodOptions()).model_copy(update={"ca_from": None}), container)
+    pod["metadata"]["name"] = target.pod
+    pod["spec"] |= {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1}
+    return {"apiVersion": "v1", "kind": "Pod", **pod}

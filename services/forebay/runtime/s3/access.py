@@ -11,7 +11,6 @@ KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 _CREDENTIALS = (*KEYS, "AWS_SESSION_TOKEN")
 _ENDPOINT = ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
 _REGION = ("AWS_REGION", "AWS_DEFAULT_REGION")
-VARIABLES = (*_CREDENTIALS, *_ENDPOINT, *_REGION, roles.SOURCE)
 DEFAULT_REGION = "us-east-1"
 
 
@@ -31,7 +30,7 @@ class S3Access:
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str]) -> Self:
-        """Read `VARIABLES`. Raises `ValueError` for an invalid endpoint or role."""
+        """Read the variables. Raises `ValueError` for an invalid endpoint or role."""
         if endpoint := _first(environment, *_ENDPOINT):
             _check_endpoint(endpoint)
         region = _first(environment, *_REGION) or DEFAULT_REGION

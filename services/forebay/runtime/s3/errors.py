@@ -18,7 +18,7 @@ REMEDIES = {
 }
 DEFAULT_REMEDY = "check AWS_ENDPOINT_URL and that the server is running"
 _REMEDIES_BY_TEXT = {
-    "InvalidCertificate": "name the server's CA in SSL_CERT_FILE, or for backups in the Secret's ca.crt",
+    "InvalidCertificate": "name the server's CA in SSL_CERT_FILE, or on Kubernetes in the Secret's ca.crt",
     "builder error": "install the system's CA certificates, or name a file of them in SSL_CERT_FILE",
     "redirect without LOCATION": REMEDIES["PermanentRedirect"],
     "non-partial response": "use a server or proxy that supports the Range header",

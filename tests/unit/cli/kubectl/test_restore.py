@@ -72,7 +72,11 @@ def test_restore_uses_the_storage_class_and_node_selector_of_the_operator(kubect
 def test_restore_pod_uses_the_security_context_from_the_chart(kubectl, restore):
     kubectl.objects["configmaps"] = [{"data": {"settings.yaml": json.dumps(SETTINGS | {"podSecurityContext": {}})}}]
     restore()
-    assert set(kubectl.created[1]["spec"]["securityContext"]) == {"runAsNonRoot", "seccompProfile"}
+    assert set(kubectl.created[1]["spec"]["securityContext"]) == {
+        "runAsNonRoot",
+        "fsGroupChangePolicy",
+        "seccompProfile",
+    }
 
 
 def test_restore_requires_an_image_without_operator_settings(kubectl, restore):

@@ -165,7 +165,7 @@ async def test_only_the_restore_container_gets_the_optional_credentials(env):
     spec = env.kube.get(STATEFUL_SET, "shop-store")["spec"]["template"]["spec"]
     [restore], [service] = spec["initContainers"], spec["containers"]
     assert (restore["image"], f"--backup={BACKUP}" in restore["command"]) == ("forebay:other", True)
-    assert {each["valueFrom"]["secretKeyRef"]["optional"] for each in restore["env"]} == {True}
+    assert restore["envFrom"] == [{"secretRef": {"name": "bucket", "optional": True}}]
     assert "bucket" not in json.dumps(service)
 
 

@@ -59,7 +59,7 @@ def assert_runs_on_any_node_with_credentials(run):
         assert not any("persistentVolumeClaim" in volume for volume in pod["volumes"])
         assert pod["volumes"][0]["secret"]["secretName"] == "nightly-compaction-tls"
         assert pod["containers"][0]["volumeMounts"][0]["mountPath"] == "/etc/forebay/tls"
-        assert pod["containers"][0]["envFrom"] == [{"secretRef": {"name": "lake"}}]
+        assert pod["containers"][0]["envFrom"] == [{"secretRef": {"name": "lake", "optional": True}}]
 
 
 async def test_archive_calls_the_store_with_a_certificate_of_its_own(env):
@@ -217,3 +217,12 @@ async def test_owner_of_a_store_archives_the_queue_of_a_team(granted):
     env.compact(**{**ARCHIVE, **on_volume, "archive": {"queues": ["jobs"]}})
     await env.settle()
     assert bool(env.runs()) == granted
+
+
+@pytest.mark.parametrize("has_ca", [True, False])
+async def test_run_loads_the_ca_of_its_storage_secret(env, has_ca):
+    env.kube.put(secret("lake", "FOREBAY_S3_CREDENTIALS", *(["ca.crt"] if has_ca else [])))
+    run, _ = await started(env, **ARCHIVE)
+    for part in ("driver", "executor"):
+        files = [each["command"][-1] for each in run[part]["template"]["spec"].get("initContainers", ())]
+        assert files == (["/etc/forebay/ca-0/lake/ca.crt"] if has_ca else [])

@@ -6,13 +6,16 @@ import pytest
 
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1.workload import PodOptions
+from forebay.cli.kubectl.restore import RestoreTarget, restore_pod
 from forebay_operator.resources import purge_job, spark_application, spark_job
+from forebay_operator.resources.backup import backup_job
 from forebay_operator.resources.labels import labels
 from forebay_operator.resources.spark_pods import COMPONENT, PASSWD
 from forebay_operator.resources.spark_run import RUN
 from support.common.manifests import manifest
 from support.kube import operator_objects as make
 from support.kube.compaction_objects import compaction, spark_run, spark_settings
+from support.kube.compaction_objects import run as run_record
 from support.kube.operator_objects import POD_OPTIONS, find_one, pod_spec, settings
 
 SERVICES = {
@@ -26,9 +29,23 @@ PLACEMENT = ("nodeSelector", "affinity", "tolerations", "topologySpreadConstrain
 ALWAYS = {"runAsNonRoot": True, "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": {"type": "RuntimeDefault"}}
 SPREAD = {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+BUCKET = {"location": "s3://backups/shop", "objectStorage": {"secretRef": {"name": "lake"}}}
+PRIVATE_CA = {"caFrom": {"configMapRef": {"name": "company"}}}
+
+
+def backup_template(pod, chosen):
+    target = {"kind": "Store", "name": "shop"}
+    backup = make.resource("ScheduledBackup", "daily", targetRef=target, schedule="@daily", pod=pod, **BUCKET)
+    return backup_job(backup, make.store(), run_record(), chosen)["spec"]["template"]
 
 
 def template_of(kind, pod):
+    if kind == "backup":
+        return backup_template(pod, settings())
+    if kind == "restore":
+        return find_one(SERVICES["shop-store"](pod=pod, restoreFrom=BUCKET), "StatefulSet")["spec"]["template"]
+    if kind == "kubectl":
+        return restore_pod(RestoreTarget("Store", "shop"), {"image": {"name": "a"}}, make.store(pod=pod).spec.pod)
     if kind == "valkey":
         return find_one(make.objects_of_valkey(make.managed_spill(pod=pod)), "StatefulSet")["spec"]["template"]
     if kind == "job":
@@ -38,12 +55,13 @@ def template_of(kind, pod):
     return find_one(SERVICES[kind](pod=pod), "StatefulSet")["spec"]["template"]
 
 
-each_pod = pytest.mark.parametrize("kind", [*SERVICES, "valkey", "job", "driver", "executor"])
+CALLERS = [*SERVICES, "backup", "restore", "job", "driver", "executor"]
+each_pod = pytest.mark.parametrize("kind", [*CALLERS, "valkey", "kubectl"])
 
 
 @each_pod
 def test_every_option_reaches_the_pod(kind):
-    assert {*POD_OPTIONS, "resources", "env", "serviceAccountName"} == {
+    assert {*POD_OPTIONS, "resources", "env", "caFrom", "serviceAccountName"} == {
         field.alias for field in PodOptions.model_fields.values()
     }
     template = template_of(kind, POD_OPTIONS)
@@ -170,3 +188,42 @@ def test_both_engines_apply_cpu_limits():
     [container] = spark_job(run, spark_settings())["spec"]["template"]["spec"]["containers"]
     assert (application["driver"]["coreLimit"], application["executor"]["coreLimit"]) == ("1", "2")
     assert container["resources"]["limits"]["cpu"] == "1"
+
+
+@pytest.mark.parametrize("kind", CALLERS)
+def test_every_container_trusts_the_private_ca(kind):
+    pod = template_of(kind, PRIVATE_CA)["spec"]
+    merging, *others = [*pod["initContainers"], *pod["containers"]]
+    assert merging["image"]
+    assert "company" in [volume["configMap"]["name"] for volume in pod["volumes"] if "configMap" in volume]
+    bundles = merging["volumeMounts"][0]
+    for container in others:
+        assert bundles | {"readOnly": True} in container["volumeMounts"]
+        assert {"name": "SSL_CERT_FILE", "value": f"{bundles['mountPath']}/bundle.pem"} in container["env"]
+
+
+def test_private_ca_keeps_the_users_java_options():
+    pod = template_of("executor", PRIVATE_CA | {"env": [{"name": "JDK_JAVA_OPTIONS", "value": "-Da=b"}]})["spec"]
+    assert pod["containers"][0]["env"][0]["value"].endswith("bundle.p12 -Da=b")
+
+
+def test_init_container_of_an_executor_has_its_cpu_limit():
+    run = spark_run(compaction(pod=PRIVATE_CA, executor={"coreLimit": "2"}))
+    [init] = spark_application(run, spark_settings())["spec"]["executor"]["template"]["spec"]["initContainers"]
+    assert init["resources"]["limits"]["cpu"] == "2"
+
+
+def test_backups_and_purges_have_the_cpu_limit_of_the_chart():
+    chosen = settings(service={"resources": {"limits": {"cpu": 2}}})
+    purge = purge_job(make.managed_spill(), "Outfeed", make.UID, chosen)["spec"]["template"]
+    for template in (purge, backup_template(None, chosen)):
+        assert template["spec"]["containers"][0]["resources"]["limits"]["cpu"] == 2
+
+
+def test_backups_restores_and_compactions_read_the_same_keys_of_a_secret():
+    run = spark_run(compaction(job="feed-report", output="s3://lake/hub", objectStorage=BUCKET["objectStorage"]))
+    [job] = spark_job(run, spark_settings())["spec"]["template"]["spec"]["containers"]
+    [backup] = template_of("backup", None)["spec"]["containers"]
+    [restore] = template_of("restore", None)["spec"]["initContainers"]
+    assert job["envFrom"] == backup["envFrom"] == restore["envFrom"]
+    assert job["env"] == backup["env"] == restore["env"] == [{"name": "ca.crt"}]

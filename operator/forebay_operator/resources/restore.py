@@ -1,0 +1,41 @@
+"""Describes the init container that restores a backup, and its access to object storage."""
+
+from dataclasses import replace
+
+from forebay.api.pods.container import ContainerSpec, secret_volume
+from forebay.api.v1alpha1 import Outfeed, Service, Store
+from forebay.api.v1alpha1.scheduledbackup import BackupStorage
+from forebay.api.v1alpha1.workload import CA_KEY
+
+STORAGE_CA = "/etc/forebay/object-storage"
+
+
+def restore_containers(resource: Service, service: ContainerSpec) -> list[ContainerSpec]:
+    """Return the container that fills an empty volume, if any. The service's own container gets no S3 credentials."""
+    source = resource.spec.restore_from if isinstance(resource, Store | Outfeed) else None
+    if source is None:
+        return []
+    kind, namespace, name = resource.identity
+    paths = {volume.name: volume.path for volume in service.volumes}
+    command = (
+        *("forebay", "backup", "bootstrap", kind, f"{namespace}/{name}", source.location),
+        *(f"--{volume}={paths[volume]}" for volume in ("config", "data", "tls")),
+        *([f"--backup={source.backup}"] if source.backup else ()),
+        *(["--allow-empty"] if source.allow_empty else ()),
+        "--report=/dev/termination-log",
+    )
+    container = ContainerSpec("restore", service.image, command, service.volumes, service.resources)
+    return [with_storage(container, source.object_storage)]
+
+
+def with_storage(container: ContainerSpec, storage: BackupStorage) -> ContainerSpec:
+    """Give a `forebay backup` command the Secret's settings and CA. A restored service starts without the Secret."""
+    secret = storage.secret_ref.name
+    volume = secret_volume("object-storage", STORAGE_CA, secret, {CA_KEY: CA_KEY}, optional=True)
+    return replace(
+        container,
+        command=(*container.command, f"--optional-ca={STORAGE_CA}/{CA_KEY}"),
+        volumes=(*container.volumes, volume),
+        storage_secret=secret,
+        reports_errors=True,
+    )

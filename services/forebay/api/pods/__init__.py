@@ -1,0 +1,1 @@
+"""Builds every pod that the operator or `kubectl forebay` creates."""

@@ -1,0 +1,140 @@
+"""Applies `spec.pod` to containers, and builds a pod that meets the restricted Pod Security Standard."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from forebay.api.container_resources import with_overrides
+from forebay.api.pods.container import ContainerSpec, Volume
+from forebay.api.pods.fields import Body, non_empty
+from forebay.api.pods.private_ca import merging_container, trusting
+from forebay.api.v1alpha1.workload import CA_KEY, CaSource, PodOptions, PodSecurityContext
+
+USER = 10001
+"""The user and group of the images."""
+DEFAULT_IDENTITY = PodSecurityContext(run_as_user=USER, run_as_group=USER, fs_group=USER)
+SPREAD = "topologySpreadConstraints"
+PLACEMENT = ("nodeSelector", "tolerations", "affinity", "priorityClassName", SPREAD)
+FIRST_UNPRIVILEGED_PORT = 1024
+SECRET_MODE_WITHOUT_GROUP = 0o444
+"""Without `fsGroup` the files belong to root's group, which the pod may not be in."""
+TEMPORARY = Volume("tmp", "/tmp", {"emptyDir": {"sizeLimit": "64Mi"}})  # noqa: S108 private to the pod
+CONTAINER_SECURITY = {
+    "allowPrivilegeEscalation": False,
+    "capabilities": {"drop": ["ALL"]},
+    "readOnlyRootFilesystem": True,
+}
+
+
+@dataclass(frozen=True)
+class PodBase:
+    """What a pod has before `spec.pod` is applied: Forebay's own metadata, and the chart's defaults."""
+
+    labels: Mapping[str, str]
+    selector: Mapping[str, str]
+    """The labels of the pods that the user's spread constraints count by default."""
+    placement: Body
+    """Defaults for the fields in `PLACEMENT`."""
+    identity: PodSecurityContext | None
+    pull_policy: str
+    pull_secrets: Sequence[str]
+    annotations: Mapping[str, str] = field(default_factory=dict)
+    authorities: Sequence[CaSource] = ()
+    """Private CAs to trust besides `spec.pod.caFrom`."""
+
+
+def build_pod(base: PodBase, options: PodOptions, main: ContainerSpec, before: Sequence[ContainerSpec] = ()) -> Body:
+    """Build the `metadata` and `spec` of a pod. `before` are its init containers."""
+    identity = options.security_context or base.identity or DEFAULT_IDENTITY
+    specs = [_with_temporary_directory(each) for each in (*before, main)]
+    if authorities := [*filter(None, [options.ca_from]), *base.authorities]:
+        specs = [merging_container(main, authorities), *(trusting(each, options) for each in specs)]
+    *init_containers, container = (_container(each, options, base.pull_policy) for each in specs)
+    volumes = {volume.name: volume for each in reversed(specs) for volume in each.volumes if volume.source}
+    return {
+        "metadata": {
+            "labels": {**(options.labels or {}), **base.labels},
+            **non_empty(annotations={**(options.annotations or {}), **base.annotations}),
+        },
+        "spec": {
+            **non_empty(initContainers=init_containers),
+            "containers": [container],
+            "volumes": [_volume(each, identity) for each in volumes.values()],
+            "securityContext": _pod_security(identity, (port.number for port in main.ports.values())),
+            # By default, pods need neither an API token nor environment variables for every Service.
+            "automountServiceAccountToken": False,
+            "enableServiceLinks": False,
+            **non_empty(imagePullSecrets=[{"name": name} for name in base.pull_secrets]),
+            **non_empty(serviceAccountName=options.service_account_name),
+            **_placement(base, options),
+        },
+    }
+
+
+def counting(constraints: Iterable[Body], labels: Mapping[str, str]) -> list[Body]:
+    """Return spread constraints that count the pods with these labels, unless they have their own selector."""
+    return [{"labelSelector": {"matchLabels": labels}, **each} for each in constraints]
+
+
+def _with_temporary_directory(spec: ContainerSpec) -> ContainerSpec:
+    has_one = any(volume.path == TEMPORARY.path for volume in spec.volumes)
+    return spec if has_one else replace(spec, volumes=(*spec.volumes, TEMPORARY))
+
+
+def _container(spec: ContainerSpec, options: PodOptions, pull_policy: str) -> Body:
+    # The protocol is explicit, because server-side apply uses it as a key.
+    ports = [
+        {"name": name, "containerPort": port.number, "protocol": port.protocol} for name, port in spec.ports.items()
+    ]
+    return non_empty(
+        name=spec.name,
+        image=spec.image,
+        imagePullPolicy=pull_policy,
+        command=list(spec.command),
+        volumeMounts=[volume.mount for volume in spec.volumes],
+        securityContext=CONTAINER_SECURITY,
+        ports=ports,
+        resources=with_overrides(spec.resources, options.resources),
+        terminationMessagePolicy="FallbackToLogsOnError" if spec.reports_errors else None,
+        **_environment(spec, options),
+        **spec.probes,
+    )
+
+
+def _environment(spec: ContainerSpec, options: PodOptions) -> Body:
+    variables = {**options.variables, **spec.variables}
+    sources = []
+    if spec.storage_secret:
+        # A service that has been restored must start without the Secret.
+        sources.append({"secretRef": {"name": spec.storage_secret, "optional": True}})
+        # Linux starts no program with a variable above 128 KiB, which a CA bundle can exceed.
+        variables[CA_KEY] = ""
+    return {"env": [{"name": name, **non_empty(value=value)} for name, value in variables.items()], "envFrom": sources}
+
+
+def _volume(volume: Volume, identity: PodSecurityContext) -> Body:
+    """Return an entry of a pod's `volumes` that a process with this identity can read."""
+    if "secret" in volume.source and identity.fs_group is None:
+        return {"name": volume.name, "secret": {**volume.source["secret"], "defaultMode": SECRET_MODE_WITHOUT_GROUP}}
+    return {"name": volume.name, **volume.source}
+
+
+def _pod_security(identity: PodSecurityContext, ports: Iterable[int]) -> Body:
+    """Build the security context of a pod that listens on `ports`."""
+    low = [port for port in ports if port < FIRST_UNPRIVILEGED_PORT]
+    # This safe sysctl affects only the pod's network namespace, and avoids granting a capability.
+    sysctls = [{"name": "net.ipv4.ip_unprivileged_port_start", "value": str(min(low))}] if low else []
+    return {
+        "runAsNonRoot": True,
+        **identity.given(),
+        # Otherwise every start changes the ownership of all files on the volume.
+        "fsGroupChangePolicy": "OnRootMismatch",
+        "seccompProfile": {"type": "RuntimeDefault"},
+        **non_empty(sysctls=sysctls),
+    }
+
+
+def _placement(base: PodBase, options: PodOptions) -> Body:
+    """Return the scheduling fields. Each one that the resource sets replaces the chart's default."""
+    fields = base.placement | options.given()
+    fields[SPREAD] = counting(fields.get(SPREAD, ()), base.selector)
+    return non_empty(**{name: fields.get(name) for name in PLACEMENT})

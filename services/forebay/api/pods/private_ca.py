@@ -1,0 +1,42 @@
+"""Makes containers trust private CAs. TLS libraries take only one file, so an init container merges them."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from inspect import getsource
+
+from forebay.api.pods import trust_store
+from forebay.api.pods.container import ContainerSpec, Volume, secret_volume
+from forebay.api.v1alpha1.workload import CaSource, PodOptions
+
+CONTAINER = "private-ca"
+PYTHON = "/opt/forebay/bin/python"
+"""The interpreter of both images."""
+BUNDLES = Volume("ca-bundles", "/etc/forebay/ca-bundles", {"emptyDir": {"sizeLimit": "16Mi"}})
+JAVA_OPTIONS = "JDK_JAVA_OPTIONS"
+
+
+def merging_container(main: ContainerSpec, sources: Sequence[CaSource]) -> ContainerSpec:
+    """Describe the init container. It has the main one's resources, so it meets the same quotas at no extra cost."""
+    volumes = [_source_volume(f"ca-{number}", source) for number, source in enumerate(sources)]
+    files = (f"{volume.path}/{source.reference.key}" for volume, source in zip(volumes, sources, strict=True))
+    command = (PYTHON, "-c", getsource(trust_store), BUNDLES.path, *files)
+    return ContainerSpec(CONTAINER, main.image, command, (BUNDLES, *volumes), main.resources, reports_errors=True)
+
+
+def trusting(container: ContainerSpec, options: PodOptions) -> ContainerSpec:
+    """Return a container that uses the merged files. Python, Arrow, obstore and deltalake read the same variable."""
+    variables = {**container.variables, "SSL_CERT_FILE": f"{BUNDLES.path}/{trust_store.PEM_FILE}"}
+    if container.runs_java:
+        store = f"-Djavax.net.ssl.trustStore={BUNDLES.path}/{trust_store.JAVA_FILE}"
+        variables[JAVA_OPTIONS] = f"{store} {options.variables.get(JAVA_OPTIONS, '')}".rstrip()
+    return replace(container, variables=variables, volumes=(*container.volumes, replace(BUNDLES, read_only=True)))
+
+
+def _source_volume(name: str, source: CaSource) -> Volume:
+    """Describe an optional volume: the init container reports a missing key, for which the kubelet would only wait."""
+    reference = source.reference
+    path = f"/etc/forebay/{name}/{reference.name}"
+    if source.secret_ref:
+        return secret_volume(name, path, reference.name, {reference.key: reference.key}, optional=True)
+    items = [{"key": reference.key, "path": reference.key}]
+    return Volume(name, path, {"configMap": {"name": reference.name, "items": items, "optional": True}}, read_only=True)
