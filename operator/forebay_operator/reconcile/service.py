@@ -32,6 +32,7 @@ from forebay_operator.reconcile.shovel_access import endpoint_keys
 from forebay_operator.reconcile.user_secrets import UserSecrets, WrittenSecret
 from forebay_operator.reconcile.workloads import ensure_all, read_workload, template_annotations
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
+from forebay_operator.resources.lease import with_running_accounts
 from forebay_operator.team_names import is_foreign
 from forebay_operator.teams.admission import Admission, not_granted
 from forebay_operator.teams.revocation import valid_grants, without_revoked
@@ -175,6 +176,7 @@ class ServiceReconciler(Generic[S]):
         )
         spill_hash = server_digest(spill_url(composition)) if sources.spill else ""
         objects = self._kind.objects(service, spill_hash, context.settings, monitoring=context.monitoring)
+        objects = with_running_accounts(objects, observed.workload.pods)
         observed.workload = replace(observed.workload, annotations=template_annotations(objects))
         await clear_rolling_update(context, observed.workload.statefulset, objects)
         unreachable = [ResourceIssue("LoopbackListener", str(each)) for each in loopback_listeners(service)]

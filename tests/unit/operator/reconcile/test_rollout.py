@@ -3,7 +3,7 @@
 import pytest
 
 from forebay_operator.conditions.common import find_condition
-from forebay_operator.kube.kinds import POD, STATEFUL_SET, STORE
+from forebay_operator.kube.kinds import POD, ROLE_BINDING, STATEFUL_SET, STORE
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth
 from forebay_operator.resources import digest
@@ -147,3 +147,19 @@ async def test_store_created_over_orphaned_pods_replaces_them_one_at_a_time(mirr
     mirrored.apply(store(mirrors=2))
     await mirrored.settle()
     assert (mirrored.ready(STORE, "shop"), mirrored.deleted()) == (("True", "Applied"), [2])
+
+
+async def test_replaced_account_may_hold_the_lease_until_its_last_pod_is_gone():
+    env = MirroredHarness()
+
+    def bound():
+        return {each["name"] for each in env.kube.get(ROLE_BINDING, NAME)["subjects"]} - {NAME}
+
+    env.apply(store(mirrors=1, pod={"serviceAccountName": "old"}))
+    await env.settle()
+    await env.in_sync(0, 1)
+    env.apply(store(mirrors=1, pod={"serviceAccountName": "new"}))
+    await env.settle()
+    assert (env.deleted(), bound()) == ([1], {"old", "new"})
+    await env.in_sync(0, 1)
+    assert (env.deleted(), bound()) == ([1, 0], {"new"})
