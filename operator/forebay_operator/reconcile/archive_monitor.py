@@ -42,16 +42,24 @@ class ArchiveMonitor:
         self._now = now
 
     async def poll(
-        self, compaction: Body, spec: CompactionSpec, driver: Driver | None, previous: ArchiveState | None
+        self,
+        compaction: Body,
+        spec: CompactionSpec,
+        namespace: str,
+        driver: Driver | None,
+        previous: ArchiveState | None,
     ) -> ArchiveState:
-        """Return the current state. Without a `previous` one, as after a restart, the status supplies it."""
+        """Return the current state. Without a `previous` one, as after a restart, the status supplies it.
+
+        `namespace` is that of the Stores.
+        """
         if previous is None:
             recorded = compaction.get("status", {}).get("archive", {})
             previous = ArchiveState(ArchiveProgress.model_validate(recorded))
         report = await self._ask(driver, previous.report) if driver else None
         depths: dict[tuple[str, str], int] = {}
         for store in spec.archived_queues:
-            for queue in self._queues(compaction["metadata"]["namespace"], store):
+            for queue in self._queues(namespace, store):
                 depths[store, queue.name] = max(queue.ready, depths.get((store, queue.name), 0))
         progress = merge_progress(spec, previous.progress, report.progress if report else None, depths)
         return ArchiveState(progress, report)

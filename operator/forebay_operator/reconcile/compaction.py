@@ -8,9 +8,10 @@ from datetime import datetime
 
 import structlog
 
+from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Engine, Outfeed, Spill, Store, TargetKind
 from forebay.api.v1alpha1.status import ArchiveProgress
-from forebay_operator.body import Body, identity_of, is_terminating
+from forebay_operator.body import Body, identity_of, is_terminating, referenced_namespace
 from forebay_operator.compactions import (
     Decision,
     PlanInput,
@@ -28,11 +29,12 @@ from forebay_operator.compactions.run import parse_time
 from forebay_operator.conditions import CompactionProgress, ResourceIssue, compaction_status, is_paused, paused_status
 from forebay_operator.errors import ConflictError, MissingError, ReconcileError
 from forebay_operator.kube import KubeClient, kind_of
-from forebay_operator.kube.kinds import COMPACTION, OUTFEED, SPILL, STORE, STORE_QUEUE
+from forebay_operator.kube.kinds import COMPACTION, OUTFEED, SPILL, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.archive_monitor import ArchiveMonitor, ArchiveState, Driver, StoreQueues
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, check_ours, parse_resource, to_issue
 from forebay_operator.reconcile.compaction_access import check_queues, check_storage, ensure_access, ensure_certificate
+from forebay_operator.reconcile.compaction_teams import find_shared_store
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.refusals import pod_refusal
 from forebay_operator.reconcile.run_objects import RunObjects, list_run_objects, recorded_runs
@@ -76,6 +78,14 @@ class ObservedCompaction:
     no_executors_since: datetime | None = None
     archive: ArchiveState | None = None
     """None unless it is a continuous archive."""
+    is_granted: bool = False
+    """Whether a Store of another namespace was found to grant the queues."""
+
+    @property
+    def visible_namespace(self) -> str:
+        """The namespace whose queue depths may be shown and compared with the threshold; empty for none."""
+        target = referenced_namespace(self.compaction, "targetRef")
+        return target if self.is_granted or target == self.compaction["metadata"]["namespace"] else ""
 
     @property
     def progress(self) -> CompactionProgress:
@@ -153,6 +163,10 @@ class CompactionReconciler:
             observed.pod_issue = await pod_refusal(context.kube, job, pods)
         observed.schedule, observed.until = schedule_in(observed, compaction.spec, context.now())
         observed.spec = compaction.spec
+        if foreign_namespace(compaction):
+            with suppress(ReconcileError):  # reported below, once the runs that must end have ended
+                await find_shared_store(context, compaction)
+                observed.is_granted = True
         decision = decide(self._plan_input(observed), context.now())
         await self._execute(observed, compaction, decision, objects, depth)
         observed.driver = objects.running_driver(observed.runs)
@@ -175,7 +189,7 @@ class CompactionReconciler:
             observed.runs = [ended if each.name == run.name else each for each in observed.runs]
         try:
             check_engine(compaction, self._context.settings, has_spark_operator=objects.has_spark_operator)
-            target = await find_target(self._context.kube, compaction)
+            target = await find_target(self._context, compaction)
             if isinstance(target.resource, Store):
                 stores = [target.resource, *target.additional_stores]
                 await check_queues(self._context, compaction, stores, self._queues)
@@ -243,7 +257,7 @@ class CompactionReconciler:
     def _plan_input(self, observed: ObservedCompaction) -> PlanInput:
         spec, metadata = observed.spec, observed.compaction["metadata"]
         assert spec is not None  # noqa: S101 callers have checked
-        levels = self._levels(metadata["namespace"], spec) if spec.threshold else (0, 0)
+        levels = self._levels(observed.visible_namespace, spec) if spec.threshold else (0, 0)
         until = observed.until or self._context.now()
         return PlanInput(
             spec, metadata["generation"], observed.runs, observed.lingering, observed.schedule, until, *levels
@@ -264,7 +278,7 @@ class CompactionReconciler:
     async def _write_status(self, observed: ObservedCompaction) -> None:
         if observed.spec and observed.spec.is_continuous:
             observed.archive = await self.monitor.poll(
-                observed.compaction, observed.spec, observed.driver, observed.archive
+                observed.compaction, observed.spec, observed.visible_namespace, observed.driver, observed.archive
             )
         elif observed.spec:
             observed.archive = None
@@ -277,9 +291,12 @@ class CompactionReconciler:
 
 
 def dependencies(compaction: Compaction) -> list[Key]:
-    """Return the target, and the Stores and queues to archive."""
-    namespace, target = compaction.metadata.namespace, compaction.spec.target_ref
-    keys = [Key(target.kind.value, namespace, target.name)]
+    """Return the target, the user, and the Stores and queues to archive."""
+    namespace = compaction.metadata.namespace
+    target = compaction.spec.target_ref
+    keys = [Key(target.kind.value, compaction.target_namespace, target.name)]
+    if user := compaction.spec.user_ref:
+        keys.append(Key(STORE_USER.kind, namespace, user.name))
     for store, queues in compaction.spec.archived_queues.items():
         keys += [Key(STORE.kind, namespace, store), *(Key(STORE_QUEUE.kind, namespace, name) for name in queues)]
     return keys
@@ -312,8 +329,11 @@ def due_times(runs: Sequence[Run]) -> list[datetime]:
     return [run.due for run in runs if run.trigger is Trigger.SCHEDULE]
 
 
-async def find_target(kube: KubeClient, compaction: Compaction) -> CompactionTarget:
+async def find_target(context: ReconcileContext, compaction: Compaction) -> CompactionTarget:
     """Return a Compaction's target. Raises `ReconcileError` if it is missing or unused."""
+    if foreign_namespace(compaction):
+        return CompactionTarget(await find_shared_store(context, compaction))
+    kube = context.kube
     wanted, namespace = compaction.spec.target_ref, compaction.metadata.namespace
     kind = TARGET_KINDS[wanted.kind]
     body = await kube.find(kind, namespace, wanted.name)

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from contextlib import suppress
 
+from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, Outfeed, Store
 from forebay.api.v1alpha1.workload import CaSource
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
@@ -13,6 +14,7 @@ from forebay_operator.kube.kinds import STORE_QUEUE
 from forebay_operator.principals import compaction_names
 from forebay_operator.reconcile.archive_monitor import StoreQueues
 from forebay_operator.reconcile.client_access import check_granted, ensure_client_certificate
+from forebay_operator.reconcile.compaction_teams import check_user
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.object_storage import check_storage_secret
 from forebay_operator.resources import CompactionNames
@@ -34,12 +36,12 @@ async def check_queues(
     """Raise `MissingError` if a queue to archive does not exist, which a threshold would never reveal."""
     if compaction.spec.archive is None:
         return
-    queues = await context.kube.list_all(STORE_QUEUE, compaction.metadata.namespace)
+    queues = await context.kube.list_all(STORE_QUEUE, compaction.target_namespace)
     existing = {(referenced_name(queue, "storeRef"), _queue_name(queue)) for queue in queues}
     for each in stores:
         existing |= {(each.metadata.name, name) for name in await _team_queues(context, each)}
     for store, names in compaction.spec.archived_queues.items():
-        reported = served(compaction.metadata.namespace, store)
+        reported = served(compaction.target_namespace, store)
         existing |= {(store, queue.name) for queue in reported if queue.HasField("declaration")}
         field = "queues" if store == compaction.spec.target_ref.name else "additionalStores"
         if absent := [name for name in names if (store, name) not in existing]:
@@ -69,6 +71,9 @@ async def ensure_access(context: ReconcileContext, compaction: Compaction, targe
     """
     if not (methods := called_methods(compaction.spec)):
         return
+    if user := compaction.spec.user_ref:
+        await check_user(context, compaction, user.name)
+        return
     names = CompactionNames.of(compaction)
     principals = compaction_names(names.name, names.namespace)
     for target in targets:
@@ -79,7 +84,9 @@ async def ensure_access(context: ReconcileContext, compaction: Compaction, targe
 async def ensure_certificate(
     context: ReconcileContext, compaction: Compaction, targets: Sequence[Outfeed | Store]
 ) -> None:
-    """Issue or renew the client certificate of a job."""
+    """Issue or renew the client certificate of a job, unless it has to use that of a StoreUser."""
+    if compaction.spec.user_ref or foreign_namespace(compaction):
+        return
     names = CompactionNames.of(compaction)
     principals = compaction_names(names.name, names.namespace)
     await ensure_client_certificate(context, compaction, ROLE, names.tls, principals, targets)

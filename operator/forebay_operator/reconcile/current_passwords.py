@@ -37,7 +37,7 @@ async def _passwords(secrets: SecretStore, body: Body) -> dict[str, str]:
         reference = body["spec"][field]["secretRef"]
         values[field] = secret_texts(await secrets.find(namespace, reference["name"]) or {}).get(reference["key"])
     if not user.spec.has_credentials:
-        own = await secrets.find(namespace, user_secret_name(user))
+        own = await secrets.find(namespace, user_secret_name(user.metadata.name))
         if own and own["metadata"].get("annotations", {}).get(GENERATED) == "true":
             values["passwordFrom"] = secret_texts(own).get(PASSWORD)
     return {

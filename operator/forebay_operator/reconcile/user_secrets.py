@@ -74,7 +74,7 @@ class UserSecrets:
         user = parse_resource(body, StoreUser)
         spec, namespace = user.spec, user.metadata.namespace
         field_name = "passwordHashFrom" if spec.password_hash_from else "passwordFrom"
-        name, key, value = user_secret_name(user), PASSWORD, ""
+        name, key, value = user_secret_name(user.metadata.name), PASSWORD, ""
         if source := spec.password_from or spec.password_hash_from:
             name, key = source.secret_ref.name, source.secret_ref.key
             if key not in (texts := secrets.get(f"{namespace}/{name}", {})):
@@ -138,7 +138,7 @@ class UserSecrets:
 
     async def _write(self, user: StoreUser, password: str, written: WrittenSecret) -> None:
         context = self.context
-        found = await context.secrets.find(user.metadata.namespace, user_secret_name(user))
+        found = await context.secrets.find(user.metadata.namespace, user_secret_name(user.metadata.name))
         written.is_read = True
         if found:
             check_ours(found, user_secret(self.store, user, "", b"", None))

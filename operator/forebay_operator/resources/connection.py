@@ -22,9 +22,9 @@ def client_secret(service: Service, client: str, certificates: Certificates) -> 
     return secret(service, names.role, names.client(client), "kubernetes.io/tls", data)
 
 
-def user_secret_name(user: StoreUser) -> str:
+def user_secret_name(user: str) -> str:
     """Return the name of a StoreUser's Secret."""
-    return f"{user.metadata.name}-storeuser"
+    return f"{user}-storeuser"
 
 
 def user_secret(
@@ -35,7 +35,7 @@ def user_secret(
         {PASSWORD: password} | _uris(store, user, password) if password else {}
     )
     data = _endpoint(store, trusted) | _encoded(texts) | (_identity(certificates) if certificates else {})
-    body = secret(user, "storeuser", user_secret_name(user), "Opaque", data)
+    body = secret(user, "storeuser", user_secret_name(user.metadata.name), "Opaque", data)
     body["metadata"]["labels"][INSTANCE] = user.metadata.name[:MAX_LABEL_LENGTH].rstrip(".-")
     return body
 

@@ -8,9 +8,11 @@ from forebay.api.pods.container import ContainerSpec, Volume, claim_volume, secr
 from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay.api.v1alpha1.workload import PodOptions
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.body import Body
 from forebay_operator.compactions.continuous import STATUS_PORT
 from forebay_operator.compactions.needs import SCRATCH, called_methods, mounts_outfeed
+from forebay_operator.resources.connection import user_secret_name
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import CompactionNames, ServiceNames
 from forebay_operator.resources.network import ANY_POD, ingress_rule, network_policy
@@ -72,6 +74,8 @@ def run_secrets(run: SparkRun) -> Sequence[Volume]:
     """Return the Secret volumes with which a run connects to its target."""
     if isinstance(run.target, Spill):
         return server(run.target)[1]
+    if user := run.compaction.spec.user_ref:
+        return [secret_volume("tls", TLS, user_secret_name(user.name), {key: key for key in (CHAIN, KEY, AUTHORITIES)})]
     if called_methods(run.compaction.spec):
         return [secret_volume("tls", TLS, CompactionNames.of(run.compaction).tls)]
     return []

@@ -23,10 +23,10 @@ PASSWORD_FIELDS = ("passwordFrom", "passwordHashFrom", "secondPasswordFrom")
 _REWRITTEN = ("storeRef", *PASSWORD_FIELDS, "certificateName")
 
 
-def not_granted(child: Body) -> NotGrantedError:
+def not_granted(child: Body, field: str = "storeRef") -> NotGrantedError:
     """Return the error for a namespace without a grant. It does not reveal whether the Store exists."""
-    store = "{namespace}/{name}".format_map(child["spec"]["storeRef"])
-    remedy = "correct spec.storeRef, or ask the Store's owner to extend its spec.grants"
+    store = "{namespace}/{name}".format_map(child["spec"][field])
+    remedy = f"correct spec.{field}, or ask the Store's owner to extend its spec.grants"
     return NotGrantedError(f"no Store {store} admits namespace {child['metadata']['namespace']}; {remedy}")
 
 

@@ -2,7 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 
-from forebay.api.v1alpha1 import Resource, Store, StoreExchange, StoreImport, StorePolicy, StoreQueue, StoreUser
+from forebay.api.v1alpha1 import (
+    Compaction,
+    Resource,
+    Store,
+    StoreExchange,
+    StoreImport,
+    StorePolicy,
+    StoreQueue,
+    StoreUser,
+)
 from forebay.api.violations import Path, Violation
 from forebay.util.qualified_names import DEFAULT_HOST
 
@@ -33,22 +42,30 @@ def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str],
             for path, host in _virtual_hosts(child)
             if store in hosts and host not in hosts[store]
         ]
-        if other := foreign_namespace(child):
-            problem = f"{other} is another namespace, which needs Kubernetes; remove the field"
-            violations.append(Violation(("spec", "storeRef", "namespace"), problem))
+        violations += _namespace_violations(child, "storeRef")
         if isinstance(child, StorePolicy | StoreImport):
             continue
         name = child.username if isinstance(child, StoreUser) else child.qualified_name
         if (owner := owners.setdefault((store, child.kind, name), child.metadata.name)) != child.metadata.name:
             problem = f"{name!r} is already used by {child.kind} {owner}; choose another name"
             violations.append(Violation(("spec", NAME_FIELDS[child.kind]), problem))
+    for job in (each for each in resources if type(each) is Compaction):
+        found[job.identity] = _namespace_violations(job, "targetRef")
     return found
 
 
+def _namespace_violations(resource: Resource, field: str) -> list[Violation]:
+    other = foreign_namespace(resource)
+    problem = f"{other} is another namespace, which needs Kubernetes; remove the field"
+    return [Violation(("spec", field, "namespace"), problem)] if other else []
+
+
 def foreign_namespace(resource: Resource | None) -> str:
-    """Return the namespace of a child's Store if it is not the child's own, and otherwise an empty string."""
+    """Return the namespace of a resource's Store if it is not its own, and otherwise an empty string."""
     if isinstance(resource, Child) and resource.spec.store_ref.namespace != resource.metadata.namespace:
         return resource.spec.store_ref.namespace or ""
+    if type(resource) is Compaction and resource.target_namespace != resource.metadata.namespace:
+        return resource.target_namespace
     return ""
 
 

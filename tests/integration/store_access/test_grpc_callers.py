@@ -103,3 +103,14 @@ async def test_user_has_no_access_to_a_removed_virtual_host_until_it_returns(ser
         server.spec["virtualHosts"] = hosts
         await server.applied()
         await stub.Get(pb.GetRequest(queue=queue))
+
+
+async def test_user_archives_only_its_own_queues(channel):
+    stub = StoreServiceStub(channel)
+    claim = await stub.ClaimQueue(pb.ClaimQueueRequest(queue="orders", owner="archive"))
+    await stub.GetPositions(pb.GetPositionsRequest(queue="orders"))
+    await assert_denied(stub.ClaimQueue(pb.ClaimQueueRequest(queue="payroll", owner="archive")))
+    await assert_denied(stub.GetPositions(pb.GetPositionsRequest(queue="payroll")))
+    await assert_denied(stub.ReadRange(pb.ReadRangeRequest(queue="payroll")))
+    await assert_denied(stub.CommitPositions(pb.CommitPositionsRequest(queue="payroll", token=claim.token)))
+    await assert_denied(stub.ReleaseQueue(pb.ReleaseQueueRequest(queue="payroll")))

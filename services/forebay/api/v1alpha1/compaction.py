@@ -23,7 +23,7 @@ from forebay.api.rules import (
     error_context,
 )
 from forebay.api.table_schema import MAX_SCHEMA_LENGTH, check_event_time, parse_schema
-from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamedSecret, Resource
+from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamedSecret, NamespaceName, Reference, Resource
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Duration, Flag, Integer, PlainText, PrefixedStringMap, Size, Text, ZoneName
@@ -167,12 +167,18 @@ class TableFormat(StrEnum):
 
 
 class TargetReference(Model):
-    """Reference to a Spill, an Outfeed or a Store in the same namespace."""
+    """Reference to a Spill, an Outfeed or a Store."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (AllowedWhen("namespace", "kind", ("Store",)),)
 
     kind: TargetKind
     """Kind of the target."""
     name: Name
     """Name of the target."""
+    namespace: NamespaceName | None = None
+    """Namespace of a shared Store, whose `spec.grants` must admit this one. `archive` and `replay` then need `userRef`.
+    Requires Kubernetes. Default: this namespace.
+    """
 
 
 class Threshold(Model):
@@ -469,6 +475,7 @@ class CompactionSpec(Model):
         ),
         AllowedWhen("threshold", "job", ("compact-spill", "archive")),
         AllowedWhen("threshold.messages", "job", ("archive",)),
+        AllowedWhen("userRef", "job", ("archive", "replay")),
         AllowedWhen("limits", "job", ("compact-spill",)),
         AllowedWhen("archive", "job", ("archive",)),
         RequiredWhen("archive", "job", ("archive",)),
@@ -490,6 +497,11 @@ class CompactionSpec(Model):
     """
     target_ref: TargetReference
     """Spill, Outfeed or Store that the job operates on."""
+    user_ref: Reference | None = None
+    """StoreUser in this namespace whose certificate and permissions the job has. Only used in Kubernetes.
+
+    If omitted, the job gets its own certificate, to which the Store's `spec.access` applies.
+    """
     schedule: Schedule | None = None
     """Schedule in cron format.
 
@@ -585,6 +597,8 @@ class CompactionSpec(Model):
         if any(store.name == self.target_ref.name for store in self.archive.additional_stores or ()):
             remedy = "list its queues in archive.queues instead"
             problems.append(("archive.additionalStores", f"contains the target {self.target_ref.name!r}; {remedy}"))
+        if self.user_ref and self.archive.additional_stores:
+            problems.append(("userRef", "is a user of only one Store; remove it, or archive.additionalStores"))
         if problems:
             raise PydanticCustomError("rules", "{text}", error_context(problems))
         return self
@@ -608,3 +622,8 @@ class Compaction(Resource):
     """Standard object metadata."""
     spec: CompactionSpec
     """Desired state of the resource."""
+
+    @property
+    def target_namespace(self) -> str:
+        """The namespace of the target."""
+        return self.spec.target_ref.namespace or self.metadata.namespace

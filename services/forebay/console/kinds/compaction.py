@@ -86,7 +86,7 @@ def _statistics(run: Mapping[str, Any]) -> str:
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
     """Yield the edges between a Compaction and its target, and any other Store that it archives."""
-    target = item.ref.sibling(item.spec("targetRef", "kind"), item.spec("targetRef", "name"))
+    target = item.parent
     yield Edge(target, item.ref, directed=False)
     for store in sorted({each["store"] for each in item.data.get("archive", {}).get("queues", ())} - {target.name}):
         yield Edge(item.ref.sibling("Store", store), item.ref, directed=False)

@@ -1,0 +1,82 @@
+"""Checks a Compaction that runs as a StoreUser, as that of a team must.
+
+The Store enforces the user's permissions. These checks report a mistake before a pod starts, and keep what the
+operator knows of other queues out of a team's status.
+"""
+
+from contextlib import suppress
+
+import re2
+
+from forebay.api.v1alpha1 import Compaction, Store, StoreUser
+from forebay.api.v1alpha1.store_grant import Grant, covers
+from forebay.runtime.security.certificates import CHAIN
+from forebay.util.qualified_names import qualify, split
+from forebay_operator.body import name_of
+from forebay_operator.compactions.needs import called_methods
+from forebay_operator.errors import ForbiddenError, MissingError, NotGrantedError, ReconcileError
+from forebay_operator.kube.kinds import STORE, STORE_USER
+from forebay_operator.reconcile.checks import parse_resource
+from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.secret_store import secret_bytes
+from forebay_operator.resources.connection import user_secret_name
+from forebay_operator.teams.admission import not_granted
+from forebay_operator.teams.patterns import describe
+from forebay_operator.teams.revocation import valid_grants
+
+
+async def find_shared_store(context: ReconcileContext, compaction: Compaction) -> Store:
+    """Return the target in another namespace. Raises `ReconcileError` unless it grants all queues of the job."""
+    spec = compaction.spec
+    body = None
+    if context.settings.manages(compaction.target_namespace):
+        with suppress(ForbiddenError):
+            body = await context.kube.find(STORE, compaction.target_namespace, spec.target_ref.name)
+    grants = {grant.namespace: grant for grant in valid_grants(body)} if body else {}
+    if body is None or compaction.metadata.namespace not in grants:
+        raise not_granted(compaction.manifest(), "targetRef")
+    if called_methods(spec) and spec.user_ref is None:
+        raise ReconcileError("Invalid", "spec.userRef: is required for a Store of another namespace; name a StoreUser")
+    for queue in spec.archive.queues if spec.archive else ():
+        _check_granted(queue, grants[compaction.metadata.namespace])
+    try:
+        return parse_resource(body, Store)
+    except ReconcileError:  # its message would quote the owner's spec
+        raise ReconcileError(
+            "TargetMissing", f"Store {name_of(body)} is invalid; ask its owner to correct it"
+        ) from None
+
+
+def _check_granted(queue: str, grant: Grant) -> None:
+    host, name = split(queue)
+    readable = grant.names + grant.read
+    if host != grant.virtual_host or not covers(readable, name):
+        allowed = describe([qualify(grant.virtual_host, each) for each in readable])
+        raise NotGrantedError(f"spec.archive.queues: {queue!r} is not granted; use {allowed}")
+
+
+async def check_user(context: ReconcileContext, compaction: Compaction, name: str) -> None:
+    """Raise `ReconcileError` unless a StoreUser belongs to the target, may read the queues and has a certificate."""
+    spec = compaction.spec
+    namespace = compaction.metadata.namespace
+    where = f"StoreUser {name} (spec.userRef)"
+    found = [each for each in await context.kube.list_all(STORE_USER, namespace) if name_of(each) == name]
+    if not found:
+        raise MissingError("TargetMissing", f"{where} does not exist; create it")
+    user = parse_resource(found[0], StoreUser)
+    store = user.spec.store_ref
+    if (store.namespace or namespace, store.name) != (compaction.target_namespace, spec.target_ref.name):
+        raise ReconcileError("Invalid", f"{where} belongs to another Store; name a user of spec.targetRef")
+    for queue in spec.archive.queues if spec.archive else ():
+        if not _may_read(user, queue):
+            raise ReconcileError("AccessDenied", f"{where} may not read {queue!r}; extend its spec.permissions")
+    if CHAIN not in secret_bytes(await context.secrets.find(namespace, user_secret_name(name)) or {}):
+        remedy = "see its conditions, and remove any certificateName or devices from it"
+        raise MissingError("SecretMissing", f"{where} has no certificate yet; {remedy}")
+
+
+def _may_read(user: StoreUser, queue: str) -> bool:
+    host, name = split(queue)
+    return any(
+        each.virtual_host == host and each.read and re2.search(each.read, name) for each in user.spec.permissions
+    )

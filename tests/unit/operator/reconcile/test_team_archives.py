@@ -1,0 +1,107 @@
+"""A team archives queues of a shared Store as one of its StoreUsers, and learns nothing of other queues."""
+
+import pytest
+
+from forebay.pb.store.v1.store_pb2 import QueueStatus
+from forebay_operator.conditions.common import find_condition
+from support.kube.operator_harness import resource, store, storequeue
+from unit.operator.reconcile.test_compaction import CompactionHarness
+from unit.operator.reconcile.test_teams import GRANT, child
+
+pytestmark = pytest.mark.slow
+
+TARGET = {"kind": "Store", "name": "shop", "namespace": "news"}
+ARCHIVE = {
+    "job": "archive",
+    "engine": "Job",
+    "targetRef": TARGET,
+    "userRef": {"name": "archiver"},
+    "output": "/lake",
+    "volumes": [{"claim": "lake", "path": "/lake"}],
+}
+
+
+class TeamHarness(CompactionHarness):
+    async def archive(self, queue="red.jobs", **changes):
+        spec = ARCHIVE | {"archive": {"queues": [queue], "interval": "30s"}} | changes
+        self.apply(resource("Compaction", "lake", "red", **{name: value for name, value in spec.items() if value}))
+        await self.settle()
+
+    def of_team(self, kind):
+        return {key[2]: body for key, body in self.kube.objects.items() if key[:2] == (kind, "red")}
+
+    @property
+    def status(self):
+        return self.of_team("Compaction")["lake"]["status"]
+
+    @property
+    def ready(self):
+        return find_condition(self.status["conditions"], "Ready")
+
+
+@pytest.fixture
+async def env():
+    harness = TeamHarness(namespaces=["news", "red"])
+    harness.apply(store(grants=[GRANT]), storequeue("payroll"), storequeue("events"), child("StoreQueue", "red.jobs"))
+    harness.apply(child("StoreUser", "archiver", permissions=[{"read": ".*"}]), child("StoreUser", "idle"))
+    harness.apply(child("StoreUser", "stranger", storeRef={"name": "shop"}))
+    await harness.settle()
+    harness.service("shop", "store").queues = [QueueStatus(name=name, ready=77) for name in ("red.jobs", "payroll")]
+    await harness.verify()
+    return harness
+
+
+@pytest.mark.parametrize("queue", ["red.jobs", "events"])
+async def test_job_has_only_the_certificate_of_its_user(env, queue):
+    before = env.of_team("Secret").keys()
+    await env.archive(queue)
+    [job] = env.of_team("Job").values()
+    pod = job["spec"]["template"]["spec"]
+    assert [each["secret"]["secretName"] for each in pod["volumes"] if "secret" in each] == ["archiver-storeuser"]
+    assert "shop=shop-store.news.svc:7672" in pod["containers"][0]["command"]
+    assert env.of_team("Secret").keys() == before
+
+
+@pytest.mark.parametrize(
+    ("changes", "reason", "message"),
+    [
+        ({"queue": "payroll"}, "NotGranted", "'payroll' is not granted"),
+        ({"queue": "absent"}, "NotGranted", "'absent' is not granted"),
+        ({"queue": "eu::red.jobs"}, "NotGranted", "is not granted"),
+        ({"queue": "red.typo"}, "TargetMissing", "no StoreQueue red.typo"),
+        ({"targetRef": TARGET | {"name": "absent"}}, "NotGranted", "no Store news/absent admits namespace red"),
+        ({"targetRef": TARGET | {"namespace": "unmanaged"}}, "NotGranted", "correct spec.targetRef"),
+        ({"userRef": None}, "Invalid", "spec.userRef: is required"),
+        ({"userRef": {"name": "absent"}}, "TargetMissing", "StoreUser absent"),
+        ({"userRef": {"name": "idle"}}, "AccessDenied", "may not read 'red.jobs'"),
+        ({"userRef": {"name": "stranger"}}, "Invalid", "belongs to another Store"),
+        (
+            {"archive": {"queues": ["red.jobs"], "additionalStores": [{"name": "other", "queues": ["payroll"]}]}},
+            "Invalid",
+            "only one Store",
+        ),
+    ],
+)
+async def test_no_job_starts_beyond_the_grant_or_the_users_permissions(env, changes, reason, message):
+    await env.archive(**changes)
+    assert (env.ready.reason, env.of_team("Job")) == (reason, {})
+    assert message in env.ready.message
+
+
+@pytest.mark.parametrize(("queue", "lag"), [("red.jobs", 77), ("payroll", None)])
+async def test_status_shows_the_depth_of_granted_queues_only(env, queue, lag):
+    await env.archive(queue)
+    assert [each.get("lag") for each in env.status["archive"]["queues"]] == [lag]
+
+
+async def test_depth_of_a_granted_queue_starts_a_run(env):
+    await env.archive(archive={"queues": ["red.jobs"]}, threshold={"messages": 77})
+    assert env.status["lastRun"]["trigger"] == "Threshold"
+
+
+async def test_revoked_grant_is_reported_and_earns_no_other_certificate(env):
+    await env.archive()
+    env.apply(store())
+    await env.settle()
+    assert env.ready.reason == "NotGranted"
+    assert "lake-compaction-tls" not in env.of_team("Secret")
