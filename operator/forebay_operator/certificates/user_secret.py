@@ -1,10 +1,10 @@
-"""Validation of user-provided TLS Secrets in cert-manager's format."""
+"""Validation of user-provided TLS Secrets."""
 
 from collections.abc import Mapping
 from datetime import datetime
 
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.certificates.authority import Authority
@@ -12,11 +12,13 @@ from forebay_operator.certificates.authority import Authority
 
 def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
     """Return why a Secret cannot serve as the certificate for DNS name `name`, or an empty string."""
-    if missing := [key for key in (CHAIN, KEY, AUTHORITIES) if not data.get(key)]:
-        return f"{missing[0]} is missing; provide {CHAIN}, {KEY} and {AUTHORITIES} in cert-manager's format"
+    if missing := [key for key in (CHAIN, KEY) if not data.get(key)]:
+        return f"{missing[0]} is missing; provide {CHAIN} and {KEY}, as `kubectl create secret tls` does"
     try:
         chain = x509.load_pem_x509_certificates(data[CHAIN])
-        x509.load_pem_x509_certificates(data[AUTHORITIES])
+        if not (authorities := _authorities(data)):
+            return f"its CA is unknown; name the Secret that has it in spec.tls.caSecretRef, or add {AUTHORITIES}"
+        x509.load_pem_x509_certificates(authorities)
     except ValueError:
         return f"{CHAIN} or {AUTHORITIES} is not a PEM certificate"
     return _key_problem(data[KEY], chain[0]) or _use_problem(chain[0], name, now)
@@ -24,9 +26,20 @@ def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
 
 def with_operator_ca(data: Mapping[str, bytes], authority: Authority) -> Certificates:
     """Return a valid Secret's certificate and key, trusting both its own CAs and the operator's."""
-    trusted = data[AUTHORITIES].rstrip() + b"\n" + authority.bundle
+    trusted = _authorities(data).rstrip() + b"\n" + authority.bundle
     end = x509.load_pem_x509_certificate(data[CHAIN]).not_valid_after_utc
     return Certificates(data[CHAIN], data[KEY], trusted, end)
+
+
+def _authorities(data: Mapping[str, bytes]) -> bytes:
+    """Return the stated CAs, or else the certificate if it is self-signed.
+
+    An issuer in the chain is not trusted unasked, because that would admit all its clients.
+    """
+    if data.get(AUTHORITIES, b"").strip():
+        return data[AUTHORITIES]
+    certificate = x509.load_pem_x509_certificate(data[CHAIN])
+    return certificate.public_bytes(Encoding.PEM) if certificate.issuer == certificate.subject else b""
 
 
 def _key_problem(pem: bytes, certificate: x509.Certificate) -> str:

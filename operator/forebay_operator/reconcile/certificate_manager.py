@@ -3,8 +3,9 @@
 import asyncio
 from collections.abc import Collection
 
-from forebay.api.v1alpha1 import Service
-from forebay.runtime.security.certificates import Certificates
+from forebay.api.v1alpha1 import ServerTls, Service
+from forebay.api.v1alpha1.workload import CaReference
+from forebay.runtime.security.certificates import AUTHORITIES, Certificates
 from forebay_operator.body import Body
 from forebay_operator.certificates import Authority, certificates_in, renewed, secret_problem, with_operator_ca
 from forebay_operator.errors import MissingError
@@ -66,10 +67,11 @@ class CertificateManager:
         if service.spec.tls is None:
             current = certificates_in(secret_bytes(found)) if found else None
             return renewed(current, authority, server_names(names.main, names.namespace), self._context.now())
-        return with_operator_ca(await self._read_user_secret(names, service.spec.tls.secret_ref.name), authority)
+        return with_operator_ca(await self._read_user_secret(names, service.spec.tls), authority)
 
-    async def _read_user_secret(self, names: ServiceNames, name: str) -> dict[str, bytes]:
+    async def _read_user_secret(self, names: ServiceNames, tls: ServerTls) -> dict[str, bytes]:
         """Read and validate the Secret that `spec.tls` names."""
+        name = tls.secret_ref.name
         where = f"Secret {name} (spec.tls.secretRef)"
         if name == names.tls:
             raise MissingError(
@@ -79,9 +81,18 @@ class CertificateManager:
         if found is None:
             raise MissingError("SecretMissing", f"{where} does not exist; create it")
         data = secret_bytes(found)
+        if tls.ca_secret_ref:
+            data[AUTHORITIES] = await self._read_authorities(names.namespace, tls.ca_secret_ref)
         if problem := secret_problem(data, server_name(names.main, names.namespace), self._context.now()):
             raise MissingError("CertificateUnusable", f"{where}: {problem}")
         return data
+
+    async def _read_authorities(self, namespace: str, reference: CaReference) -> bytes:
+        found = await self._context.secrets.find(namespace, reference.name)
+        if pem := secret_bytes(found or {}).get(reference.key):
+            return pem
+        where = f"Secret {reference.name} (spec.tls.caSecretRef)"
+        raise MissingError("SecretMissing", f"{where} is missing, or has no key {reference.key}; add it")
 
     async def _put_server(
         self, service: Service, served: Certificates, found: Body | None, clients: Collection[str]

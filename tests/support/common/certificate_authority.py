@@ -44,6 +44,13 @@ class CertificateAuthority:
         private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
         return certificate.public_bytes(Encoding.PEM), private
 
+    def self_signed(self, *names: x509.GeneralName) -> tuple[bytes, bytes]:
+        """Return a server certificate that is signed with its own key, and that key."""
+        certificate = self._signed("server", "server", self.key, list(names))
+        return certificate.public_bytes(Encoding.PEM), self.key.private_bytes(
+            Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()
+        )
+
     def write(self, directory: Path, common_name: str, *names: x509.GeneralName, days: int = 1) -> Path:
         """Write a new certificate to a directory atomically, as Kubernetes mounts a Secret."""
         chain, key = self.issue(common_name, *names, days=days)

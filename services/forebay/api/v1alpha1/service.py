@@ -6,6 +6,7 @@ from pydantic import Field
 
 from forebay.api.model import Items, Model
 from forebay.api.v1alpha1.metadata import LABEL, MAX_ACCESS_RULES, AccessRule, NamedSecret
+from forebay.api.v1alpha1.workload import CaReference
 from forebay.api.values import Integer, Text
 
 Port = Annotated[int, Integer(1, 65535, "")]
@@ -47,4 +48,9 @@ class ServerTls(Model):
     """A custom certificate, used instead of one issued by the operator."""
 
     secret_ref: NamedSecret
-    """Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only used in Kubernetes."""
+    """Secret with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`. Only used in Kubernetes."""
+    ca_secret_ref: CaReference | None = None
+    """Secret with the CAs of that certificate and of trusted clients.
+
+    Defaults to `ca.crt` of `secretRef`. A self-signed certificate needs neither.
+    """

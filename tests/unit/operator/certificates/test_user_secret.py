@@ -33,10 +33,10 @@ def test_valid_user_tls_secret_passes_validation(data):
     assert secret_problem(data, NAME, now()) == ""
 
 
-@pytest.mark.parametrize("key", ["tls.crt", "tls.key", "ca.crt"])
+@pytest.mark.parametrize("key", ["tls.crt", "tls.key"])
 def test_tls_secret_validation_names_the_missing_key(data, key):
     lacking = {name: value for name, value in data.items() if name != key}
-    assert secret_problem(lacking, NAME, now()).startswith(f"{key} is missing; provide tls.crt, tls.key and ca.crt")
+    assert secret_problem(lacking, NAME, now()).startswith(f"{key} is missing; provide tls.crt and tls.key")
 
 
 @pytest.mark.parametrize("key", ["tls.crt", "ca.crt"])
