@@ -11,7 +11,7 @@ from forebay_operator.kube.kinds import SERVICE
 from forebay_operator.resources.body import non_empty, with_memory
 from forebay_operator.resources.checksums import digest
 from forebay_operator.resources.names import ServiceNames
-from forebay_operator.resources.network import TCP, UDP, external_service
+from forebay_operator.resources.network import OPAQUE, TCP, UDP, external_service
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
 from forebay_operator.settings import Settings
 
@@ -81,7 +81,7 @@ def peer_listeners(node: ConduitNode) -> Iterator[Listener]:
     configured = node.spec.listeners
     yield Listener("udp", configured.udp.port, protocol=UDP, outside=True)
     if configured.tcp:
-        yield Listener("tcp", configured.tcp.port, protocol=TCP, outside=True)
+        yield Listener("tcp", configured.tcp.port, OPAQUE, protocol=TCP, outside=True)
 
 
 def multicast_listeners(node: ConduitNode) -> Iterator[Listener]:

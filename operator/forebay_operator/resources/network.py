@@ -13,6 +13,8 @@ from forebay_operator.resources.ownership import owned
 TCP, UDP = "TCP", "UDP"
 PASS_THROUGH = "tls"  # noqa: S105 not a password
 """The `appProtocol` of a port with TLS. A service mesh would parse `grpc` as HTTP/2 without TLS."""
+OPAQUE = "tcp"
+"""That of other protocols but HTTP. A mesh that had to detect one would wait forever if the server speaks first."""
 MANAGED_PODS = {"podSelector": {"matchLabels": MANAGED_LABELS}}
 """The operator-managed pods of the same namespace."""
 ANY_POD: Body = {"namespaceSelector": {}}

@@ -3,8 +3,9 @@
 from ipaddress import ip_network
 
 from forebay.api.v1alpha1 import NntpListener, Outfeed
+from forebay.api.v1alpha1.peer_settings import TlsMode
 from forebay_operator.body import Body
-from forebay_operator.resources.network import ANY_POD, MANAGED_PODS
+from forebay_operator.resources.network import ANY_POD, MANAGED_PODS, OPAQUE, PASS_THROUGH
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, is_exposed, service_objects
 from forebay_operator.settings import Settings
 
@@ -35,10 +36,11 @@ def listeners(outfeed: Outfeed) -> list[Listener]:
 
 def _nntp_listener(nntp: NntpListener, *, exposed: bool) -> Listener:
     """Return the NNTP listener. Unless it checks its feeders itself, only operator-managed pods may connect."""
+    application = PASS_THROUGH if nntp.tls and nntp.tls.mode is TlsMode.IMPLICIT else OPAQUE
     if nntp.allow:
         # An ipBlock does not select pods with every network plugin; the service checks their addresses.
         blocks = [{"ipBlock": {"cidr": str(ip_network(network, strict=False))}} for network in nntp.allow]
-        return Listener("nntp", nntp.port, callers=(ANY_POD, *blocks), checks_addresses=True)
+        return Listener("nntp", nntp.port, application, callers=(ANY_POD, *blocks), checks_addresses=True)
     if nntp.users:
-        return Listener("nntp", nntp.port, callers=() if exposed else (ANY_POD,))
-    return Listener("nntp", nntp.port, callers=(MANAGED_PODS,))
+        return Listener("nntp", nntp.port, application, callers=() if exposed else (ANY_POD,))
+    return Listener("nntp", nntp.port, application, callers=(MANAGED_PODS,))

@@ -8,7 +8,7 @@ from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE
 from forebay_operator.resources.body import non_empty, with_memory
 from forebay_operator.resources.names import ServiceNames
-from forebay_operator.resources.network import UDP, external_service
+from forebay_operator.resources.network import PASS_THROUGH, UDP, external_service
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
 from forebay_operator.settings import Settings
 
@@ -40,7 +40,7 @@ def router_objects(router: Router, spill_hash: str, settings: Settings, *, monit
 def process_listeners(router: Router) -> list[Listener]:
     """Return the TCP listener for processes, if any. It admits the same callers as the gRPC listener."""
     listener = router.spec.listeners.tcp
-    return [Listener("tcp", listener.port, callers=grpc_listener(router).callers)] if listener else []
+    return [Listener("tcp", listener.port, PASS_THROUGH, callers=grpc_listener(router).callers)] if listener else []
 
 
 def link_listeners(router: Router) -> list[Listener]:

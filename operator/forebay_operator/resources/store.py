@@ -3,13 +3,14 @@
 from dataclasses import replace
 
 from forebay.api.v1alpha1 import Store
+from forebay.api.v1alpha1.store import ManagementListener, UserListener
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import ServiceNames
-from forebay_operator.resources.network import external_service
+from forebay_operator.resources.network import OPAQUE, PASS_THROUGH, external_service
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
 from forebay_operator.settings import Settings
 
@@ -61,10 +62,16 @@ def user_listeners(store: Store) -> list[Listener]:
     configured, callers = store.spec.listeners, grpc_listener(store).callers
     # Failed logins are limited by client address.
     listeners = [
-        Listener(name, each.port, callers=callers, checks_addresses=True)
+        Listener(name, each.port, _application(name, each), callers=callers, checks_addresses=True)
         for name, each in configured.user_listeners.items()
     ]
     if listeners and store.spec.mirrors:
         own_pods = {"podSelector": {"matchLabels": selector(store, ServiceNames.of(store).role)}}
         listeners.append(Listener("relay", configured.relay.port, callers=(own_pods,), outside=True))
     return listeners
+
+
+def _application(name: str, listener: UserListener) -> str:
+    if isinstance(listener, ManagementListener):
+        return "https" if listener.tls else "http"
+    return PASS_THROUGH if name in ENCRYPTED else OPAQUE

@@ -367,6 +367,7 @@ spec:
     port: 7448
     protocol: TCP
     targetPort: tcp
+    appProtocol: tcp
   externalTrafficPolicy: Local
   ipFamilyPolicy: PreferDualStack
 ---
@@ -403,5 +404,6 @@ spec:
     port: 7448
     protocol: TCP
     targetPort: tcp
+    appProtocol: tcp
   externalTrafficPolicy: Local
   ipFamilyPolicy: PreferDualStack

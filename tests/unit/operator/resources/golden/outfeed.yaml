@@ -50,6 +50,7 @@ spec:
     port: 1119
     protocol: TCP
     targetPort: nntp
+    appProtocol: tcp
   - name: health
     port: 9119
     protocol: TCP
