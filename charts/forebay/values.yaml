@@ -149,6 +149,12 @@ networkPolicy:
   enabled: true
   # Ports on which pods reach the API server.
   apiServerPorts: [443, 6443]
+  # Egress policies for namespaces that deny egress by default. Elsewhere, they restrict the pods to what they allow.
+  egress:
+    # In each of `namespaces`, let Forebay's pods reach DNS and each other, and Stores and Spark drivers the API server.
+    enabled: false
+    # Further egress rules for those pods, as in a NetworkPolicy: object storage, Redis, peers and trackers.
+    extraRules: []
 
 # Prometheus and Grafana integration.
 monitoring:

@@ -182,6 +182,7 @@ spec:
           cpu: 50m
           memory: 64Mi
         limits:
+          cpu: 500m
           memory: 256Mi
       securityContext:
         {{- include "forebay.containerSecurity" $chart | nindent 8 }}

@@ -17,22 +17,7 @@ spec:
           port: health
   egress:
     # DNS: some clusters refer to the API server by host name.
-    - ports:
-        - protocol: UDP
-          port: 53
-        - protocol: TCP
-          port: 53
-    # A NetworkPolicy cannot select the API server, so allow its ports to any address.
-    - ports:
-        {{- range .Values.networkPolicy.apiServerPorts }}
-        - protocol: TCP
-          port: {{ . }}
-        {{- end }}
-    # All ports, because each resource chooses its own gRPC port.
-    - to:
-        - namespaceSelector: {}
-          podSelector:
-            matchLabels:
-              app.kubernetes.io/part-of: forebay
-              app.kubernetes.io/managed-by: forebay-operator
+    {{- include "forebay.egress.dns" . | nindent 4 }}
+    {{- include "forebay.egress.apiServer" . | nindent 4 }}
+    {{- include "forebay.egress.managedPods" . | nindent 4 }}
 {{- end }}

@@ -1,0 +1,31 @@
+{{/* Labels of the pods that the operator creates. */}}
+{{- define "forebay.managedLabels" -}}
+app.kubernetes.io/part-of: forebay
+app.kubernetes.io/managed-by: forebay-operator
+{{- end -}}
+
+{{- define "forebay.egress.dns" -}}
+- ports:
+    - protocol: UDP
+      port: 53
+    - protocol: TCP
+      port: 53
+{{- end -}}
+
+{{/* A NetworkPolicy cannot select the API server, so allow its ports to any address. */}}
+{{- define "forebay.egress.apiServer" -}}
+- ports:
+    {{- range .Values.networkPolicy.apiServerPorts }}
+    - protocol: TCP
+      port: {{ . }}
+    {{- end }}
+{{- end -}}
+
+{{/* All ports, because each resource chooses its own. */}}
+{{- define "forebay.egress.managedPods" -}}
+- to:
+    - namespaceSelector: {}
+      podSelector:
+        matchLabels:
+          {{- include "forebay.managedLabels" . | nindent 10 }}
+{{- end -}}
