@@ -1,5 +1,6 @@
 """The operator's settings, read from a YAML file that the chart renders."""
 
+import os
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -92,6 +93,11 @@ class Settings(Model):
     def manages(self, namespace: str) -> bool:
         """Return whether the resources of a namespace are reconciled."""
         return self.all_namespaces or namespace in self.namespaces
+
+
+def pods_use_ipv6() -> bool:
+    """Return whether IPv6 is the cluster's first address family, judging by the operator's own pod."""
+    return ":" in os.environ.get("POD_IP", "")
 
 
 def read_settings(path: Path) -> Settings:

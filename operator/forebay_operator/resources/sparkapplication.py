@@ -7,7 +7,7 @@ from forebay_operator.resources.body import non_empty, quantity
 from forebay_operator.resources.spark_account import driver_account
 from forebay_operator.resources.spark_pods import DRIVER, EXECUTOR, run_template
 from forebay_operator.resources.spark_run import MAIN_FILE, SparkRun, mebibytes, run_image, run_object
-from forebay_operator.settings import Settings
+from forebay_operator.settings import Settings, pods_use_ipv6
 
 API_VERSION, KIND = "sparkoperator.k8s.io/v1beta2", "SparkApplication"
 CONFIGURATION = {
@@ -20,6 +20,8 @@ CONFIGURATION = {
     "spark.kubernetes.driver.service.deleteOnTermination": "false",
     "spark.kubernetes.executor.disableConfigMap": "true",
 }
+IPV6 = {"spark.kubernetes.driver.service.ipFamilies": "IPv6"}
+"""A driver listens only on its pod's first address, but Spark asks for an IPv4 Service by default."""
 RETRY_SECONDS = 30
 SUBMISSION_RETRIES, SUBMISSION_RETRY_SECONDS = 3, 20
 """Retries for creating the driver, which fails while the Spark operator itself is starting, for example."""
@@ -45,7 +47,7 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "sparkVersion": spec.spark_version or spark.version,
         "mainApplicationFile": MAIN_FILE,
         "arguments": run.arguments,
-        "sparkConf": run.configuration(CONFIGURATION | memory),
+        "sparkConf": run.configuration(CONFIGURATION | memory | (IPV6 if pods_use_ipv6() else {})),
         "restartPolicy": _restart_policy(spec),
         "timeToLiveSeconds": int(spec.history.keep.total_seconds()),
         "driver": {

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address
+from socket import has_dualstack_ipv6
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.conduits.settings import ConduitSettings, convert_durations
 from forebay.protocols.conduit.errors import SettingError
-from forebay.protocols.conduit.transport.endpoints import parse_endpoint
+from forebay.protocols.conduit.transport.endpoints import Endpoint, parse_endpoint
 from forebay.protocols.conduit.transport.settings import TransportSettings
 from forebay.util.aliases import renamed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+DEFAULT_LISTEN = "udp/0.0.0.0:0"
 
 
 @renamed(spill_octets="spill_bytes", socket_octets="socket_bytes")
@@ -25,8 +28,8 @@ class ConduitNodeSettings:
         SettingError: A value is invalid.
     """
 
-    listen: str = "udp/0.0.0.0:0"
-    """UDP endpoint to bind; port 0 picks a free port."""
+    listen: str = DEFAULT_LISTEN
+    """UDP endpoint to bind; port 0 picks a free port. The default includes IPv6 if one of `peers` may need it."""
     group: str | None = None
     """Multicast group, such as `udp/239.255.0.1:7447`. If None, each peer is sent its own copy."""
     interface: str = "0.0.0.0"  # noqa: S104 the kernel picks the interface
@@ -102,7 +105,7 @@ class ConduitNodeSettings:
     def transport(self) -> TransportSettings:
         """The socket-related settings, parsed."""
         return TransportSettings(
-            listen=parse_endpoint(self.listen, "listen"),
+            listen=Endpoint("udp", "::", 0) if self._needs_both_families() else parse_endpoint(self.listen, "listen"),
             group=parse_endpoint(self.group, "group") if self.group else None,
             interface=self.interface,
             streams=parse_endpoint(self.streams, "streams") if self.streams else None,
@@ -111,6 +114,12 @@ class ConduitNodeSettings:
             peers=tuple(parse_endpoint(peer, "peers") for peer in self.peers),
             resolve_interval=self.resolve_interval,
         )
+
+    def _needs_both_families(self) -> bool:
+        if self.listen != DEFAULT_LISTEN or self.group or not has_dualstack_ipv6():
+            return False
+        peers = (parse_endpoint(peer, "peers") for peer in self.peers)
+        return any(peer.transport == "udp" and not peer.host.replace(".", "").isdigit() for peer in peers)
 
     def _check_group(self) -> None:
         if self.group is None:

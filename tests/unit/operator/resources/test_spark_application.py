@@ -199,3 +199,10 @@ def test_spec_overrides_the_default_spark_image_and_version():
 def test_feed_report_file_is_named_after_its_outfeed():
     body = spark_application(spark_run(compaction(job="feed-report"), outfeed("east")), spark_settings())
     assert body["spec"]["arguments"][4] == "/var/lib/forebay/reports/east.html"
+
+
+@pytest.mark.parametrize(("address", "family"), [("192.0.2.5", None), ("2001:db8::5", "IPv6")])
+def test_service_of_the_driver_has_the_address_family_of_pods(monkeypatch, address, family):
+    monkeypatch.setenv("POD_IP", address)
+    configuration = spark_application(spark_run(), spark_settings())["spec"]["sparkConf"]
+    assert configuration.get("spark.kubernetes.driver.service.ipFamilies") == family
