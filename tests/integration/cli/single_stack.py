@@ -50,7 +50,7 @@ async def check_tracker(address):
 
 async def check_conduit(address):
     async with Node(ConduitNodeSettings(peers=(f"udp/{address}",))) as node:
-        await eventually(node.peers)
+        await eventually(lambda: node.peers)
 
 
 async def check_listener(kind, name, address, tls):
