@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:15c4fcceb33c1b3f5bb22a8d3be3328ab980e0ea0d681450031a691db9eee475
+    forebay.dev/checksum: sha256:127d90f0de29e009becd8763fb36e71e4773b70330723afb5a9f8191f3b2fd14
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1178,6 +1178,64 @@ spec:
                     x-kubernetes-list-type: map
                     x-kubernetes-list-map-keys:
                     - name
+                  caFrom:
+                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
+                      when a pod starts.
+                    type: object
+                    properties:
+                      secretRef:
+                        description: A Secret with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                      configMapRef:
+                        description: A ConfigMap with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                    x-kubernetes-validations:
+                    - rule: (has(self.secretRef)) || (has(self.configMapRef))
+                      message: is required; set one of secretRef or configMapRef
+                      reason: FieldValueRequired
+                      fieldPath: .secretRef
+                    - rule: '!(has(self.secretRef) && has(self.configMapRef))'
+                      message: cannot be set together with secretRef; remove one of them
+                      reason: FieldValueForbidden
+                      fieldPath: .configMapRef
                 x-kubernetes-validations:
                 - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                   message: must have label keys, e.g. example.com/pool
@@ -1348,8 +1406,7 @@ spec:
                 type: object
                 properties:
                   secretRef:
-                    description: Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only
-                      used in Kubernetes.
+                    description: Secret with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`. Only used in Kubernetes.
                     type: object
                     properties:
                       name:
@@ -1360,6 +1417,29 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
+                    required:
+                    - name
+                  caSecretRef:
+                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
+                      A self-signed certificate needs neither.
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the object.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
+                      key:
+                        description: Key within its data.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                          message: expected letters, digits, '-', '_' and '.'
+                        default: ca.crt
                     required:
                     - name
                 required:

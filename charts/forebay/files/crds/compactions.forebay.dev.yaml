@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:9468c72b843514a571bb312602b1b020a93863ef14cc09f8f777be95838dda08
+    forebay.dev/checksum: sha256:5c94efd600d8793ed9c7cc8ab4312c846dc61097b1f896c73b5c4db64cd35fd3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -106,8 +106,35 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  namespace:
+                    description: 'Namespace of a shared Store, whose `spec.grants` must admit this one. `archive` and `replay`
+                      then need `userRef`. Requires Kubernetes. Default: this namespace.'
+                    type: string
+                    maxLength: 63
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
+                      message: expected an RFC 1123 label, e.g. default
                 required:
                 - kind
+                - name
+                x-kubernetes-validations:
+                - rule: '!(has(self.namespace)) || self.kind in ["Store"]'
+                  message: is only allowed when kind is Store; remove it
+                  reason: FieldValueForbidden
+                  fieldPath: .namespace
+              userRef:
+                description: StoreUser in this namespace whose certificate and permissions the job has. Only used in Kubernetes.
+                  If omitted, the job gets its own certificate, to which the Store's `spec.access` applies.
+                type: object
+                properties:
+                  name:
+                    description: Name of the referenced resource.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                required:
                 - name
               schedule:
                 description: Schedule in cron format. If omitted, runs are triggered by `threshold`. If both are omitted,
@@ -509,7 +536,7 @@ spec:
                   secretRef:
                     description: 'Secret whose keys become environment variables of the job: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
                       and optionally `AWS_ENDPOINT_URL`, `AWS_REGION` and `AWS_SESSION_TOKEN`. `FOREBAY_S3_CREDENTIALS` selects
-                      a role in place of the keys.'
+                      a role in place of the keys. `ca.crt` holds the server''s private CA.'
                     type: object
                     properties:
                       name:
@@ -1772,6 +1799,64 @@ spec:
                     x-kubernetes-list-type: map
                     x-kubernetes-list-map-keys:
                     - name
+                  caFrom:
+                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
+                      when a pod starts.
+                    type: object
+                    properties:
+                      secretRef:
+                        description: A Secret with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                      configMapRef:
+                        description: A ConfigMap with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                    x-kubernetes-validations:
+                    - rule: (has(self.secretRef)) || (has(self.configMapRef))
+                      message: is required; set one of secretRef or configMapRef
+                      reason: FieldValueRequired
+                      fieldPath: .secretRef
+                    - rule: '!(has(self.secretRef) && has(self.configMapRef))'
+                      message: cannot be set together with secretRef; remove one of them
+                      reason: FieldValueForbidden
+                      fieldPath: .configMapRef
                 x-kubernetes-validations:
                 - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                   message: must have label keys, e.g. example.com/pool
@@ -1880,6 +1965,10 @@ spec:
               message: is only allowed when job is archive; remove it
               reason: FieldValueForbidden
               fieldPath: .threshold.messages
+            - rule: '!(has(self.userRef)) || self.job in ["archive", "replay"]'
+              message: is only allowed when job is archive or replay; remove it
+              reason: FieldValueForbidden
+              fieldPath: .userRef
             - rule: '!(has(self.limits)) || self.job in ["compact-spill"]'
               message: is only allowed when job is compact-spill; remove it
               reason: FieldValueForbidden

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:02fd2a08c29d6221d5ec0dd85412910b2ecf3eb0226c0e04d46c4c42a47cc7cd
+    forebay.dev/checksum: sha256:650ca18632d257836315279b76b1dac124e9b76fcf3c7001a8cc6fa548cda249
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1173,6 +1173,64 @@ spec:
                     x-kubernetes-list-type: map
                     x-kubernetes-list-map-keys:
                     - name
+                  caFrom:
+                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
+                      when a pod starts.
+                    type: object
+                    properties:
+                      secretRef:
+                        description: A Secret with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                      configMapRef:
+                        description: A ConfigMap with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                    x-kubernetes-validations:
+                    - rule: (has(self.secretRef)) || (has(self.configMapRef))
+                      message: is required; set one of secretRef or configMapRef
+                      reason: FieldValueRequired
+                      fieldPath: .secretRef
+                    - rule: '!(has(self.secretRef) && has(self.configMapRef))'
+                      message: cannot be set together with secretRef; remove one of them
+                      reason: FieldValueForbidden
+                      fieldPath: .configMapRef
                 x-kubernetes-validations:
                 - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                   message: must have label keys, e.g. example.com/pool
@@ -1388,8 +1446,7 @@ spec:
                 type: object
                 properties:
                   secretRef:
-                    description: Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, as created by cert-manager. Only
-                      used in Kubernetes.
+                    description: Secret with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`. Only used in Kubernetes.
                     type: object
                     properties:
                       name:
@@ -1400,6 +1457,29 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
+                    required:
+                    - name
+                  caSecretRef:
+                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
+                      A self-signed certificate needs neither.
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the object.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                          message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
+                            digit
+                      key:
+                        description: Key within its data.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                          message: expected letters, digits, '-', '_' and '.'
+                        default: ca.crt
                     required:
                     - name
                 required:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:72748e70d87ebc16753dc81482a93262b12dfcf8c6ae5cf2e0649efcc3f3889a
+    forebay.dev/checksum: sha256:e39f7a7a29a7efb2f79d1623af69af1a65effb7bd17b0e724b8cce58ea2d13cf
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1277,6 +1277,64 @@ spec:
                     x-kubernetes-list-type: map
                     x-kubernetes-list-map-keys:
                     - name
+                  caFrom:
+                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
+                      when a pod starts.
+                    type: object
+                    properties:
+                      secretRef:
+                        description: A Secret with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                      configMapRef:
+                        description: A ConfigMap with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                    x-kubernetes-validations:
+                    - rule: (has(self.secretRef)) || (has(self.configMapRef))
+                      message: is required; set one of secretRef or configMapRef
+                      reason: FieldValueRequired
+                      fieldPath: .secretRef
+                    - rule: '!(has(self.secretRef) && has(self.configMapRef))'
+                      message: cannot be set together with secretRef; remove one of them
+                      reason: FieldValueForbidden
+                      fieldPath: .configMapRef
                 x-kubernetes-validations:
                 - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                   message: must have label keys, e.g. example.com/pool

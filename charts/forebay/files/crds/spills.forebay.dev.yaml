@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ee23b9256daf42ba0a582ccee6a338c0975f34dc65f7990573afedddf3841c1f
+    forebay.dev/checksum: sha256:1153b931a6f19c19f491233f8c61d1a6558a436b9178bc8090fc4e97305a8e49
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1243,6 +1243,64 @@ spec:
                         x-kubernetes-list-type: map
                         x-kubernetes-list-map-keys:
                         - name
+                      caFrom:
+                        description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers.
+                          Read when a pod starts.
+                        type: object
+                        properties:
+                          secretRef:
+                            description: A Secret with the certificates.
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the object.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
+                              key:
+                                description: Key within its data.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                                  message: expected letters, digits, '-', '_' and '.'
+                                default: ca.crt
+                            required:
+                            - name
+                          configMapRef:
+                            description: A ConfigMap with the certificates.
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the object.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                  message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                    or digit
+                              key:
+                                description: Key within its data.
+                                type: string
+                                maxLength: 253
+                                x-kubernetes-validations:
+                                - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                                  message: expected letters, digits, '-', '_' and '.'
+                                default: ca.crt
+                            required:
+                            - name
+                        x-kubernetes-validations:
+                        - rule: (has(self.secretRef)) || (has(self.configMapRef))
+                          message: is required; set one of secretRef or configMapRef
+                          reason: FieldValueRequired
+                          fieldPath: .secretRef
+                        - rule: '!(has(self.secretRef) && has(self.configMapRef))'
+                          message: cannot be set together with secretRef; remove one of them
+                          reason: FieldValueForbidden
+                          fieldPath: .configMapRef
                     x-kubernetes-validations:
                     - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                       message: must have label keys, e.g. example.com/pool
@@ -1251,6 +1309,9 @@ spec:
                 - rule: '!self.?pod.?resources.?requests.?memory.hasValue() && !self.?pod.?resources.?limits.?memory.hasValue()'
                   message: cannot set memory; use spec.managed.memory
                   fieldPath: .pod.resources
+                - rule: '!self.?pod.?caFrom.hasValue()'
+                  message: cannot be set, since Valkey calls no server
+                  fieldPath: .pod.caFrom
               durability:
                 description: Point at which an append is complete. With `everysec`, when Redis acknowledges it; a power loss
                   can lose the last second, which the service then queues again. With `always`, when Redis has synced it to
