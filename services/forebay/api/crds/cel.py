@@ -34,7 +34,8 @@ def matches(operand: str, pattern: str) -> str:
 
 def has_field(path: str) -> str:
     """Return an expression that tests whether a field and its enclosing objects are set."""
-    parts = path.split(".")
+    # Kubernetes 1.30 knows a field with this reserved name only in its escaped form.
+    parts = ["__namespace__" if part == "namespace" else part for part in path.split(".")]
     return " && ".join(f"has({'.'.join(['self', *parts[: depth + 1]])})" for depth in range(len(parts)))
 
 
