@@ -41,6 +41,10 @@ def read_report(pod: Mapping[str, Any]) -> Report | None:
     for container in pod.get("status", {}).get("containerStatuses", ()):
         if terminated := container.get("state", {}).get("terminated"):
             return _read(terminated)
+    for container in pod.get("status", {}).get("initContainerStatuses", ()):
+        terminated = container.get("state", {}).get("terminated", {})
+        if terminated.get("exitCode"):
+            return _read(terminated)
     return None
 
 

@@ -7,6 +7,7 @@ import pytest
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackupStatus
 from forebay.runtime import Degradation
 from forebay_operator.compactions.backups import KEPT_JOBS, REQUEST
+from forebay_operator.compactions.report import read_report
 from forebay_operator.conditions import diagnose_pod
 from forebay_operator.conditions.store import store_status
 from forebay_operator.conditions.workload import Workload
@@ -206,3 +207,10 @@ async def test_restored_service_is_degraded_for_a_day(env):
     await env.wait(25)
     await env.verify()
     assert env.condition(STORE, "shop", "Degraded") == ("False", "AsExpected")
+
+
+def test_unusable_private_ca_is_reported_for_services_and_jobs():
+    ended = {"terminated": {"exitCode": 1, "message": "Error: company/ca.crt does not exist\n"}}
+    failed = pod("main", initContainerStatuses=[{"name": "private-ca", "state": ended}])
+    assert diagnose_pod(failed).reason == "CertificateUnusable"
+    assert "company/ca.crt does not exist" in read_report(failed).cause

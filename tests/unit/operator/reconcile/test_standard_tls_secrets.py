@@ -1,6 +1,7 @@
 """`spec.tls` with a Secret as `kubectl create secret tls` writes it, which has no CA."""
 
 from base64 import b64decode, b64encode
+from datetime import UTC, datetime
 
 import pytest
 from cryptography.x509 import DNSName
@@ -20,6 +21,7 @@ def secret_with(name, files):
 
 async def reconciled(chain, key, **tls):
     env = OperatorHarness()
+    env.clock.now += (datetime.now(UTC) - env.now()).total_seconds()
     env.apply(secret_with("own", {"tls.crt": chain, "tls.key": key}), secret_with("company", {"ca.crt": COMPANY.pem}))
     env.apply(store(tls={"secretRef": {"name": "own"}, **tls}))
     await env.settle()

@@ -101,7 +101,7 @@ async def test_depth_of_a_granted_queue_starts_a_run(env):
 
 async def test_revoked_grant_is_reported_and_earns_no_other_certificate(env):
     await env.archive()
-    env.apply(store())
+    env.apply(store(grants=[]))
     await env.settle()
     assert env.ready.reason == "NotGranted"
     assert "lake-compaction-tls" not in env.of_team("Secret")

@@ -123,7 +123,7 @@ def test_outfeed_service_exposes_grpc_nntp_and_health_ports():
     service = find_one(objects_of_outfeed(outfeed_with_nntp()), "Service", "hub-outfeed")
     assert service["spec"]["ports"] == [
         {"name": "grpc", "port": 7119, "protocol": "TCP", "targetPort": "grpc", "appProtocol": "tls"},
-        {"name": "nntp", "port": 1119, "protocol": "TCP", "targetPort": "nntp"},
+        {"name": "nntp", "port": 1119, "protocol": "TCP", "targetPort": "nntp", "appProtocol": "tcp"},
         {"name": "health", "port": 9119, "protocol": "TCP", "targetPort": "health", "appProtocol": "http"},
     ]
 
