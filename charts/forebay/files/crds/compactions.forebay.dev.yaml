@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5c94efd600d8793ed9c7cc8ab4312c846dc61097b1f896c73b5c4db64cd35fd3
+    forebay.dev/checksum: sha256:ce426a491fb1ab47e5ab4820d87d2f75d68718c6ca7bba46e0377d4beb93c128
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -118,7 +118,7 @@ spec:
                 - kind
                 - name
                 x-kubernetes-validations:
-                - rule: '!(has(self.namespace)) || self.kind in ["Store"]'
+                - rule: '!(has(self.__namespace__)) || self.kind in ["Store"]'
                   message: is only allowed when kind is Store; remove it
                   reason: FieldValueForbidden
                   fieldPath: .namespace
