@@ -1,6 +1,6 @@
 """The tour of `make run`: orders from three protocols to a worker and a table, then a news feed and its backlog.
 
-Usage: python demo.py. It keeps its data in a temporary directory, and needs the spark extra, pika and paho-mqtt.
+Usage: python demo.py. It keeps its data in a temporary directory, and needs the spark extra, kombu and paho-mqtt.
 """
 
 import asyncio
@@ -16,8 +16,8 @@ from email.utils import formatdate
 from pathlib import Path
 from typing import Any
 
+import kombu
 import paho.mqtt.publish
-import pika
 import pyarrow as pa
 from deltalake import DeltaTable, QueryBuilder
 from pyspark.sql import SparkSession
@@ -137,13 +137,11 @@ async def publish_grpc(bodies: list[bytes]) -> None:
 
 
 def publish_amqp(bodies: list[bytes]) -> None:
-    persistent = pika.BasicProperties(delivery_mode=pika.DeliveryMode.Persistent)
-    with pika.BlockingConnection(pika.URLParameters(AMQP_URL)) as connection:
-        channel = connection.channel()
-        channel.confirm_delivery()
+    with kombu.Connection(AMQP_URL, transport_options={"confirm_publish": True}) as connection:
+        producer = connection.Producer()
         for body in bodies:
-            channel.basic_publish("amq.topic", "orders.express", body, persistent, mandatory=True)
-    print(f"AMQP: {len(bodies):,} to orders.express, with pika")
+            producer.publish(body, "orders.express", exchange="amq.topic", delivery_mode="persistent")
+    print(f"AMQP: {len(bodies):,} to orders.express, with Kombu")
 
 
 def publish_mqtt(bodies: list[bytes]) -> None:

@@ -45,6 +45,19 @@ async def test_the_steps_that_init_prints_work_for_all_five_services(installed):
         assert expected in output
 
 
+async def test_broker_without_a_file_serves_the_amqp_example_with_the_newest_libraries(installed):
+    installed("uv pip install kombu && forebay init amqp demo")
+    broker = installed.start("forebay up", "up.log")
+    try:
+        await eventually(lambda: "Console: " in broker.log.read_text() or not broker.running)
+        result = installed("python demo/hello.py")
+        assert (result.stdout, result.stderr) == ("received one boat hook\n", "")
+        assert "hello" in installed("forebay top --once").stdout
+    finally:
+        assert broker.stop() == 0, broker.tail()
+    assert "<bool>" not in installed("forebay up --help").stdout
+
+
 def test_quick_start_with_compaction_runs_after_the_suggested_spark_install(installed):
     for command in ("forebay", "kubectl-forebay", "forebay-operator"):
         assert installed(f"{command} --version && {command} -h").stderr == ""

@@ -23,9 +23,14 @@ VersionOption = Annotated[
 
 
 def hide_python_types() -> None:
-    """Keep types such as `<bool>` and `<list[Path]>` out of the help. Typer has no setting for that."""
+    """Keep types such as `<list[Path]>` and doubled brackets out of the help. Typer has no setting."""
     for parameter_class in (TyperArgument, TyperOption):
         parameter_class.display_type_rich = _value_label  # type: ignore[method-assign]
+    TyperArgument.get_usage_pieces = _usage_pieces  # type: ignore[method-assign]
+
+
+def _usage_pieces(self: Any, ctx: Any) -> list[str]:
+    return [self.metavar or self.name.upper()]
 
 
 def _value_label(self: Any, ctx: Any) -> str | None:

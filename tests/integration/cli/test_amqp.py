@@ -37,12 +37,12 @@ async def serving(directory):
         yield site
 
 
-async def test_example_runs_its_pika_script_and_celery_task(tmp_path):
+async def test_example_runs_its_script_and_celery_task(tmp_path):
     await forebay("init", "amqp", tmp_path)
     async with serving(tmp_path) as site:
         environment = {"AMQP_URL": f"amqp://guest:guest@{site.address('main', 'amqp')}"}
         worker = ["-m", "celery", "--workdir", tmp_path, "--app", "tasks", "worker", "--pool", "solo"]
-        commands = [worker, [tmp_path / "hello.py"], [tmp_path / "tasks.py"]]
+        commands = [worker, ["-Werror::DeprecationWarning", tmp_path / "hello.py"], [tmp_path / "tasks.py"]]
         programs = [
             Running([sys.executable, *each], tmp_path / f"{at}.log", environment) for at, each in enumerate(commands)
         ]

@@ -20,7 +20,7 @@ from support.common.environment import CHECKOUT
 def test_help_has_no_python_types_and_no_ungrouped_commands(program, words):
     result = CliRunner().invoke(program, [*words.split(), "--help"], env={"COLUMNS": "200"})
     assert result.exit_code == 0
-    assert not re.findall(r"<\w\S*>|─ Commands ─", result.output)
+    assert not re.findall(r"<\w\S*>|\{[A-Z]|─ Commands ─", result.output)
 
 
 @pytest.mark.parametrize("file", ["README.md", "charts/forebay/Chart.yaml", "services/forebay/cli/main.py"])

@@ -16,7 +16,7 @@ def init(
         typer.Argument(
             metavar="[SERVICE]... DIR",
             help="Any of store, outfeed, announcer, router, conduit and shovel (default: all), or one of: broker for "
-            "what `forebay up` runs without a file, worker for a job queue, amqp for pika and Celery, mqtt for "
+            "what `forebay up` runs without a file, worker for a job queue, amqp for Kombu and Celery, mqtt for "
             "devices, and telemetry for a pipeline from devices to a table. Then the directory to write to.",
         ),
     ],

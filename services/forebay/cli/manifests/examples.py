@@ -66,7 +66,7 @@ EXAMPLES = {
     "amqp": Example(
         {"amqp": ""},
         (
-            "{python} -m pip install pika celery",
+            "{python} -m pip install celery",
             "{python} {dir}/hello.py",
             "{python} -m celery --workdir {dir} --app tasks worker &",
             "{python} {dir}/tasks.py",
