@@ -3,10 +3,13 @@
 BRIDGE_STATES = "$SYS/broker/connection/"
 """Below this, a Mosquitto bridge reports its connection, unasked."""
 _SWAP = str.maketrans("/.", "./")
+_SWAP_BYTES = bytes.maketrans(b"/.", b"./")
 
 
 def swap_separators(text: str) -> str:
     """Convert a topic to its address, or an address to its topic."""
+    if text.isascii():  # Bytes are translated several times as fast.
+        return text.encode().translate(_SWAP_BYTES).decode()
     return text.translate(_SWAP)
 
 

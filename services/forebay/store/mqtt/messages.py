@@ -82,18 +82,29 @@ class Publication:
 
     def __init__(self, content: bytes) -> None:
         message = pb.Message.FromString(content)
+        origin = message.mqtt
         has_origin = message.HasField("mqtt")
-        native = has_origin and not message.mqtt.forwarded
-        self.address, self.payload, self.taken_ms = message.address, message.body, message.taken_ms
+        self.address = message.address
+        self.payload = message.body
+        self.taken_ms = message.taken_ms
+        self.sent = False
         topic = swap_separators(self.address)
         self.topic = topic if is_topic(topic) else ""
         """Empty if the address is not a valid topic."""
-        self.qos, self.retain = (min(message.mqtt.qos, 2), message.mqtt.retain) if native else (2, message.retain)
-        self.sender, self.sent = sender_of(message), False
+        host = split(exchange)[0] if (exchange := message.exchange) else DEFAULT_HOST
+        if has_origin and not origin.forwarded:
+            self.qos = min(origin.qos, 2)
+            self.retain = origin.retain
+            sender = host, origin.user, origin.device, origin.client_id
+        else:
+            self.qos = 2
+            self.retain = message.retain
+            sender = host, "", "", ""
+        self.sender = tuple.__new__(ClientKey, sender)  # Equal to `sender_of`, and much faster.
         # MQTT counts whole seconds, and an interval of 0 must still reach the connected subscribers.
         self.expires_ms = self.taken_ms + max(message.ttl_ms, 1000) if message.HasField("ttl_ms") else 0
         self._topic = string(self.topic)
-        self._properties = message.mqtt.properties if has_origin else encode_properties(_mapped_properties(message))
+        self._properties = origin.properties if has_origin else encode_properties(_mapped_properties(message))
 
     def header(self, version: int, flags: int, packet_id: int, identifiers: Sequence[int], now_ms: int) -> bytes:
         """Encode a PUBLISH packet up to its payload. A packet identifier of 0 is omitted."""

@@ -96,6 +96,8 @@ class TopicTree(Generic[T]):
         found: list[T] = []
         wildcards = not topic.startswith("$")
         for level in topic.split("/"):
+            if not nodes:
+                break
             parents = nodes
             nodes = []
             for parent in parents:
