@@ -86,7 +86,8 @@ def _statistics(run: Mapping[str, Any]) -> str:
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
     """Yield the edges between a Compaction and its target, and any other Store that it archives."""
-    target = item.parent
+    namespace = item.spec("targetRef", "namespace") or item.ref.namespace
+    target = Ref(item.spec("targetRef", "kind"), namespace, item.spec("targetRef", "name"))
     yield Edge(target, item.ref, directed=False)
     for store in sorted({each["store"] for each in item.data.get("archive", {}).get("queues", ())} - {target.name}):
         yield Edge(item.ref.sibling("Store", store), item.ref, directed=False)
