@@ -1,5 +1,6 @@
 """Derives a run's state from its SparkApplication or Job and from its driver pods."""
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -37,6 +38,8 @@ _STATES = {
 """Run states by the `applicationState` of a SparkApplication."""
 _OPERATOR_STATES = (State.OVERDUE, State.CANCELLED)
 """States that the operator sets itself. They override whatever the object reports until it is deleted."""
+_STOPPED = re.compile(r"driver pod not found|exit code 143\b|driver container failed with ExitCode: 143\b")
+"""Matches the cause for a driver whose pod is gone, or that received SIGTERM before the job could handle it."""
 
 
 def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: datetime) -> Run:
@@ -48,6 +51,8 @@ def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: dat
         return known
     run = _READERS[body["kind"]](body)
     run = _with_report(run, read_report(drivers[-1]) if drivers else None, known)
+    if run.trigger is Trigger.CONTINUOUS and run.state is State.FAILED and _STOPPED.match(run.message):
+        run = replace(run, state=State.CANCELLED, message="its driver pod was evicted or deleted")
     started = run.started or (known.started if known else None)
     ended = (run.ended or (known.ended if known else None) or now) if run.state.is_final else None
     return replace(run, started=started, ended=ended)

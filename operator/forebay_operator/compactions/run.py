@@ -44,7 +44,7 @@ class State(StrEnum):
     FAILED = "Failed"
     OVERDUE = "DeadlineExceeded"
     CANCELLED = "Cancelled"
-    """Its Job or SparkApplication was deleted before it finished."""
+    """Its Job or SparkApplication, or the driver of a continuous run, was deleted before it finished."""
 
     @classmethod
     def _missing_(cls, value: object) -> "State":

@@ -7,10 +7,9 @@ that fails or is killed can be repeated.
 
 import argparse
 import logging
-import signal
 import threading
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -31,6 +30,7 @@ from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
+from forebay_spark.runtime.signals import stop_on_sigterm
 from forebay_spark.storage import UnfencedError
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ def check(options: argparse.Namespace) -> None:
 def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
     """Archive the queues. Without a session, the tasks run in this process."""
     stop = threading.Event()
-    with status_reporter(options.status) as report, _stop_on_sigterm(stop) if options.interval else nullcontext():
+    with stop_on_sigterm(stop, spark) if options.interval else nullcontext(), status_reporter(options.status) as report:
         destination = replace(Destination.open(options.output, spark), file_bytes=options.file_size)
         return archive(options, destination, report, stop)
 
@@ -199,16 +199,3 @@ def _check_parquet_options(options: argparse.Namespace, sources: Sequence[Source
         raise OptionError(
             f"{given[0]} needs a Delta table: specify --format delta, after convert-archive if the archive exists"
         )
-
-
-@contextmanager
-def _stop_on_sigterm(stop: threading.Event) -> Iterator[None]:
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
-    # On another thread, because the interrupted one may hold the event's lock.
-    before = signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=stop.set).start())
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGTERM, before)

@@ -181,3 +181,19 @@ def test_long_spark_operator_error_message_is_truncated():
 def test_cause_of_a_failed_submission_is_found_behind_its_logging(failure):
     logging = "26/01/01 00:00:00 INFO Client: configuring the client from the current context\n" * 20
     assert application_cause(logging + failure) == "Refused: exceeded quota"
+
+
+@pytest.mark.parametrize(
+    ("trigger", "error", "drivers", "state"),
+    [
+        ("Continuous", "driver pod not found", [], State.CANCELLED),
+        ("Continuous", "driver container failed with ExitCode: 143, Reason: Error", [], State.CANCELLED),
+        ("Continuous", "", [pod("it", **terminated_status("", 143))], State.CANCELLED),
+        ("Continuous", "driver container failed with ExitCode: 137, Reason: OOMKilled", [], State.FAILED),
+        ("Schedule", "driver pod not found", [], State.FAILED),
+    ],
+)
+def test_eviction_cancels_a_continuous_run_and_fails_a_finite_one(trigger, error, drivers, state):
+    body = application("FAILED", applicationState={"state": "FAILED", "errorMessage": error})
+    body["metadata"]["annotations"]["forebay.dev/trigger"] = trigger
+    assert observe(body, *drivers).state is state
