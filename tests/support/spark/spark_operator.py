@@ -2,13 +2,13 @@
 
 The behavior that Forebay relies on follows version 2.5: each attempt runs spark-submit in cluster mode with the same
 pod templates and options, states occur in the same order, failed attempts are retried according to the restart
-policy, and pods are deleted with their SparkApplication. The submission runs in a pod of the Spark image. There is
-no webhook, TTL or UI port.
+policy, and pods are deleted with their SparkApplication. The submission runs in a pod of the Spark image, and its
+whole log is the error message if it fails. There is no webhook, TTL or UI port.
 """
 
 import json
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from typing import Any, Self
@@ -24,6 +24,7 @@ KIND = "sparkapplications.sparkoperator.k8s.io"
 SUBMIT = "/opt/spark/bin/spark-submit"
 TEMPLATES = "/templates"
 STEP_SECONDS = 1.0
+SUBMIT_ERROR = "failed to submit spark application: failed to run spark-submit: "
 RBAC_RULES = [
     {
         "apiGroups": [""],
@@ -73,8 +74,11 @@ class SparkOperator:
         """Reconcile every application once."""
         pods = {body["metadata"]["name"]: body for body in self.cluster.items("pods", self.namespace, APP)}
         for app in self.cluster.items(KIND, self.namespace):
-            if change := next_status(app, pods, datetime.now(UTC)):
+            if change := next_status(app, pods, datetime.now(UTC), self._read_log):
                 self._transition(app, change)
+
+    def _read_log(self, pod: str) -> str:
+        return self.cluster("logs", pod, "-n", self.namespace)
 
     def _transition(self, app: Body, status: Body) -> None:
         """Perform the actions of a state transition, then update the status."""
@@ -94,7 +98,7 @@ def state_of(app: Body) -> str:
     return str(app.get("status", {}).get("applicationState", {}).get("state", ""))
 
 
-def next_status(app: Body, pods: Mapping[str, Body], now: datetime) -> Body | None:
+def next_status(app: Body, pods: Mapping[str, Body], now: datetime, read_log: Callable[[str], str]) -> Body | None:
     """Return an application's next status, or None if it is unchanged."""
     status, policy = app.get("status", {}), app["spec"]["restartPolicy"]
     state, name = state_of(app), app["metadata"]["name"]
@@ -107,7 +111,7 @@ def next_status(app: Body, pods: Mapping[str, Body], now: datetime) -> Body | No
     if state == "SUBMITTED":
         submitter = pods.get(submitter_name(app, submissions), {})
         if phase(submitter) == "Failed":
-            return make_status("SUBMISSION_FAILED", message(submitter))
+            return make_status("SUBMISSION_FAILED", SUBMIT_ERROR + read_log(submitter["metadata"]["name"]))
     if state == "SUBMISSION_FAILED":
         retries = policy.get("onSubmissionFailureRetries", 0)
         return retry_or_fail(status, submissions <= retries, policy.get("onSubmissionFailureRetryInterval", 0), now)
@@ -123,6 +127,8 @@ def next_status(app: Body, pods: Mapping[str, Body], now: datetime) -> Body | No
 
 def status_from_driver(state: str, driver: Body, now: datetime) -> Body | None:
     """Derive the next status from the phase of the driver pod."""
+    if not driver and state == "RUNNING":
+        return make_status("FAILING", "driver pod not found", terminationTime=stamp(now))
     if phase(driver) == "Running" and state == "SUBMITTED":
         return make_status("RUNNING", driverInfo={"podName": driver["metadata"]["name"]})
     if phase(driver) == "Succeeded":

@@ -26,8 +26,12 @@ def pod(name, phase, code=0):
     return {name: {"metadata": {"name": name}, "status": status}}
 
 
+def read_log(name):
+    return f"the log of {name}"
+
+
 def following(app, pods=None, now: datetime = NOW):
-    change = next_status(app, pods or {}, now)
+    change = next_status(app, pods or {}, now, read_log)
     return change["applicationState"]["state"] if change else None
 
 
@@ -41,6 +45,7 @@ def following(app, pods=None, now: datetime = NOW):
         ("SUBMITTED", pod(DRIVER, "Succeeded"), "SUCCEEDING"),
         ("RUNNING", pod(DRIVER, "Running"), None),
         ("RUNNING", pod(DRIVER, "Failed", 1), "FAILING"),
+        ("RUNNING", {}, "FAILING"),
         ("SUCCEEDING", pod(DRIVER, "Succeeded"), "COMPLETED"),
         ("PENDING_RERUN", pod(DRIVER, "Failed", 1), None),
         ("PENDING_RERUN", {}, "SUBMITTED"),
@@ -60,9 +65,14 @@ def test_failing_application_is_rerun_after_a_delay_until_retries_are_exhausted(
 
 
 def test_failed_application_keeps_its_error_message():
-    change = next_status(application("FAILING", "ExitCode: 1", executionAttempts=2), {}, NOW)
+    change = next_status(application("FAILING", "ExitCode: 1", executionAttempts=2), {}, NOW, read_log)
     assert change is not None
     assert change["applicationState"]["errorMessage"] == "ExitCode: 1"
+
+
+def test_failed_submission_reports_the_log_of_spark_submit():
+    change = next_status(application("SUBMITTED"), pod(SUBMITTER, "Failed", 1), NOW, read_log)
+    assert change["applicationState"]["errorMessage"].endswith(f"spark-submit: the log of {SUBMITTER}")
 
 
 def test_pods_are_owned_by_the_application():
