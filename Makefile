@@ -21,6 +21,11 @@ DIST ?= build/dist
 HELM ?= helm
 # Builds the image: docker, podman or buildah, whichever is installed.
 BUILDER ?= $(firstword $(notdir $(shell command -v docker podman buildah)))
+# Those of a release. A platform other than the builder's own needs QEMU.
+PLATFORMS ?= linux/amd64,linux/arm64
+SERVICE_BUILD = --target service $(if $(BASE),--build-arg BASE=$(BASE)) -f Containerfile .
+SPARK_BUILD = --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_BASE)) $(if $(S3),--build-arg S3=$(S3)) \
+	-f Containerfile .
 
 .PHONY: help
 help: ## List the targets
@@ -116,12 +121,11 @@ s3-libraries: venv ## Download hadoop-aws and the AWS SDK (690 MB) into ~/.cache
 
 .PHONY: image
 image: ## Build the container image IMAGE, from the base image BASE if given
-	$(BUILDER) build --target service $(if $(BASE),--build-arg BASE=$(BASE)) -t $(IMAGE) -f Containerfile .
+	$(BUILDER) build -t $(IMAGE) $(SERVICE_BUILD)
 
 .PHONY: image-spark
 image-spark: ## Build the image of the Spark jobs SPARK_IMAGE, from SPARK_BASE if given; S3=true adds hadoop-aws
-	$(BUILDER) build --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_BASE)) \
-		$(if $(S3),--build-arg S3=$(S3)) -t $(SPARK_IMAGE) -f Containerfile .
+	$(BUILDER) build -t $(SPARK_IMAGE) $(SPARK_BUILD)
 
 .PHONY: dist
 dist: venv ## Build the three wheels, and a chart that uses the images of REGISTRY, into build/dist
@@ -130,13 +134,23 @@ dist: venv ## Build the three wheels, and a chart that uses the images of REGIST
 		&& sed -i 's|localhost/forebay|$(IMAGE_PREFIX)/forebay|' "$$copy"/forebay/{values.yaml,README.md} \
 		&& $(HELM) package "$$copy/forebay" --destination $(DIST)
 
+# $(call publish,NAME,BUILD ARGUMENTS) builds an image for all PLATFORMS, and pushes it.
+ifeq ($(notdir $(lastword $(BUILDER))),docker)
+publish = $(BUILDER) buildx build --platform $(PLATFORMS) --push -t $(1) $(2)
+else
+# A build adds to an existing list, so each gets a new one.
+publish = list=localhost/forebay-release:$$EPOCHSECONDS && $(BUILDER) build --platform $(PLATFORMS) --manifest $$list $(2) \
+	&& $(BUILDER) manifest push --all --rm $$list docker://$(1)
+endif
+
 # The chart refers to exactly these names. It is pushed last, so that it never names a missing image.
 .PHONY: release
 release: override IMAGE = $(IMAGE_PREFIX)/forebay:$(VERSION)
 release: override SPARK_IMAGE = $(IMAGE_PREFIX)/forebay-spark:$(VERSION)
-release: release-arguments dist image image-spark ## Build everything for TAG, and push the images and the chart to REGISTRY
-	$(BUILDER) push $(IMAGE)
-	$(BUILDER) push $(SPARK_IMAGE)
+release: S3 = true
+release: release-arguments dist ## Build everything for TAG, and push the images and the chart to REGISTRY
+	$(call publish,$(IMAGE),$(SERVICE_BUILD))
+	$(call publish,$(SPARK_IMAGE),$(SPARK_BUILD))
 	$(HELM) push $(HELM_PUSH_FLAGS) $(DIST)/forebay-$(VERSION).tgz oci://$(IMAGE_PREFIX)/charts
 
 .PHONY: release-arguments

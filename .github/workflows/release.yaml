@@ -14,7 +14,7 @@ jobs:
   release:
     needs: check
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     permissions:
       contents: write
       packages: write
@@ -28,6 +28,10 @@ jobs:
       - uses: azure/setup-helm@v4
         with:
           version: v3.19.0
+      - uses: docker/setup-qemu-action@v3
+        with:
+          platforms: arm64
+      - uses: docker/setup-buildx-action@v3
       - name: Log in to the registry
         env:
           TOKEN: ${{ github.token }}
@@ -35,7 +39,7 @@ jobs:
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
       - name: Build and push
-        run: make release TAG="$GITHUB_REF_NAME" REGISTRY="ghcr.io/$GITHUB_REPOSITORY"
+        run: make release BUILDER=docker TAG="$GITHUB_REF_NAME" REGISTRY="ghcr.io/$GITHUB_REPOSITORY"
       - name: Attach the wheels and the chart to a release
         env:
           GH_TOKEN: ${{ github.token }}

@@ -23,9 +23,10 @@ def run(*command):
     return subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, check=False)
 
 
-def release(*variables):
+def release(*variables, builder="docker"):
     """Only print the image commands: `make cluster-images` runs the builds."""
-    return run("make", "--silent", "--old-file=venv", "release", f"VENV={sys.prefix}", "BUILDER=echo", *variables)
+    defaults = f"VENV={sys.prefix}", f"BUILDER=echo {builder}"
+    return run("make", "--silent", "--old-file=venv", "release", *defaults, *variables)
 
 
 @pytest.fixture
@@ -64,8 +65,34 @@ async def test_release_builds_the_wheels_and_pushes_a_chart_that_names_its_image
     values = yaml.safe_load(helm("show", "values", chart, "--version", VERSION, "--plain-http"))
     for name, image in {"forebay": values["image"], "forebay-spark": values["spark"]["image"]}.items():
         assert image["repository"] == f"{registry}/team/{name}"
-        assert f"-t {image['repository']}:{VERSION} " in done.stdout
-        assert f"push {image['repository']}:{VERSION}\n" in done.stdout
+        assert f"--push -t {image['repository']}:{VERSION} " in done.stdout
+
+
+@pytest.mark.parametrize("builder", ["docker", "podman"])
+def test_release_builds_for_both_processors_and_with_the_s3_libraries(builder):
+    done = release(f"TAG=v{VERSION}", "REGISTRY=registry.example", "HELM=true", "--old-file=dist", builder=builder)
+    service, spark = (line for line in done.stdout.splitlines() if "build --platform linux/amd64,linux/arm64 " in line)
+    assert "--target service " in service
+    assert "--target spark --build-arg S3=true " in spark
+    assert f"registry.example/forebay-spark:{VERSION}" in done.stdout
+
+
+@pytest.mark.parametrize("processor", ["x86_64", "aarch64"])
+def test_dependencies_of_the_images_need_no_compiler(processor, tmp_path):
+    done = run(
+        *(
+            "env",
+            f"UV_PROJECT_ENVIRONMENT={tmp_path / 'venv'}",
+            f"{sys.prefix}/bin/uv",
+            "sync",
+            "--frozen",
+            "--dry-run",
+        ),
+        *("--no-build", f"--python={sys.executable}", f"--python-platform={processor}-manylinux_2_35"),
+        *("--extra=aws", "--extra=operator", "--extra=spark", "--no-install-project", "--no-install-package=pyspark"),
+    )
+    assert done.returncode == 0, done.stderr
+    assert "+ deltalake" in done.stderr
 
 
 @pytest.mark.parametrize(("tag", "problem"), [("v0.0.1", f"use v{VERSION}"), (f"v{VERSION}", "REGISTRY is not set")])
