@@ -2,7 +2,7 @@
 
     python -m bench.soak [--minutes 20]
 
-AMQP and MQTT clients that keep reconnecting use the same Store.
+AMQP and MQTT clients that keep reconnecting use the same Store, and the example's archive runs continuously.
 
 The last third of the run is compared with the middle third. Usage rises and falls as files are reclaimed, so a peak
 depends on how the cycles coincide; a leak raises the minimum too. The exit status is 1 if both still rise, or if a
@@ -22,13 +22,12 @@ from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 import psutil
-import pyarrow.parquet
 import uvloop
 import yaml
 
 from bench import soak_clients
 from bench.common import MIB
-from forebay.client import OutfeedClient
+from forebay.client import OutfeedClient, Store
 from forebay.client.conduitservice import ConduitClient
 from forebay.runtime import configure_logs
 from support.common.environment import FOREBAY
@@ -40,20 +39,32 @@ from support.kube.operator_namespace import resource
 from support.outfeed.articles import compose_article
 from support.peers import discard
 from support.peers.valkey import run_valkey
+from support.spark.archives import committed_bodies
 
 DEVICES, DEVICE_RATE = 3, 150
 ARTICLE_RATE, ARTICLE_BODY = 150, (b"x" * 70 + b"\r\n") * 26
 PEERS = ("east", "west", "flaky")
 CYCLE = 200.0
-"""Seconds between two archive runs, and between two pauses of the peer `flaky`, which last a quarter of that."""
+"""Seconds between two pauses of the peer `flaky`, which last a quarter of that."""
 SAMPLE_INTERVAL = 2.0
 VALKEY_OPTIONS = ("--auto-aof-rewrite-min-size", "1mb")
 """The default of 64 MB would not be reached within a run."""
 TOLERANCE = 0.1
 SLACK = {"memory": 4 * MIB, "disk": 4 * MIB, "descriptors": 4}
 """A value may exceed the earlier one by `TOLERANCE` or by this much."""
-RETAINED = {"history": "keeps message-ids for 10 days", "outcomes": "keeps up to 1 GiB", "wal": "is emptied at 32 MiB"}
+RETAINED = {
+    "history": "keeps message-ids for 10 days",
+    "outcomes": "keeps up to 1 GiB",
+    "wal": "is emptied at 32 MiB",
+    "lake": "is the table",
+}
 """Directories that grow by design for longer than a run. They are listed, and not judged."""
+
+
+def private_memory(process: psutil.Process) -> int:
+    """Leave out mapped files, which count as disk."""
+    memory = process.memory_info()
+    return memory.rss - memory.shared
 
 
 class Watched(NamedTuple):
@@ -63,9 +74,7 @@ class Watched(NamedTuple):
 
     def sample(self) -> Iterator[tuple[tuple[str, str], int]]:
         process = psutil.Process(self.pid)
-        memory = process.memory_info()
-        # Mapped files count as disk.
-        yield (self.name, "memory"), memory.rss - memory.shared
+        yield (self.name, "memory"), private_memory(process)
         yield (self.name, "descriptors"), process.num_fds()
         used = defaultdict(int)
         for path in self.directory.rglob("*"):
@@ -73,6 +82,22 @@ class Watched(NamedTuple):
             with suppress(FileNotFoundError):
                 used[self.name + part, "disk"] += path.stat().st_blocks * 512
         yield from used.items()
+
+
+class WatchedArchive(NamedTuple):
+    driver: psutil.Process
+
+    def sample(self) -> Iterator[tuple[tuple[str, str], int]]:
+        assert self.driver.is_running(), "the archive has ended"
+        [java] = self.driver.children()
+        parts = {"driver": [self.driver], "JVM": [java], "workers": java.children(recursive=True)}
+        for name, processes in parts.items():
+            used = dict.fromkeys(("memory", "descriptors"), 0)
+            for process in processes:
+                with suppress(psutil.NoSuchProcess):
+                    used["memory"] += private_memory(process)
+                    used["descriptors"] += process.num_fds()
+            yield from (((f"archive {name}", measure), value) for measure, value in used.items())
 
 
 async def start_up(stack: AsyncExitStack, name: str, directory: Path, fsync: str) -> list[Watched]:
@@ -124,24 +149,13 @@ async def interrupt_peer(outfeed: OutfeedClient, end: float, cycle: float) -> No
         await asyncio.sleep(min(cycle * 3 / 4, end - time.monotonic()))
 
 
-async def archive(store: str, directory: Path) -> None:
-    options = ["--store", store, "--queue", "readings", "--output", directory / "lake", "--cores", 1]
-    job = Running([FOREBAY, "spark", "archive", *options], directory / "archive.log")
-    try:
-        await eventually(lambda: not job.running, within=600, every=0.5)
-    finally:
-        job.stop()
-    assert job.status == 0, job.tail()
+async def start_of_archive(up: Watched, log: Path) -> WatchedArchive:
+    await eventually(lambda: "the archive is running" in log.read_text(), within=600, every=0.5)
+    [driver] = (child for child in psutil.Process(up.pid).children() if "archive" in child.cmdline())
+    return WatchedArchive(driver)
 
 
-async def archive_periodically(store: str, directory: Path, end: float) -> None:
-    due = time.monotonic()
-    while (due := due + CYCLE) < end - CYCLE / 4:
-        await asyncio.sleep(due - time.monotonic())
-        await archive(store, directory)
-
-
-async def watch(watched: list[Watched], end: float) -> dict[tuple[str, str], list[int]]:
+async def watch(watched: list[Watched | WatchedArchive], end: float) -> dict[tuple[str, str], list[int]]:
     series = defaultdict(list)
     while time.monotonic() < end:
         for each in watched:
@@ -168,7 +182,7 @@ def report(series: dict[tuple[str, str], list[int]]) -> bool:
 
 
 async def soak(directory: Path, seconds: float) -> bool:
-    ports = write_with_free_ports(directory / "telemetry.yaml")
+    ports = write_with_free_ports(directory / "telemetry.yaml", archive=True)
     amqp, mqtt = soak_clients.enable_amqp(directory / "telemetry.yaml"), ports["plant"]["mqtt"]
     store, gateway = (f"127.0.0.1:{ports[name]['grpc']}" for name in ("plant", "gateway"))
     async with AsyncExitStack() as stack:
@@ -177,15 +191,16 @@ async def soak(directory: Path, seconds: float) -> bool:
         watched += await start_up(stack, "outfeed", directory, "everysec")
         outfeed = await stack.enter_async_context(OutfeedClient.connect(address))
         node = await stack.enter_async_context(ConduitClient.connect(gateway))
+        plant = await stack.enter_async_context(Store.connect(store))
+        archive = await start_of_archive(watched[0], directory / "telemetry.log")
         end, link = time.monotonic() + seconds, ("127.0.0.1", ports["gateway"]["udp"])
         async with run_fleet(link, ("127.0.0.1", mqtt), directory, devices=DEVICES, rate=DEVICE_RATE) as fleet:
             series, offered, jobs, commands, *_ = await asyncio.gather(
-                watch(watched, end),
+                watch([*watched, archive], end),
                 offer(outfeed, end),
                 soak_clients.run_amqp(amqp, end),
                 soak_clients.run_mqtt(mqtt, end),
                 interrupt_peer(outfeed, end, min(CYCLE, seconds)),
-                archive_periodically(store, directory, end),
             )
         cores = sum(sum(psutil.Process(each.pid).cpu_times()[:2]) for each in watched) / seconds
         level = report(series)
@@ -193,11 +208,11 @@ async def soak(directory: Path, seconds: float) -> bool:
         async def delivered():
             assert not (await node.subscription("ingest")).samples
             assert [peer.counters.accepted for peer in await outfeed.peers()] == [offered] * len(PEERS)
+            assert not (await plant.queue("readings")).status.ready
             return True
 
         await eventually(delivered, every=0.5)
-        await archive(store, directory)
-    fleet.check(pyarrow.parquet.read_table(directory / "lake", columns=["body"])["body"].to_pylist())
+    fleet.check(committed_bodies(directory / "telemetry" / "volumes" / "lake" / "plant"))
     confirmed = len(fleet.confirmed())
     print(f"{confirmed:,} confirmed samples ({confirmed / seconds:.0f} per second), each archived once")
     print(f"{jobs:,} AMQP messages and {commands:,} messages to MQTT sessions, each delivered")

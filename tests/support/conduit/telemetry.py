@@ -23,15 +23,15 @@ MQTT_DEVICE, MQTT_RATE = "mqtt-oven", 150
 DEVICE_LISTENERS = {"ConduitNode": ["udp"], "Shovel": [], "Store": ["mqtt"]}
 
 
-def write_with_free_ports(file):
+def write_with_free_ports(file, *, archive=False):
     """Write the example's manifest with other ports, and return them by service and listener.
 
-    The archive is suspended, so that `forebay up` leaves the queue to the caller.
+    Without `archive`, the Compaction is suspended, so that `forebay up` leaves the queue to the caller.
     """
     bodies, ports = list(yaml.safe_load_all(MANIFEST.read_text())), {}
     for body in bodies:
         if body["kind"] == "Compaction":
-            body["spec"]["suspend"] = True
+            body["spec"]["suspend"] = not archive
         if body["kind"] in DEVICE_LISTENERS:
             names = ["grpc", "health", *DEVICE_LISTENERS[body["kind"]]]
             own = ports[body["metadata"]["name"]] = {name: free_port() for name in names}
