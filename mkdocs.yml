@@ -135,4 +135,5 @@ nav:
       - contributing/announcer.md
       - contributing/router.md
       - contributing/conduit.md
+      - contributing/archive.md
       - contributing/conduit-protocol.md
