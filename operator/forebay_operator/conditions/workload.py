@@ -11,11 +11,6 @@ from forebay_operator.conditions.restore import restore_in_progress
 MAX_DETAIL_LENGTH = 400
 """Maximum number of characters quoted from a Kubernetes message."""
 
-_INIT_FAILURES = {
-    "restore": ("RestoreFailed", "restore spec.restoreFrom"),
-    private_ca.CONTAINER: ("CertificateUnusable", "load its private CA"),
-}
-"""The reason and the failed action, by the name of an init container."""
 _PULLING = frozenset({"ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"})
 _CREATING = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
 
@@ -62,13 +57,20 @@ def _container_issues(pod: Body) -> Iterator[ResourceIssue]:
             yield ResourceIssue(
                 "ContainerNotCreated", f"Pod {name_of(pod)} cannot start: {detail}; see {_describe(pod)}"
             )
-        elif container.get("name") in _INIT_FAILURES and (crash := _crash(container)):
-            reason, action = _INIT_FAILURES[container["name"]]
-            ended = container.get("state", {}).get("terminated") or container.get("lastState", {}).get("terminated", {})
-            cause = " ".join(ended.get("message", "").rpartition("Error: ")[2].split())[:MAX_DETAIL_LENGTH] or crash
-            yield ResourceIssue(reason, f"Pod {name_of(pod)} cannot {action}: {cause}")
+        elif container.get("name") == "restore" and (cause := _reported_error(container)):
+            yield ResourceIssue("RestoreFailed", f"Pod {name_of(pod)} cannot restore spec.restoreFrom: {cause}")
+        elif container.get("name") == private_ca.CONTAINER and (cause := _reported_error(container)):
+            yield ResourceIssue("CertificateUnusable", f"Pod {name_of(pod)} cannot load its private CA: {cause}")
         elif crash := _crash(container):
             yield ResourceIssue("PodCrashing", f"Pod {name_of(pod)} keeps crashing ({crash}); see {_logs(pod)}")
+
+
+def _reported_error(container: Body) -> str:
+    """Return the error with which an init container last failed; empty if it did not."""
+    if not (crash := _crash(container)):
+        return ""
+    ended = container.get("state", {}).get("terminated") or container.get("lastState", {}).get("terminated", {})
+    return " ".join(ended.get("message", "").rpartition("Error: ")[2].split())[:MAX_DETAIL_LENGTH] or crash
 
 
 def _crash(container: Body) -> str:
