@@ -28,6 +28,7 @@ class Model(BaseModel):
         validate_by_alias=True,
         use_attribute_docstrings=True,
         hide_input_in_errors=True,
+        defer_build=True,  # A service uses few of the models, and the others would take several megabytes.
     )
     inherits: ClassVar[bool] = False
     """Whether unset fields are inherited. If so, the CRD has no defaults for them, and rules ignore them."""

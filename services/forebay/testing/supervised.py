@@ -14,6 +14,6 @@ def _exit_at_end_of_input() -> None:
 
 if __name__ == "__main__":
     threading.Thread(target=_exit_at_end_of_input, daemon=True).start()
-    # For a faster start. Only the generator of the CRDs needs descriptions, and few of the models are used.
-    Model.model_config.update({"use_attribute_docstrings": False, "defer_build": True})
+    # For a faster start. Only the generator of the CRDs needs descriptions.
+    Model.model_config["use_attribute_docstrings"] = False
     app()
