@@ -99,6 +99,10 @@ bench-bursts: venv ## Measure the bytes sent per byte delivered in bursts over s
 bench-cli: venv ## Measure the CPU time of client commands against version 0.1.0
 	$(BENCH) bench.cli_bench $(ARGS)
 
+.PHONY: bench-archive-memory
+bench-archive-memory: venv ## Measure the memory of an archive's driver and executor
+	$(BENCH) bench.archive_memory $(ARGS)
+
 .PHONY: soak
 soak: venv ## Run the telemetry example, AMQP and MQTT clients and an Outfeed for 20 minutes; memory, descriptors and disk use must level off
 	$(BENCH) bench.soak $(ARGS)

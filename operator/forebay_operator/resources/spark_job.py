@@ -1,6 +1,6 @@
 """Builds a Compaction run as a single-pod Job in Spark's local mode, for clusters without the Spark operator."""
 
-from forebay.api.v1alpha1 import SparkDriver
+from forebay.api.v1alpha1 import CompactionSpec
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import LOCAL, min_overhead
@@ -17,8 +17,7 @@ MIN_OVERHEAD = 384 * MEBIBYTE
 def spark_job(run: SparkRun, settings: Settings) -> Body:
     """Build a run's Job. Jobs are immutable: create it, never re-apply it."""
     spec = run.compaction.spec
-    size = resources(spec.driver, min_overhead(spec) or MIN_OVERHEAD)
-    template = run_template(run, DRIVER, settings, "spark", size, command(run))
+    template = run_template(run, DRIVER, settings, "spark", resources(spec), command(run))
     template["spec"]["restartPolicy"] = "Never"
     limits = {"backoffLimit": spec.retries, "activeDeadlineSeconds": int(spec.deadline.total_seconds())}
     body = {
@@ -33,15 +32,18 @@ def spark_job(run: SparkRun, settings: Settings) -> Body:
 
 def command(run: SparkRun) -> list[str]:
     """Return the spark-submit command line."""
-    driver = run.compaction.spec.driver
+    spec = run.compaction.spec
     configuration = run.configuration({"spark.local.dir": LOCAL})
     options = [word for name, value in configuration.items() for word in ("--conf", f"{name}={value}")]
-    local = ["--master", f"local[{driver.cores}]", "--driver-memory", mebibytes(driver.memory)]
+    local = ["--master", f"local[{spec.driver.cores}]", "--driver-memory", mebibytes(spec.heap_size(spec.driver))]
     return [SUBMIT, *local, *options, MAIN_FILE, *run.arguments]
 
 
-def resources(driver: SparkDriver, overhead: int) -> Body:
+def resources(spec: CompactionSpec) -> Body:
     """Return requests and limits: the heap plus the overhead that Spark would request for Python."""
-    memory = quantity(driver.memory + max(overhead, driver.memory * 2 // 5 // MEBIBYTE * MEBIBYTE))
+    driver = spec.driver
+    heap = spec.heap_size(driver)
+    overhead = min_overhead(spec, runs_tasks=True) or MIN_OVERHEAD
+    memory = quantity(heap + max(overhead, heap * 2 // 5 // MEBIBYTE * MEBIBYTE))
     limits = {"memory": memory, **non_empty(cpu=driver.core_limit)}
     return {"requests": {"cpu": driver.core_request, "memory": memory}, "limits": limits}

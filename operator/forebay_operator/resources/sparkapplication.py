@@ -34,8 +34,6 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
     """
     spec, spark = run.compaction.spec, settings.spark
     pull = spark.image
-    overhead = min_overhead(spec)
-    memory = {f"spark.{part}.minMemoryOverhead": mebibytes(overhead) for part in (DRIVER, EXECUTOR) if overhead}
     body = {
         "type": "Python",
         "pythonVersion": "3",
@@ -47,22 +45,33 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "sparkVersion": spec.spark_version or spark.version,
         "mainApplicationFile": MAIN_FILE,
         "arguments": run.arguments,
-        "sparkConf": run.configuration(CONFIGURATION | memory | (IPV6 if pods_use_ipv6() else {})),
+        "sparkConf": run.configuration(_configuration(spec)),
         "restartPolicy": _restart_policy(spec),
         "timeToLiveSeconds": int(spec.history.keep.total_seconds()),
         "driver": {
-            **_size(spec.driver),
+            **_size(spec, spec.driver),
             "serviceAccount": (spec.pod and spec.pod.service_account_name) or driver_account(run.compaction, settings),
             # The driver needs a token to create executors.
             "template": _template(run, DRIVER, settings, has_token=True),
         },
         "executor": {
-            **_size(spec.executor),
+            **_size(spec, spec.executor),
             "instances": spec.executor.instances,
             "template": _template(run, EXECUTOR, settings, has_token=False),
         },
     }
     return run_object(run, API_VERSION, KIND, body)
+
+
+def _configuration(spec: CompactionSpec) -> dict[str, str]:
+    configuration = CONFIGURATION | (IPV6 if pods_use_ipv6() else {})
+    for part in (DRIVER, EXECUTOR):
+        if overhead := min_overhead(spec, runs_tasks=part == EXECUTOR):
+            configuration[f"spark.{part}.minMemoryOverhead"] = mebibytes(overhead)
+    if spec.is_continuous:
+        # Otherwise Spark counts lost executors for as long as the job runs, and ends it after a few.
+        configuration["spark.executor.failuresValidityInterval"] = "10m"
+    return configuration
 
 
 def _restart_policy(spec: CompactionSpec) -> Body:
@@ -78,14 +87,14 @@ def _restart_policy(spec: CompactionSpec) -> Body:
     }
 
 
-def _size(part: SparkDriver | SparkExecutor) -> Body:
+def _size(spec: CompactionSpec, part: SparkDriver | SparkExecutor) -> Body:
     cpu = {"cores": part.cores, "coreRequest": part.core_request, **non_empty(coreLimit=part.core_limit)}
-    return {**cpu, "memory": mebibytes(part.memory)}
+    return {**cpu, "memory": mebibytes(spec.heap_size(part))}
 
 
 def _template(run: SparkRun, component: str, settings: Settings, *, has_token: bool) -> Body:
     part = run.compaction.spec.driver if component == DRIVER else run.compaction.spec.executor
-    memory = {"memory": quantity(part.memory)}
+    memory = {"memory": quantity(run.compaction.spec.heap_size(part))}
     resources = {"requests": memory | {"cpu": part.core_request}, "limits": memory | non_empty(cpu=part.core_limit)}
     template = run_template(run, component, settings, f"spark-kubernetes-{component}", resources)
     pod = template["spec"]

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ce426a491fb1ab47e5ab4820d87d2f75d68718c6ca7bba46e0377d4beb93c128
+    forebay.dev/checksum: sha256:7999f7b2838129f840e2cb2a086197a312d3121d8d4a3026f2b892130ebdce0d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -631,8 +631,8 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
-                    description: 'Java heap size of the driver. The pod gets 40% more for Python: at least 384 MiB, or 1 GiB
-                      if the job calls a service.'
+                    description: 'Java heap size of the driver. Default: 512MiB for `archive` with one core, and otherwise
+                      1GiB. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -643,7 +643,6 @@ spec:
                     - rule: 'type(self) == int ? self >= 536870912 && self <= 1099511627776 : [quantity(self.replace(''KB'',
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''536870912'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 512MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
-                    default: 1GiB
                 x-kubernetes-validations:
                 - rule: '!has(self.coreLimit) || !quantity(self.coreLimit).isLessThan(quantity(self.coreRequest))'
                   message: must not be below coreRequest; raise it, or lower the request
@@ -651,7 +650,6 @@ spec:
                 default:
                   cores: 1
                   coreRequest: 100m
-                  memory: 1GiB
               executor:
                 description: 'Resources of the Spark executor pods. Ignored with `engine: Job`.'
                 type: object
@@ -684,8 +682,8 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
-                    description: 'Java heap size of each executor. The pod gets 40% more for Python: at least 384 MiB, or
-                      1 GiB if the job calls a service.'
+                    description: 'Java heap size of each executor. Default: 512MiB for `archive` with one core, and otherwise
+                      1GiB. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -696,7 +694,6 @@ spec:
                     - rule: 'type(self) == int ? self >= 536870912 && self <= 1099511627776 : [quantity(self.replace(''KB'',
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''536870912'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 512MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
-                    default: 1GiB
                 x-kubernetes-validations:
                 - rule: '!has(self.coreLimit) || !quantity(self.coreLimit).isLessThan(quantity(self.coreRequest))'
                   message: must not be below coreRequest; raise it, or lower the request
@@ -705,7 +702,6 @@ spec:
                   instances: 1
                   cores: 1
                   coreRequest: 100m
-                  memory: 1GiB
               pod:
                 description: Metadata, placement and identity of the driver and executors. A job that mounts an Outfeed's
                   volume takes `tolerations` and `securityContext` from the Outfeed's `spec.pod` unless they are set here.

@@ -27,7 +27,7 @@ from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamedSecret, Nam
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Duration, Flag, Integer, PlainText, PrefixedStringMap, Size, Text, ZoneName
-from forebay.util.sizes import GIBIBYTE
+from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
 RunName = Annotated[
     str,
@@ -389,9 +389,10 @@ class SparkDriver(Model):
     """CPU request of the driver pod."""
     core_limit: CoreRequest | None = None
     """CPU limit of the driver pod, at least `coreRequest`. Default: none."""
-    memory: Annotated[int, Size("512MiB", "1TiB")] = GIBIBYTE
-    """Java heap size of the driver. The pod gets 40% more for Python: at least 384 MiB, or 1 GiB if the job
-    calls a service.
+    memory: Annotated[int, Size("512MiB", "1TiB")] | None = None
+    """Java heap size of the driver. Default: 512MiB for `archive` with one core, and otherwise 1GiB.
+
+    The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.
     """
 
 
@@ -408,9 +409,10 @@ class SparkExecutor(Model):
     """CPU request of each executor pod."""
     core_limit: CoreRequest | None = None
     """CPU limit of each executor pod, at least `coreRequest`. Default: none."""
-    memory: Annotated[int, Size("512MiB", "1TiB")] = GIBIBYTE
-    """Java heap size of each executor. The pod gets 40% more for Python: at least 384 MiB, or 1 GiB if the job
-    calls a service.
+    memory: Annotated[int, Size("512MiB", "1TiB")] | None = None
+    """Java heap size of each executor. Default: 512MiB for `archive` with one core, and otherwise 1GiB.
+
+    The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.
     """
 
 
@@ -574,6 +576,10 @@ class CompactionSpec(Model):
     def is_continuous(self) -> bool:
         """Whether the job keeps running."""
         return self.archive is not None and self.archive.interval is not None
+
+    def heap_size(self, part: SparkDriver | SparkExecutor) -> int:
+        """Return the Java heap size of `driver` or `executor`. An archive handles its rows mostly in Python."""
+        return part.memory or (512 * MEBIBYTE if self.job is Job.ARCHIVE and part.cores == 1 else GIBIBYTE)
 
     @property
     def archived_queues(self) -> dict[str, tuple[str, ...]]:

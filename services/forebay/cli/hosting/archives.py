@@ -67,7 +67,7 @@ def job_command(
         if (store := services.get(("Store", compaction.metadata.namespace, name))) is None:
             return JobCommand(problem=f"Store {name} is not run by this process; add it to the manifests, and restart")
         addresses[name] = client_address(store, hosting.tls)
-    conf = {"spark.driver.memory": f"{spec.driver.memory // 1024**2}m", **spec.spark_conf}
+    conf = {"spark.driver.memory": f"{spec.heap_size(spec.driver) // 1024**2}m", **spec.spark_conf}
     options = {
         "--output": local_output(spec, hosting.data),
         "--tls": hosting.tls,

@@ -54,7 +54,8 @@ def ready(harness):
 def assert_runs_on_any_node_with_credentials(run):
     for part in ("driver", "executor"):
         pod = run[part]["template"]["spec"]
-        assert run["sparkConf"][f"spark.{part}.minMemoryOverhead"] == "1024m"
+        is_light = part == "driver" and run["arguments"][0] == "archive"
+        assert run["sparkConf"][f"spark.{part}.minMemoryOverhead"] == ("512m" if is_light else "1024m")
         assert "affinity" not in pod
         assert not any("persistentVolumeClaim" in volume for volume in pod["volumes"])
         assert pod["volumes"][0]["secret"]["secretName"] == "nightly-compaction-tls"

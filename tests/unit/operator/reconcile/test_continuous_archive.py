@@ -121,6 +121,12 @@ async def test_continuous_archive_is_ready_only_while_it_archives(env):
     assert "the disk is full" in env.message("Ready")
 
 
+async def test_archive_has_a_small_heap_unless_its_size_is_set(env):
+    await env.archive(executor={"memory": "1GiB"})
+    spec = env.kube.get(SPARK_APPLICATION, env.run)["spec"]
+    assert (spec["driver"]["memory"], spec["executor"]["memory"]) == ("512m", "1024m")
+
+
 async def test_continuous_archive_job_has_no_deadline_and_no_retries(env):
     await env.archive(engine="Job")
     job = env.kube.get(JOB, env.run)["spec"]
