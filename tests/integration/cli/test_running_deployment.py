@@ -172,3 +172,10 @@ async def test_sighup_applies_changed_manifests(deployment):
 
 async def has_new_window(deployment):
     return {peer["window"] for peer in (await deployment.peers()).values()} == {8}
+
+
+async def test_top_names_each_service_of_the_process(deployment):
+    result = await forebay("top", "--once", "--interval", "0.1", "--data", deployment.data, "-o", "json")
+    names = {each["address"]: each["name"] for each in json.loads(result.out)["items"] if each["kind"] == "Outfeed"}
+    assert sorted(names.values()) == ["east", "hub", "west"]
+    assert names[f"127.0.0.1:{deployment.port}"] == "hub"

@@ -199,6 +199,13 @@ def test_status_lists_degradations_and_refused_resources():
     assert row.problems == ["the disk is full", "StoreQueue jobs was not applied: spec.ttl: is bad"]
 
 
+def test_status_does_not_guess_the_name_among_several_stores():
+    resources = [{"kind": "Store", "name": name} for name in ("branch", "main")]
+    assert (
+        summarize("", "host:1", config_pb2.GetStatusResponse(service="store", resources=resources)).service == "store"
+    )
+
+
 @contextmanager
 def started(*words):
     pipe = subprocess.PIPE

@@ -99,9 +99,14 @@ def summarize(name: str, address: str, status: pb.GetStatusResponse) -> ServiceS
         for result in status.resources
         for violation in result.violations
     ]
-    own = (f"{each.kind} {each.name}" for each in status.resources if each.kind.lower() == status.service.lower())
     state = NOT_READY if not status.ready else DEGRADED if problems else READY
-    return ServiceStatus(name or next(own, status.service), address, state, status.version, problems)
+    return ServiceStatus(name or _own_name(status), address, state, status.version, problems)
+
+
+def _own_name(status: pb.GetStatusResponse) -> str:
+    """Return the kind and, if it is certain, the name. Services of one process report each other's resources too."""
+    own = [f"{each.kind} {each.name}" for each in status.resources if each.kind.lower() == status.service.lower()]
+    return own[0] if len(own) == 1 else status.service
 
 
 def _print(rows: Sequence[ServiceStatus], output: options.Output) -> None:

@@ -496,7 +496,7 @@ def top(
     from forebay.cli.outfeed.top_view import TopOptions
     from forebay.cli.top.run import show_top
 
-    _run(show_top(TopOptions(names or [], interval, output, once), [address], tls))
+    _run(show_top(TopOptions(names or [], interval, output, once), [address], tls, {}))
 
 
 @group.command(epilog="Example: `forebay store promote --address 127.0.0.1:7672`")

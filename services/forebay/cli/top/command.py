@@ -38,4 +38,4 @@ def top(
     from forebay.cli.status.local_services import read_record
     from forebay.cli.top.run import show_top
 
-    run_call(show_top(TopOptions(names or [], interval, output, once), addresses or [], tls, [*read_record(data)]))
+    run_call(show_top(TopOptions(names or [], interval, output, once), addresses or [], tls, read_record(data)))

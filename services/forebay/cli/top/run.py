@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
@@ -21,7 +21,7 @@ REMEDY = "Start the services with `forebay up`, or use --data or --address."
 
 
 async def show_top(
-    options: TopOptions, addresses: Sequence[str], tls: Path | None, recorded: Sequence[str] = ()
+    options: TopOptions, addresses: Sequence[str], tls: Path | None, recorded: Mapping[str, str]
 ) -> None:
     """Show the services at `addresses`, or else at the `recorded` or default ones, until interrupted.
 
@@ -29,7 +29,10 @@ async def show_top(
     """
     expected = addresses or recorded
     async with AsyncExitStack() as stack:
-        samplers = [await stack.enter_async_context(Sampler(each, tls)) for each in expected or default_addresses()]
+        samplers = [
+            await stack.enter_async_context(Sampler(each, tls, recorded.get(each, "")))
+            for each in expected or default_addresses()
+        ]
         await _sample(samplers)
         if not expected:
             samplers = [each for each in samplers if each.items or not is_refused(each.problems[0])]

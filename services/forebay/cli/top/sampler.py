@@ -18,7 +18,9 @@ from forebay.runtime.closing import Closing
 class Sampler(Closing):
     """The latest sample of the service at one address."""
 
-    def __init__(self, address: str, tls: Path | None) -> None:
+    def __init__(self, address: str, tls: Path | None, title: str = "") -> None:
+        """`title` is the kind and name of the service, if they are known."""
+        self._title = title
         self.address = address
         self.items: Sequence[Item] = ()
         """The service, followed by its queues, peers or the like. Empty while it is unreachable."""
@@ -83,8 +85,8 @@ class Sampler(Closing):
 
     def _identify(self, status: pb.GetStatusResponse) -> Ref:
         kind = next((name for name in KINDS if name.lower() == status.service.lower()), "")
-        own = (Ref(kind, each.namespace, each.name) for each in status.resources if each.kind == kind)
-        return next(own, Ref(kind, "", self.address))
+        name = summarize(self._title, self.address, status).service.partition(" ")[2]
+        return Ref(kind, "", name or self.address)
 
 
 def readings(item: Item, before: Mapping[str, float], seconds: float) -> dict[str, float]:

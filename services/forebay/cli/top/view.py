@@ -21,16 +21,17 @@ MAX_PROBLEMS = 5
 
 
 class Row(NamedTuple):
-    """An item, and the address of its service."""
+    """An item, and the address and name of its service."""
 
     item: Item
     address: str
+    service: str
 
 
 def select_rows(samplers: Sequence[Sampler], names: Sequence[str]) -> list[Row]:
     """Return the named items and those of named services, or all: the unhealthy first, then by backlog and rate."""
     rows = [
-        Row(item, sampler.address)
+        Row(item, sampler.address, sampler.items[0].label)
         for sampler in samplers
         for item in sampler.items
         if not names or item.label in names or sampler.items[0].label in names
@@ -68,12 +69,12 @@ def _row_limit(lengths: Sequence[int], height: int) -> int:
 
 def _table(kind: Kind, rows: Sequence[Row]) -> RenderableType:
     metrics = [metric for metric in kind.metrics if metric.listed]
-    several = len({row.address for row in rows}) > 1
+    several = not kind.observe and len({row.address for row in rows}) > 1
     headers = [kind.title, "state", *(f">{metric.label.lower()}" for metric in metrics)]
-    table = make_table([*headers, "address"] if several else headers)
-    for item, address in rows:
+    table = make_table([*headers, "service"] if several else headers)
+    for item, _, service in rows:
         numbers = (format_number(item.readings.get(metric.key), metric.unit) for metric in metrics)
-        table.add_row(printable_line(item.label), item.state, *numbers, *([address] if several else []))
+        table.add_row(printable_line(item.label), item.state, *numbers, *([service] if several else []))
     return table
 
 
@@ -81,7 +82,7 @@ def as_json(samplers: Sequence[Sampler], names: Sequence[str], time: str) -> dic
     """Return one sample of all services."""
     rows = select_rows(samplers, names)
     # Scripts read `peers` as the output of `forebay outfeed top` at its default address.
-    peers = [item.data for item, address in rows if item.ref.kind == "Peerfeed" and address == DEFAULT_ADDRESS]
+    peers = [item.data for item, address, _ in rows if item.ref.kind == "Peerfeed" and address == DEFAULT_ADDRESS]
     return {
         "time": time,
         "items": [_json_row(row) for row in rows],
