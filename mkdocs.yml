@@ -130,10 +130,10 @@ nav:
       - contributing/store-storage.md
       - contributing/store-queues.md
       - contributing/store-replication.md
+      - contributing/archive.md
       - contributing/formats.md
       - contributing/outfeed.md
       - contributing/announcer.md
       - contributing/router.md
       - contributing/conduit.md
-      - contributing/archive.md
       - contributing/conduit-protocol.md
