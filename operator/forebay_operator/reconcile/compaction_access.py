@@ -72,7 +72,8 @@ async def ensure_access(context: ReconcileContext, compaction: Compaction, targe
     if not (methods := called_methods(compaction.spec)):
         return
     if user := compaction.spec.user_ref:
-        await check_user(context, compaction, user.name)
+        [store] = (each for each in targets if isinstance(each, Store))
+        await check_user(context, compaction, user.name, store.spec.grants)
         return
     names = CompactionNames.of(compaction)
     principals = compaction_names(names.name, names.namespace)

@@ -4,10 +4,12 @@ The Store enforces the user's permissions. These checks report a mistake before 
 operator knows of other queues out of a team's status.
 """
 
+from collections.abc import Sequence
 from contextlib import suppress
 
 import re2
 
+from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, Store, StoreUser
 from forebay.api.v1alpha1.store_grant import Grant, covers
 from forebay.runtime.security.certificates import CHAIN
@@ -21,6 +23,7 @@ from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.resources.connection import user_secret_name
 from forebay_operator.teams.admission import not_granted
+from forebay_operator.teams.confinement import confined
 from forebay_operator.teams.patterns import describe
 from forebay_operator.teams.revocation import valid_grants
 
@@ -49,14 +52,14 @@ async def find_shared_store(context: ReconcileContext, compaction: Compaction) -
 
 def _check_granted(queue: str, grant: Grant) -> None:
     host, name = split(queue)
-    readable = grant.names + grant.read
-    if host != grant.virtual_host or not covers(readable, name):
-        allowed = describe([qualify(grant.virtual_host, each) for each in readable])
-        raise NotGrantedError(f"spec.archive.queues: {queue!r} is not granted; use {allowed}")
+    # `read` is not enough: an archive claims its queue, which locks out the consumers of the queue's owner.
+    if host != grant.virtual_host or not covers(grant.names, name):
+        allowed = describe([qualify(grant.virtual_host, each) for each in grant.names])
+        raise NotGrantedError(f"spec.archive.queues: {queue!r} is not granted for archiving; use {allowed}")
 
 
-async def check_user(context: ReconcileContext, compaction: Compaction, name: str) -> None:
-    """Raise `ReconcileError` unless a StoreUser belongs to the target, may read the queues and has a certificate."""
+async def check_user(context: ReconcileContext, compaction: Compaction, name: str, grants: Sequence[Grant]) -> None:
+    """Raise `ReconcileError` unless a StoreUser belongs to the target, may do the job and has a certificate."""
     spec = compaction.spec
     namespace = compaction.metadata.namespace
     where = f"StoreUser {name} (spec.userRef)"
@@ -67,6 +70,13 @@ async def check_user(context: ReconcileContext, compaction: Compaction, name: st
     store = user.spec.store_ref
     if (store.namespace or namespace, store.name) != (compaction.target_namespace, spec.target_ref.name):
         raise ReconcileError("Invalid", f"{where} belongs to another Store; name a user of spec.targetRef")
+    if foreign_namespace(compaction):
+        try:
+            confined(found[0], next(grant for grant in grants if grant.namespace == namespace))
+        except ReconcileError as error:
+            raise NotGrantedError(f"{where}: {error}") from error
+    if spec.replay and not any(each.write or each.mqtt for each in user.spec.permissions):
+        raise ReconcileError("AccessDenied", f"{where} may not publish; add write to its spec.permissions")
     for queue in spec.archive.queues if spec.archive else ():
         if not _may_read(user, queue):
             raise ReconcileError("AccessDenied", f"{where} may not read {queue!r}; extend its spec.permissions")

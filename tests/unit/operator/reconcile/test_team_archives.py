@@ -45,16 +45,16 @@ async def env():
     harness.apply(store(grants=[GRANT]), storequeue("payroll"), storequeue("events"), child("StoreQueue", "red.jobs"))
     harness.apply(child("StoreUser", "archiver", permissions=[{"read": ".*"}]), child("StoreUser", "idle"))
     harness.apply(child("StoreUser", "stranger", storeRef={"name": "shop"}))
+    harness.apply(child("StoreUser", "greedy", permissions=[{"read": ".*"}], tags=["administrator"]))
     await harness.settle()
     harness.service("shop", "store").queues = [QueueStatus(name=name, ready=77) for name in ("red.jobs", "payroll")]
     await harness.verify()
     return harness
 
 
-@pytest.mark.parametrize("queue", ["red.jobs", "events"])
-async def test_job_has_only_the_certificate_of_its_user(env, queue):
+async def test_job_has_only_the_certificate_of_its_user(env):
     before = env.of_team("Secret").keys()
-    await env.archive(queue)
+    await env.archive()
     [job] = env.of_team("Job").values()
     pod = job["spec"]["template"]["spec"]
     assert [each["secret"]["secretName"] for each in pod["volumes"] if "secret" in each] == ["archiver-storeuser"]
@@ -66,6 +66,9 @@ async def test_job_has_only_the_certificate_of_its_user(env, queue):
     ("changes", "reason", "message"),
     [
         ({"queue": "payroll"}, "NotGranted", "'payroll' is not granted"),
+        ({"queue": "events"}, "NotGranted", "'events' is not granted for archiving"),
+        ({"userRef": {"name": "greedy"}}, "NotGranted", "StoreUser greedy (spec.userRef): spec.tags"),
+        ({"job": "replay", "archive": None, "replay": {"input": "/lake"}}, "AccessDenied", "may not publish"),
         ({"queue": "absent"}, "NotGranted", "'absent' is not granted"),
         ({"queue": "eu::red.jobs"}, "NotGranted", "is not granted"),
         ({"queue": "red.typo"}, "TargetMissing", "no StoreQueue red.typo"),
