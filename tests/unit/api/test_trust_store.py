@@ -38,3 +38,10 @@ def test_file_without_a_valid_certificate_is_named(tmp_path, text):
 def test_missing_file_is_named(tmp_path):
     with pytest.raises(SystemExit, match=r"company/ca\.crt does not exist"):
         main(tmp_path, tmp_path / "company" / "ca.crt")
+
+
+def test_system_without_a_ca_file_keeps_the_cas_of_its_directory(tmp_path, public, monkeypatch):
+    (tmp_path / "system.pem").rename(tmp_path / "0a1b2c3d.0")
+    monkeypatch.setenv("SSL_CERT_DIR", str(tmp_path))
+    main(tmp_path)
+    assert (tmp_path / PEM_FILE).read_bytes() == public.pem

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:127d90f0de29e009becd8763fb36e71e4773b70330723afb5a9f8191f3b2fd14
+    forebay.dev/checksum: sha256:8a351792d87fca4cf4af78a8b05bf1dc451135fce43a8d594cb67efb5441cf04
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1179,8 +1179,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7999f7b2838129f840e2cb2a086197a312d3121d8d4a3026f2b892130ebdce0d
+    forebay.dev/checksum: sha256:1952da2d5d8c94d8b50490d4e2853ac0ca34180353edcd9d893932857d266797
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1796,8 +1796,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

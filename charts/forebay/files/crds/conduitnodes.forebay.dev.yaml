@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:623650863171fbc7f227afd373fc6984e2cb986a90f80d2539a1fb33f7a43c69
+    forebay.dev/checksum: sha256:85fc3234fcc4af790da28ca3c2672f794b5284059dba428ae16adc7a9f4d80e0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1169,8 +1169,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

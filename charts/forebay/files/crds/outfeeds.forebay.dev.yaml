@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3121cc911a445d5fed57bb6538feb9f264a48b2d131fa62a2bcfc457211d3dbc
+    forebay.dev/checksum: sha256:13048650dff847e07c8b546be7050396d62cd7119f960f8db78d73a0b7f5b05b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1164,8 +1164,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

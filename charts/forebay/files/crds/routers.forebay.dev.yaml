@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:650ca18632d257836315279b76b1dac124e9b76fcf3c7001a8cc6fa548cda249
+    forebay.dev/checksum: sha256:a260172da85e3fab0ea809271f02e0aa28b4c2dcf664b92f6f01da807d045830
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1174,8 +1174,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

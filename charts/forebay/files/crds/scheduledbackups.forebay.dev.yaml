@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e39f7a7a29a7efb2f79d1623af69af1a65effb7bd17b0e724b8cce58ea2d13cf
+    forebay.dev/checksum: sha256:000e230a286a86bf3df6b2de6484fc142a4f2fc6c9d76da1d9f2f1a97499bda1
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1278,8 +1278,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:fa479712aab22b31b76d908d239d193df7d8c754344b01ccf85a85845e76a861
+    forebay.dev/checksum: sha256:dee96aa649d1f7541b997d82b63f02a9e25aa32027f7a3b62559ad4476025bef
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1174,8 +1174,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

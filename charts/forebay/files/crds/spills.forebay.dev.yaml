@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1153b931a6f19c19f491233f8c61d1a6558a436b9178bc8090fc4e97305a8e49
+    forebay.dev/checksum: sha256:e8aaf9d77c540e22d2bd491eadef67035a3b77039f5b04ce8171fcadd24c722f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1244,8 +1244,8 @@ spec:
                         x-kubernetes-list-map-keys:
                         - name
                       caFrom:
-                        description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers.
-                          Read when a pod starts.
+                        description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                          a pod starts.
                         type: object
                         properties:
                           secretRef:

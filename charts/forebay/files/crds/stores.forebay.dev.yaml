@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:71dcc6904b52702ef8727c09e56670dc9ff4fc1b1ed9489787a24ef454d9cb4e
+    forebay.dev/checksum: sha256:3767d853ea081b5c6ae19ae9493e251cf7534d6bafb7bc30f32002def5c85bc8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1174,8 +1174,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read
-                      when a pod starts.
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
                     type: object
                     properties:
                       secretRef:

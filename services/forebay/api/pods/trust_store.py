@@ -18,10 +18,18 @@ def read_certificates(file: Path) -> list[bytes]:
     return [re.sub(rb"\s*\n\s*", b"\n", each) + b"\n" for each in found]
 
 
+def system_certificates() -> list[bytes]:
+    """Return the CAs in OpenSSL's default file or, on systems without one, in its default directory."""
+    paths = ssl.get_default_verify_paths()
+    if paths.cafile:
+        return read_certificates(Path(paths.cafile))
+    files = sorted(Path(paths.capath).glob("*.[0-9]")) if paths.capath else []
+    return [each for file in files if file.is_file() for each in read_certificates(file)]
+
+
 def trusted_certificates(files: Iterable[Path]) -> list[bytes]:
     """Return the system's CAs and those in the files. Raises `ValueError`."""
-    system = ssl.get_default_verify_paths().cafile
-    certificates = read_certificates(Path(system)) if system else []
+    certificates = system_certificates()
     for file in files:
         try:
             own = read_certificates(file)

@@ -136,7 +136,7 @@ class PodOptions(Model):
     env: Annotated[Items[EnvironmentVariable], MaxLen(32)] = ()
     """Additional environment variables. Those that the operator sets take precedence."""
     ca_from: CaSource | None = None
-    """CAs to trust besides the image's, for object storage, Redis, trackers and NNTP peers. Read when a pod starts."""
+    """CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when a pod starts."""
 
     @property
     def variables(self) -> dict[str, str]:
