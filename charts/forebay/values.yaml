@@ -149,6 +149,8 @@ networkPolicy:
   enabled: true
   # Ports on which pods reach the API server.
   apiServerPorts: [443, 6443]
+  # Networks of the API server's endpoints, e.g. `192.0.2.0/28`. If empty, its ports are allowed to any address.
+  apiServerCidrs: []
   # Egress policies for namespaces that deny egress by default. Elsewhere, they restrict the pods to what they allow.
   egress:
     # In each of `namespaces`, let Forebay's pods reach DNS and each other, and Stores and Spark drivers the API server.

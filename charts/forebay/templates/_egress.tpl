@@ -12,13 +12,20 @@ app.kubernetes.io/managed-by: forebay-operator
       port: 53
 {{- end -}}
 
-{{/* A NetworkPolicy cannot select the API server, so allow its ports to any address. */}}
+{{/* A NetworkPolicy can select the API server only by its ports and addresses. */}}
 {{- define "forebay.egress.apiServer" -}}
 - ports:
     {{- range .Values.networkPolicy.apiServerPorts }}
     - protocol: TCP
       port: {{ . }}
     {{- end }}
+  {{- with .Values.networkPolicy.apiServerCidrs }}
+  to:
+    {{- range . }}
+    - ipBlock:
+        cidr: {{ quote . }}
+    {{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/* All ports, because each resource chooses its own. */}}

@@ -1,4 +1,4 @@
-{{- if .Values.networkPolicy.enabled }}
+{{- if or .Values.networkPolicy.enabled (dig "egress" "enabled" false .Values.networkPolicy) }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -10,11 +10,15 @@ spec:
   podSelector:
     matchLabels:
       {{- include "forebay.selector" . | nindent 6 }}
+  {{- if .Values.networkPolicy.enabled }}
   policyTypes: [Ingress, Egress]
   ingress:
     - ports:
         - protocol: TCP
           port: health
+  {{- else }}
+  policyTypes: [Egress]
+  {{- end }}
   egress:
     # DNS: some clusters refer to the API server by host name.
     {{- include "forebay.egress.dns" . | nindent 4 }}

@@ -51,3 +51,14 @@ async def test_api_server_accepts_the_policies(policies, apiserver):
             body = policy | {"metadata": {"name": policy["metadata"]["name"]}}
             created = await client.call("POST", path, body, fieldValidation="Strict")
             assert created["spec"]["podSelector"] == policy["spec"]["podSelector"]
+
+
+def test_operator_gets_egress_to_the_given_api_server_without_its_ingress_policy():
+    values = {"enabled": False, "apiServerCidrs": ["2001:db8::/64"], "egress": {"enabled": True}}
+    specs = {
+        each["metadata"]["name"]: each["spec"] for each in of_kind(render({"networkPolicy": values}), "NetworkPolicy")
+    }
+    [api_server] = specs["it-forebay-api"]["egress"]
+    assert api_server["to"] == [{"ipBlock": {"cidr": "2001:db8::/64"}}]
+    assert api_server in specs["it-forebay"]["egress"]
+    assert specs["it-forebay"]["policyTypes"] == ["Egress"]
