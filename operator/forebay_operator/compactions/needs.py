@@ -4,7 +4,7 @@ import posixpath
 from pathlib import PurePosixPath
 
 from forebay.api.v1alpha1 import CompactionSpec, Job, TargetKind
-from forebay.util.sizes import GIBIBYTE, MEBIBYTE
+from forebay.util.sizes import GIBIBYTE
 
 _STORE, _OUTCOME_LOG = "forebay.store.v1.StoreService", "forebay.outfeed.v1.OutcomeLogService"
 _METHODS = {
@@ -20,14 +20,12 @@ _EPHEMERAL = (*(path for _, path in SCRATCH), "/dev/shm")  # noqa: S108 only com
 """The directories that a run can write without a volume."""
 
 
-def min_overhead(spec: CompactionSpec, *, runs_tasks: bool) -> int | None:
+def min_overhead(spec: CompactionSpec) -> int | None:
     """Return the minimum bytes that a pod needs beside the Java heap, or None if Spark's default is enough.
 
     A data source that calls a service runs in further Python processes, each of which loads Arrow and gRPC. So does
-    a backfill. The sizes of an archive follow from `make bench-archive-memory`.
+    a backfill.
     """
-    if spec.job is Job.ARCHIVE and not runs_tasks:
-        return 512 * MEBIBYTE
     return GIBIBYTE if called_methods(spec) or spec.job is Job.BACKFILL else None
 
 

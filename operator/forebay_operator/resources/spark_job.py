@@ -1,6 +1,7 @@
 """Builds a Compaction run as a single-pod Job in Spark's local mode, for clusters without the Spark operator."""
 
 from forebay.api.v1alpha1 import CompactionSpec
+from forebay.api.v1alpha1.compaction import DEFAULT_HEAP
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import LOCAL, min_overhead
@@ -35,15 +36,20 @@ def command(run: SparkRun) -> list[str]:
     spec = run.compaction.spec
     configuration = run.configuration({"spark.local.dir": LOCAL})
     options = [word for name, value in configuration.items() for word in ("--conf", f"{name}={value}")]
-    local = ["--master", f"local[{spec.driver.cores}]", "--driver-memory", mebibytes(spec.heap_size(spec.driver))]
+    local = [
+        "--master",
+        f"local[{spec.driver.cores}]",
+        "--driver-memory",
+        mebibytes(spec.driver.memory or DEFAULT_HEAP),
+    ]
     return [SUBMIT, *local, *options, MAIN_FILE, *run.arguments]
 
 
 def resources(spec: CompactionSpec) -> Body:
     """Return requests and limits: the heap plus the overhead that Spark would request for Python."""
     driver = spec.driver
-    heap = spec.heap_size(driver)
-    overhead = min_overhead(spec, runs_tasks=True) or MIN_OVERHEAD
+    heap = driver.memory or DEFAULT_HEAP
+    overhead = min_overhead(spec) or MIN_OVERHEAD
     memory = quantity(heap + max(overhead, heap * 2 // 5 // MEBIBYTE * MEBIBYTE))
     limits = {"memory": memory, **non_empty(cpu=driver.core_limit)}
     return {"requests": {"cpu": driver.core_request, "memory": memory}, "limits": limits}

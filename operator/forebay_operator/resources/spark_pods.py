@@ -27,6 +27,8 @@ COMPONENT = "app.kubernetes.io/component"
 DRIVER, EXECUTOR = "driver", "executor"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PASSWD = "forebay.dev/passwd"  # noqa: S105 the name of an annotation
+GRACE_SECONDS = 60
+"""A continuous archive waits up to 20 seconds for its batches, and then has to disconnect and stop Spark."""
 
 
 def run_template(
@@ -48,6 +50,8 @@ def run_template(
     base = replace(pod_base(run.compaction, ROLE, settings, settings.spark), authorities=run.authorities)
     template = build_pod(base, run_pod_options(run), container)
     template["metadata"]["labels"] |= {RUN: run.name, COMPONENT: component}
+    if spec.is_continuous and component == DRIVER:
+        template["spec"]["terminationGracePeriodSeconds"] = GRACE_SECONDS
     if mounts_outfeed(spec):
         require_node_of_target(template["spec"], run)
     if template["spec"]["securityContext"].get("runAsUser", USER) != USER:

@@ -1,6 +1,8 @@
 """Builds a Compaction run as a SparkApplication for the Kubeflow Spark operator."""
 
-from forebay.api.v1alpha1 import CompactionSpec, SparkDriver, SparkExecutor
+from forebay.api.v1alpha1 import CompactionSpec, Job, SparkDriver, SparkExecutor, Store
+from forebay.api.v1alpha1.compaction import DEFAULT_HEAP
+from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import min_overhead
 from forebay_operator.resources.body import non_empty, quantity
@@ -22,6 +24,9 @@ CONFIGURATION = {
 }
 IPV6 = {"spark.kubernetes.driver.service.ipFamilies": "IPv6"}
 """A driver listens only on its pod's first address, but Spark asks for an IPv4 Service by default."""
+SMALL_HEAP = 512 * MEBIBYTE
+SMALL_DRIVER_OVERHEAD = 512 * MEBIBYTE
+SMALL_MESSAGE_LIMIT = 16 * MEBIBYTE
 RETRY_SECONDS = 30
 SUBMISSION_RETRIES, SUBMISSION_RETRY_SECONDS = 3, 20
 """Retries for creating the driver, which fails while the Spark operator itself is starting, for example."""
@@ -45,17 +50,17 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "sparkVersion": spec.spark_version or spark.version,
         "mainApplicationFile": MAIN_FILE,
         "arguments": run.arguments,
-        "sparkConf": run.configuration(_configuration(spec)),
+        "sparkConf": run.configuration(_configuration(run)),
         "restartPolicy": _restart_policy(spec),
         "timeToLiveSeconds": int(spec.history.keep.total_seconds()),
         "driver": {
-            **_size(spec, spec.driver),
+            **_size(run, spec.driver),
             "serviceAccount": (spec.pod and spec.pod.service_account_name) or driver_account(run.compaction, settings),
             # The driver needs a token to create executors.
             "template": _template(run, DRIVER, settings, has_token=True),
         },
         "executor": {
-            **_size(spec, spec.executor),
+            **_size(run, spec.executor),
             "instances": spec.executor.instances,
             "template": _template(run, EXECUTOR, settings, has_token=False),
         },
@@ -63,11 +68,13 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
     return run_object(run, API_VERSION, KIND, body)
 
 
-def _configuration(spec: CompactionSpec) -> dict[str, str]:
+def _configuration(run: SparkRun) -> dict[str, str]:
+    spec = run.compaction.spec
     configuration = CONFIGURATION | (IPV6 if pods_use_ipv6() else {})
-    for part in (DRIVER, EXECUTOR):
-        if overhead := min_overhead(spec, runs_tasks=part == EXECUTOR):
-            configuration[f"spark.{part}.minMemoryOverhead"] = mebibytes(overhead)
+    if overhead := min_overhead(spec):
+        driver_overhead = SMALL_DRIVER_OVERHEAD if _is_small(run, spec.driver) else overhead
+        configuration["spark.driver.minMemoryOverhead"] = mebibytes(driver_overhead)
+        configuration["spark.executor.minMemoryOverhead"] = mebibytes(overhead)
     if spec.is_continuous:
         # Otherwise Spark counts lost executors for as long as the job runs, and ends it after a few.
         configuration["spark.executor.failuresValidityInterval"] = "10m"
@@ -87,14 +94,25 @@ def _restart_policy(spec: CompactionSpec) -> Body:
     }
 
 
-def _size(spec: CompactionSpec, part: SparkDriver | SparkExecutor) -> Body:
+def _is_small(run: SparkRun, part: SparkDriver | SparkExecutor) -> bool:
+    """Return whether a pod has no size of its own, and does the work that `make bench-archive-memory` measures."""
+    if run.compaction.spec.job is not Job.ARCHIVE or run.additional_stores or not isinstance(run.target, Store):
+        return False
+    return part.memory is None and part.cores == 1 and run.target.spec.messages.max_size <= SMALL_MESSAGE_LIMIT
+
+
+def _heap(run: SparkRun, part: SparkDriver | SparkExecutor) -> int:
+    return SMALL_HEAP if _is_small(run, part) else part.memory or DEFAULT_HEAP
+
+
+def _size(run: SparkRun, part: SparkDriver | SparkExecutor) -> Body:
     cpu = {"cores": part.cores, "coreRequest": part.core_request, **non_empty(coreLimit=part.core_limit)}
-    return {**cpu, "memory": mebibytes(spec.heap_size(part))}
+    return {**cpu, "memory": mebibytes(_heap(run, part))}
 
 
 def _template(run: SparkRun, component: str, settings: Settings, *, has_token: bool) -> Body:
     part = run.compaction.spec.driver if component == DRIVER else run.compaction.spec.executor
-    memory = {"memory": quantity(run.compaction.spec.heap_size(part))}
+    memory = {"memory": quantity(_heap(run, part))}
     resources = {"requests": memory | {"cpu": part.core_request}, "limits": memory | non_empty(cpu=part.core_limit)}
     template = run_template(run, component, settings, f"spark-kubernetes-{component}", resources)
     pod = template["spec"]

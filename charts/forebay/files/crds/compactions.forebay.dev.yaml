@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1952da2d5d8c94d8b50490d4e2853ac0ca34180353edcd9d893932857d266797
+    forebay.dev/checksum: sha256:b0aba209f9bd85908c4ee3beeab9a171f0525c606c1519ec50a96aa0b4ffad98
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -631,8 +631,8 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
-                    description: 'Java heap size of the driver. Default: 512MiB for `archive` with one core, and otherwise
-                      1GiB. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
+                    description: 'Java heap size of the driver. Default: 1GiB, or 512MiB in the SparkApplication of a small
+                      archive. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -682,8 +682,8 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
-                    description: 'Java heap size of each executor. Default: 512MiB for `archive` with one core, and otherwise
-                      1GiB. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
+                    description: 'Java heap size of each executor. Default: 1GiB, or 512MiB in the SparkApplication of a small
+                      archive. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
                     anyOf:
                     - type: integer
                     - type: string

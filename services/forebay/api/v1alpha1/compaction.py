@@ -27,7 +27,7 @@ from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamedSecret, Nam
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Duration, Flag, Integer, PlainText, PrefixedStringMap, Size, Text, ZoneName
-from forebay.util.sizes import GIBIBYTE, MEBIBYTE
+from forebay.util.sizes import GIBIBYTE
 
 RunName = Annotated[
     str,
@@ -85,6 +85,7 @@ Moment = Annotated[
     ),
 ]
 Day = Annotated[str, Text("^[0-9]{4}-[0-9]{2}-[0-9]{2}$", "a date, e.g. 2026-11-28", max_length=10)]
+DEFAULT_HEAP = GIBIBYTE
 MAX_QUEUES = 100
 MAX_ADDITIONAL_STORES, MAX_ADDITIONAL_QUEUES = 31, 20
 
@@ -390,7 +391,7 @@ class SparkDriver(Model):
     core_limit: CoreRequest | None = None
     """CPU limit of the driver pod, at least `coreRequest`. Default: none."""
     memory: Annotated[int, Size("512MiB", "1TiB")] | None = None
-    """Java heap size of the driver. Default: 512MiB for `archive` with one core, and otherwise 1GiB.
+    """Java heap size of the driver. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
 
     The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.
     """
@@ -410,7 +411,7 @@ class SparkExecutor(Model):
     core_limit: CoreRequest | None = None
     """CPU limit of each executor pod, at least `coreRequest`. Default: none."""
     memory: Annotated[int, Size("512MiB", "1TiB")] | None = None
-    """Java heap size of each executor. Default: 512MiB for `archive` with one core, and otherwise 1GiB.
+    """Java heap size of each executor. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
 
     The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.
     """
@@ -576,10 +577,6 @@ class CompactionSpec(Model):
     def is_continuous(self) -> bool:
         """Whether the job keeps running."""
         return self.archive is not None and self.archive.interval is not None
-
-    def heap_size(self, part: SparkDriver | SparkExecutor) -> int:
-        """Return the Java heap size of `driver` or `executor`. An archive handles its rows mostly in Python."""
-        return part.memory or (512 * MEBIBYTE if self.job is Job.ARCHIVE and part.cores == 1 else GIBIBYTE)
 
     @property
     def archived_queues(self) -> dict[str, tuple[str, ...]]:

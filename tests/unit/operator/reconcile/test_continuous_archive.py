@@ -127,6 +127,13 @@ async def test_archive_has_a_small_heap_unless_its_size_is_set(env):
     assert (spec["driver"]["memory"], spec["executor"]["memory"]) == ("512m", "1024m")
 
 
+async def test_archive_of_a_store_with_larger_messages_gets_more_memory(env):
+    env.apply(store(messages={"maxSize": "32MiB"}))
+    await env.archive()
+    spec = env.kube.get(SPARK_APPLICATION, env.run)["spec"]
+    assert spec["executor"]["memory"] == spec["sparkConf"]["spark.driver.minMemoryOverhead"] == "1024m"
+
+
 async def test_continuous_archive_job_has_no_deadline_and_no_retries(env):
     await env.archive(engine="Job")
     job = env.kube.get(JOB, env.run)["spec"]
