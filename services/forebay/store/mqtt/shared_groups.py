@@ -55,7 +55,7 @@ class SharedGroups:
         asyncio.get_running_loop().call_later(self._context.grace_seconds, self.leave, host, shared)
 
     def reconfigure(self) -> None:
-        """Have the limits of all queues follow new settings and policies."""
+        """Have the limits of all queues follow new settings."""
         for name in self.names:
             if queue := self._queues.by_name.get(name):
                 self.limits.watch(queue.process)

@@ -1,4 +1,4 @@
-"""Gives the queue of a shared subscription the limits of a session, unless a policy sets others."""
+"""Gives the queue of a shared subscription the limits of a session."""
 
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -24,9 +24,6 @@ MAX_BURST = 100_000
 class _Group:
     queue: QueueProcess
     is_measured: bool = False
-    max_length: int | None = None
-    """The last limit that was set here, like `max_bytes`. Any other comes from a policy."""
-    max_bytes: int | None = None
     dropped: int = 0
 
 
@@ -34,8 +31,8 @@ class SharedLimits:
     """A queue may hold its allowance, and as much as a session in addition.
 
     The allowance is the backlog at the last start, join or leave, so that none of these drops a message. It never grows
-    beyond a burst, or a member that keeps reconnecting would lift the limit. Only the first one can be larger, which
-    keeps the backlog of a release without limits.
+    beyond a burst and the messages in flight, or a member that keeps reconnecting would lift the limit. Only the first
+    one can be larger, which keeps the backlog of a release without limits.
     """
 
     def __init__(self, context: Context) -> None:
@@ -100,13 +97,9 @@ class SharedLimits:
             group.is_measured = True
         settings = self._context.settings
         count, size = self._allowance(spec.name)
-        if spec.max_length in (None, group.max_length):
-            is_connected = len(queue.live.dispatcher.consumers) + joining > 0
-            group.max_length = max(count + settings.max_session_messages, self._burst if is_connected else 0)
-            spec = replace(spec, max_length=group.max_length)
-        if spec.max_bytes in (None, group.max_bytes):
-            group.max_bytes = size + settings.max_session_bytes
-            spec = replace(spec, max_bytes=group.max_bytes)
+        is_connected = len(queue.live.dispatcher.consumers) + joining > 0
+        max_length = max(count + settings.max_session_messages, self._burst if is_connected else 0)
+        spec = replace(spec, max_length=max_length, max_bytes=size + settings.max_session_bytes)
         if spec != queue.spec:
             with suppress(UnavailableError):
                 queue.change(spec)
@@ -120,8 +113,8 @@ class SharedLimits:
         size = depth.ready_bytes + depth.unacked_bytes
         if PREFIX + name in self._context.table.values:
             last_count, last_size = self._allowance(name)
-            count = min(count, max(last_count, self._burst))
-            size = min(size, max(last_size, self._context.settings.max_session_bytes))
+            count = min(count, max(last_count, self._burst + depth.unacked))
+            size = min(size, max(last_size, self._context.settings.max_session_bytes + depth.unacked_bytes))
         self._context.table.put(PREFIX + name, b"%d %d" % (count, size))
 
     def _allowance(self, name: str) -> list[int]:

@@ -240,7 +240,18 @@ async def test_burst_of_a_connected_group_follows_a_changed_session_limit(core):
     await core.until(lambda: core.hub.queue(GROUP_QUEUE).spec.max_length == 50)
 
 
-async def test_member_that_keeps_reconnecting_cannot_lift_the_limit_of_its_group(core):
+async def test_messages_in_flight_beyond_the_burst_return_to_their_group(core):
+    configure(core, max_session_messages=1)
+    member = await subscriber(core, pattern=GROUP)
+    for _ in range(3):
+        await core.publish("jobs", *numbered(5))
+        await member.payloads(5)
+    await leave_group(core, member)
+    assert await core.contents(GROUP_QUEUE) == numbered(5) * 3
+
+
+async def test_member_that_keeps_reconnecting_cannot_lift_the_limit_of_its_group(core, monkeypatch):
+    monkeypatch.setattr("forebay.store.mqtt.delivering.MAX_WINDOW", 2)
     configure(core, max_session_messages=1)
     for _ in range(4):
         member = await connect(core, "device")
@@ -248,4 +259,4 @@ async def test_member_that_keeps_reconnecting_cannot_lift_the_limit_of_its_group
             await member.subscribe(1, GROUP)
         await core.publish("jobs", *numbered(8))
         await leave_group(core, member)
-    assert len(await core.contents(GROUP_QUEUE)) == 11
+    assert len(await core.contents(GROUP_QUEUE)) == 10 + 2 + 1  # a burst, the window and one session
