@@ -101,8 +101,8 @@ class PressureAlarms:
 
     def _disk_message(self) -> str:
         return (
-            f"the disk has {self._disk_free} bytes free, below the limit of {self._disk_limit}: consume messages, "
-            "expand the volume, or lower spec.storage.freeLimit of the Store"
+            f"free disk space fell to {self._disk_free} bytes, below the limit of {self._disk_limit}: "
+            "consume messages, expand the volume, or lower spec.storage.freeLimit of the Store"
         )
 
 

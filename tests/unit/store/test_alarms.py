@@ -67,7 +67,7 @@ def test_each_alarm_change_is_reported_once_with_usage_and_setting(alarms):
     assert memory.startswith("MEMORY: messages use 1200 bytes")
     assert "spec.memory.limit" in memory
     assert both.startswith(memory)
-    assert "DISK: the disk has 100 bytes free" in both
+    assert "DISK: free disk space fell to 100 bytes" in both
     assert "spec.storage.freeLimit" in both
     assert (again, cleared) == (memory, "")
 

@@ -171,7 +171,7 @@ class Connection(asyncio.Protocol):
         except UnauthenticatedError as error:
             self.refused(error.reason, error.message)
             await asyncio.sleep(FAILURE_SECONDS)
-            problem = "the login was refused: check the credentials; the Store's log has the cause"
+            problem = "the login was refused: check the credentials; `forebay store client-events` shows the cause"
             raise UnauthenticatedError(problem, reason="LOGIN_FAILED") from None
 
     def opened(self, virtual_host: str) -> None:

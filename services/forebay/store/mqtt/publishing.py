@@ -156,8 +156,11 @@ class Publishing:
             message = stored_message(publish, self._key)
             link.access.check_publish(self._key.exchange, message.address)
             check_not_reserved(self._context, message)
-        except (PermissionDeniedError, MqttError) as error:
-            denial = MqttError.of(error)
+        except PermissionDeniedError as error:
+            subject = f"{self._key.device or self._key.user!r} cannot publish to {publish.topic!r:.255}"
+            denial = MqttError(Reason.NOT_AUTHORIZED, f"{subject}: {error.message}", error.reason)
+        except MqttError as error:
+            denial = error
         layout = head, body[: place.start], place, body[place.stop : size], size
         return Envelope(*layout, publish.qos, publish.retain, message, message.SerializeToString(), denial)
 

@@ -553,7 +553,8 @@ class QueueProcess:
 
 def not_found(queue: str) -> NotFoundError:
     """Return the error for an unknown queue."""
-    problem = f"queue {queue} does not exist: create a StoreQueue with that name, or see `forebay store queues`"
+    remedy = "create a StoreQueue with that name, or see `forebay store queues`"
+    problem = f"queue {queue} does not exist: {remedy}; outside the virtual host /, write HOST::NAME"
     return NotFoundError(problem, resource=Resource("StoreQueue", queue))
 
 
