@@ -2,6 +2,7 @@
 
 import json
 import re
+import signal
 import socket
 from contextlib import asynccontextmanager
 from urllib.parse import quote, urlsplit
@@ -11,8 +12,8 @@ import paho.mqtt.publish
 import pika
 import pytest
 
-from integration.cli.command import forebay
-from support.common.environment import FOREBAY
+from integration.cli.command import forebay, started
+from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import Running
@@ -65,6 +66,9 @@ async def test_printed_urls_work_and_a_login_replaces_guest_without_losing_messa
         url = urls["AMQP"].replace("$FOREBAY_PASSWORD", quote(password))
         with pika.BlockingConnection(pika.URLParameters(url)) as connection:
             assert connection.channel().queue_declare("readings", durable=True).method.message_count == 2
+    assert "token=" not in (tmp_path / "app.log").read_text()
+    assert "token=" in (tmp_path / "data" / "console-url").read_text()
+    assert (tmp_path / "data" / "console-url").stat().st_mode & 0o077 == 0
     assert not [path for path in tmp_path.rglob("*") if path.is_file() and b"boat" in path.read_bytes()]
 
 
@@ -75,3 +79,21 @@ async def test_port_in_use_stops_the_start_and_names_the_option(tmp_path):
     assert (result.status, result.out) == (1, "")
     assert f"cannot listen on 127.0.0.1:{port} for mqtt: address already in use" in result.err
     assert "--port mqtt=" in result.err
+
+
+async def test_port_in_use_also_stops_a_store_from_manifests(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        port = other.getsockname()[1]
+        file = tmp_path / "store.yaml"
+        file.write_text((CHECKOUT / "examples" / "amqp" / "store.yaml").read_text().replace("5672", str(port)))
+        result = await forebay("up", "-f", file, "--data", tmp_path / "data", "--no-console")
+    assert (result.status, result.out) == (1, "")
+    assert f"spec.listeners.amqp: 127.0.0.1:{port} is in use" in result.err
+
+
+async def test_sighup_does_not_apply_the_defaults_again(tmp_path):
+    async with started(*up_arguments(tmp_path)) as up:
+        await up.logged("ready")
+        up.process.send_signal(signal.SIGHUP)
+        await up.logged("there are no files to reload, so the configuration is unchanged")
+    assert (tmp_path / "data" / "revision").read_text() == "1\n"

@@ -2,7 +2,8 @@
 
 import errno
 import os
-from collections.abc import Mapping, Sequence
+import shutil
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Any
@@ -18,12 +19,14 @@ from forebay.api.v1alpha1 import Resource, Store
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.hosting.addresses import connect_address, grpc_address, join_host_port
 from forebay.cli.hosting.host_options import HostOptions
+from forebay.cli.hosting.ports import STOP_OTHER, bind_error
 from forebay.cli.manifests.examples import examples_root
-from forebay.runtime.network.acceptor import bind
 from forebay.runtime.network.address import Address
+from forebay.util.sizes import MEBIBYTE
 
 USERNAME = "FOREBAY_USERNAME"
 PASSWORD = "FOREBAY_PASSWORD"  # noqa: S105 the name of a variable
+CONSOLE_FILE = "console-url"
 LOOPBACK = "127.0.0.1"
 URLS = {
     "amqp": "amqp://{login}{address}",
@@ -129,6 +132,35 @@ class DefaultBroker:
                 urls[name] = template.format(login=login, mqtt_login=login if self._login else "", address=address)
         return urls
 
+    def console_to_print(self, url: str) -> str:
+        """Return the console's URL. With a chosen password its token is a secret too, and goes to a private file."""
+        if not (url and self._login):
+            return url
+        path = self._hosting.data / CONSOLE_FILE
+        try:
+            path.unlink(missing_ok=True)
+            path.touch(mode=0o600, exist_ok=False)
+            path.write_text(f"{url}\n")
+        except OSError as error:  # A full disk must not keep the broker from starting.
+            return f"unavailable, because {path} cannot be written: {error.strerror}"
+        return f"its URL is in {path}"
+
+    def notes(self) -> Iterator[str]:
+        """Yield what the URLs do not show."""
+        if self.is_public:
+            public = (name for name, address in self._addresses.items() if not address.is_loopback)
+            yield f"Listening for other machines on {self.host}: {', '.join(public)}."
+        if not (self._addresses["grpc"].is_loopback or self._hosting.tls):
+            yield "Warning: with --insecure, everybody who can reach the gRPC port has full access without a login."
+        if self._login and quote(self._login.password, safe="") != self._login.password:
+            yield "In a URL, the password must be percent-encoded."
+        limit = self._store.spec.storage.free_limit
+        if shutil.disk_usage(self._hosting.data).free < limit:
+            yield (
+                f"Warning: publishers are blocked, because {self._hosting.data} has less than {limit // MEBIBYTE} MiB "
+                "free. Free some space, or choose a larger volume with --data."
+            )
+
     def check_data(self) -> None:
         """Raise `InputError` if the data belongs to manifests. A forgotten -f must not detach their queues."""
         data = self._hosting.data
@@ -147,20 +179,17 @@ class DefaultBroker:
         problems = []
         options = []
         for name, address in self._addresses.items():
-            try:
-                for listener in bind(address):
-                    listener.close()
-            except OSError as error:
-                problems.append(f"cannot listen on {address} for {name}: {os.strerror(error.errno or 0).lower()}")
-                if error.errno == errno.EACCES:
-                    raise CliError(problems[-1], f"Choose a port above 1023 with --port {name}=PORT.") from error
-                if error.errno != errno.EADDRINUSE:
-                    raise CliError(problems[-1], "Set --listen to an address of this machine.") from error
-                # The next port would not do: 7673 is that of the relay.
-                options.append(f"--port {name}={address.port + 100 if address.port < 65000 else 'PORT'}")
+            if not (error := bind_error(address)):
+                continue
+            problems.append(f"cannot listen on {address} for {name}: {os.strerror(error).lower()}")
+            if error == errno.EACCES:
+                raise CliError(problems[-1], f"Choose a port above 1023 with --port {name}=PORT.")
+            if error != errno.EADDRINUSE:
+                raise CliError(problems[-1], "Set --listen to an address of this machine.")
+            # The next port would not do: 7673 is that of the relay.
+            options.append(f"--port {name}={address.port + 100 if address.port < 65000 else 'PORT'}")
         if problems:
-            remedy = "Stop the program that listens there, such as RabbitMQ, Mosquitto or another `forebay up`"
-            raise CliError("\n".join(problems), f"{remedy}, or add: {' '.join(options)}")
+            raise CliError("\n  ".join(problems), f"{STOP_OTHER}, or add: {' '.join(options)}")
 
 
 def _parsed(manifest: dict[str, Any], source: str) -> Resource:

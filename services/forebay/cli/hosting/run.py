@@ -1,6 +1,7 @@
 """Implements `forebay up`."""
 
 import asyncio
+import os
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -17,7 +18,9 @@ from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.archives import run_archives
 from forebay.cli.hosting.compaction import BacklogCompaction
 from forebay.cli.hosting.console import open_console
+from forebay.cli.hosting.default_broker import PASSWORD
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
+from forebay.cli.hosting.ports import check_store_ports
 from forebay.cli.hosting.selection import (
     all_services,
     check_delayed_names,
@@ -91,6 +94,9 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
         run_archives(group, config) as archives,
         open_console(address, group, config.hosting, archives) as console,
     ):
+        check_store_ports(group.resources.values())
+        if config.files and os.environ.get(PASSWORD):
+            log.warning(f"{PASSWORD} has no effect with -f: only the StoreUsers in the manifests can log in")
         for warning in cluster_only(group.manifests):
             log.warning(warning)
         if options.offer is None:

@@ -24,6 +24,7 @@ from forebay.cli.hosting.summary import print_summary, warn_if_refused
 from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
 from forebay.cli.status.local_services import recorded
+from forebay.cli.terminal import echo
 from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
 from forebay.runtime.base_service import BaseService
@@ -122,9 +123,13 @@ class ServiceGroup:
             if name not in delayed:
                 await host.started.wait()
         self.started.set()
-        if output:
-            urls = self._config.broker.urls() if self._config.broker else None
-            print_summary(self.resources.values(), self._config.hosting, delayed, output, console, urls)
+        if output and (broker := self._config.broker):
+            console = broker.console_to_print(console)
+            print_summary(self.resources.values(), self._config.hosting, delayed, output, console, broker.urls())
+            for note in broker.notes():
+                echo(note, err=True)
+        elif output:
+            print_summary(self.resources.values(), self._config.hosting, delayed, output, console)
         if output is Output.TABLE:
             for identity, host in self.hosts.items():
                 warn_if_refused(identity, host.configuration.revisions.results)
@@ -142,6 +147,9 @@ class ServiceGroup:
 
     async def reload(self) -> None:
         """Read the files again and apply them. If they are invalid, log the errors and apply only access rules."""
+        if self._config.broker:  # Its defaults must not replace what `forebay apply` has sent.
+            log.warning("there are no files to reload, so the configuration is unchanged")
+            return
         try:
             manifests = await asyncio.to_thread(read_manifests, self._config)
             chosen = self._select(manifests)

@@ -14,6 +14,7 @@ from forebay.cli.terminal import echo, echo_line
 from forebay.client import Store, UnimplementedError
 from forebay.client.store import tables
 from forebay.util.qualified_names import qualify, split
+from forebay.util.topics import swap_separators
 
 M = TypeVar("M", bound=Message)
 
@@ -21,9 +22,11 @@ M = TypeVar("M", bound=Message)
 async def declare_queue(name: str, patterns: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
     """Declare a durable queue, and bind it to the patterns or, like a StoreQueue, to its name."""
     for pattern in patterns:
+        converted = swap_separators(pattern).replace("+", "*")
         if "/" in pattern and {"+", "#"}.intersection(pattern.split("/")):
-            converted = pattern.translate(str.maketrans("/.+", "./*"))
             raise InputError(f"--bind {pattern}: an MQTT filter would match nothing", f"Use {converted!r}.")
+        if "/" in pattern:
+            echo(f"Warning: to receive the MQTT topic {pattern}, use --bind {converted}", err=True)
     host, local_name = split(name)
     if not local_name:
         raise InputError("QUEUE is empty", "Specify a name, e.g. orders.")
@@ -36,7 +39,7 @@ async def declare_queue(name: str, patterns: Sequence[str], address: str, tls: P
     if output is Output.JSON:
         print_json({"queue": name, "bindings": patterns})
     else:
-        echo_line(f"The queue {name} receives: {', '.join(patterns)}")
+        echo_line(f"The queue {name} is declared. Added bindings: {', '.join(patterns)}")
 
 
 async def show_exchanges(address: str, tls: Path | None, output: Output) -> None:

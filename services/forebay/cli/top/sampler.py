@@ -79,7 +79,8 @@ class Sampler(Closing):
         if not items[0].values:
             problems += [error.message for error in session.errors]
         if problems:
-            items[0].state = "degraded"
+            has_alarm = self.kind == "Store" and items[0].data and items[0].data.alarms
+            items[0].state = "publishers blocked" if has_alarm else "degraded"
         self.problems = problems
         return items
 
