@@ -49,10 +49,11 @@ def compaction_status(
 ) -> Body:
     """Return the complete new status of a Compaction."""
     runs = newest_first(progress.runs)
+    relevant = runs[:1] if runs and _has_recovered(compaction.get("status", {}), runs[0]) else runs
     states = {
         "Ready": compaction_ready(spec, issue),
         "Progressing": compaction_progressing(runs[0] if runs else None),
-        "Degraded": compaction_degraded(runs, compaction["metadata"]["namespace"], progress.pod_issue, now),
+        "Degraded": compaction_degraded(relevant, compaction["metadata"]["namespace"], progress.pod_issue, now),
     }
     restart = None
     if spec and spec.is_continuous and not spec.suspend:
@@ -183,6 +184,13 @@ def _executors_missing(run: Run, namespace: str) -> ConditionState:
     problem = f"{run.name} has no executor pods, probably because a quota or an admission policy refuses them"
     command = f"kubectl -n {namespace} logs -l forebay.dev/run={run.name} --tail=200"
     return ConditionState(TRUE, "ExecutorsMissing", f"{problem}; for the reason, see `{command}`")
+
+
+def _has_recovered(status: Body, run: Run) -> bool:
+    """Return whether a continuous run has cleared earlier failures, which must not return while its driver stops."""
+    if run.trigger is not Trigger.CONTINUOUS or status.get("lastRun", {}).get("name") != run.name:
+        return False
+    return any((each["type"], each["status"]) == ("Degraded", FALSE) for each in status.get("conditions", ()))
 
 
 def _has_result(run: Run) -> bool:

@@ -121,6 +121,17 @@ async def test_continuous_archive_is_ready_only_while_it_archives(env):
     assert "the disk is full" in env.message("Ready")
 
 
+async def test_earlier_failure_does_not_return_when_a_healthy_driver_stops(env):
+    await env.archive()
+    await env.wait(await env.crash() + 5)
+    await env.start_driver()
+    assert env.conditions()["Degraded"] == ("True", "RunFailed")
+    await env.report()
+    await env.set_driver_status(env.run, phase="Succeeded")
+    assert env.conditions()["Ready"] == ("False", "NotArchiving")
+    assert env.conditions()["Degraded"] == ("False", "AsExpected")
+
+
 async def test_archive_has_a_small_heap_unless_its_size_is_set(env):
     await env.archive(executor={"memory": "1GiB"})
     spec = env.kube.get(SPARK_APPLICATION, env.run)["spec"]
