@@ -26,19 +26,22 @@ RUN /opt/uv/bin/uv sync --frozen --no-editable --extra aws --extra operator \
 
 FROM ${BASE} AS service
 LABEL org.opencontainers.image.title="Forebay" \
-      org.opencontainers.image.description="The operator and the services of Forebay, and the Valkey they spill to" \
+      org.opencontainers.image.description="A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables." \
       org.opencontainers.image.licenses="Apache-2.0"
 # The official Python images have no byte code for the standard library, and pods cannot write it.
 RUN python3 -m compileall -q -x '/(site-packages|tests?|idlelib)/' \
       "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 COPY --from=build /opt/forebay /opt/forebay
-ENV PATH=/opt/forebay/bin:$PATH HOME=/tmp
-# Numeric, so that Kubernetes can verify runAsNonRoot. Any other user works too: the image is only read, and
+RUN install -d -o 10001 -g 0 -m 0775 /var/lib/forebay
+ENV PATH=/opt/forebay/bin:$PATH HOME=/tmp FOREBAY_DATA=/var/lib/forebay
+# MQTT, AMQP, the console and the management API of the default command.
+EXPOSE 1883 5672 7600 15672
+# Numeric, so that Kubernetes can verify runAsNonRoot. Any other user works too: pods only read the image, and
 # nothing needs an entry in /etc/passwd.
 USER 10001:10001
 # No entry point: a container's command is `forebay …`, `forebay-operator …` or `valkey-server …`. Each handles SIGTERM
-# and reaps its children, so no init process is needed.
-CMD ["forebay", "--help"]
+# and reaps its children, so no init process is needed. The default needs FOREBAY_USERNAME and FOREBAY_PASSWORD.
+CMD ["forebay", "up", "--listen", "0.0.0.0"]
 
 FROM ${SPARK_BASE} AS spark-build
 USER 0:0
