@@ -1,7 +1,8 @@
 #!/bin/bash
 # images.sh IMAGE SPARK_IMAGE: builds Forebay's images with buildah and loads them into the test cluster.
 # No registry is used. The base images are stand-ins made from Debian, conda-forge and PyPI, with the versions of
-# Python and Spark that the Containerfile names. IMAGE-COMMIT, for upgrade tests, has the sources of a release.
+# Python and Spark that the Containerfile names. IMAGE-COMMIT, for upgrade tests, has the sources of a release,
+# and so has SPARK_IMAGE-COMMIT for the latest one.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"
@@ -35,16 +36,19 @@ if ! has "$spark_base"; then
   build_base spark "$spark_base" ,python3,python3-pip,tini,procps,openjdk-17-jre-headless
 fi
 
-releases=(84a5cdb f5426c90)
+releases=(84a5cdb f5426c90 8fb472d3)
 # Otherwise each run would leave 2 GB of unnamed images behind.
-buildah rmi "${releases[@]/#/$1-}" "$1" "$2" >/dev/null 2>&1 || true
+buildah rmi "${releases[@]/#/$1-}" "$2-${releases[-1]}" "$1" "$2" >/dev/null 2>&1 || true
 make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" SPARK_IMAGE="$2" SPARK_BASE="$spark_base"
 "$HERE/load-image.sh" "$1"
 "$HERE/load-image.sh" "$2"
 
-for released in "${releases[@]}"; do
-  mkdir "$context/$released"
-  git archive "$released" services/forebay operator/forebay_operator | tar -x -C "$context/$released"
-  buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" -t "$1-$released" "$context/$released" >/dev/null
-  "$HERE/load-image.sh" "$1-$released"
-done
+build_released() { # image commit
+  mkdir -p "$context/$2"
+  git archive "$2" services/forebay operator/forebay_operator spark/forebay_spark | tar -x -C "$context/$2"
+  buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" -t "$1-$2" "$context/$2" >/dev/null
+  "$HERE/load-image.sh" "$1-$2"
+}
+
+for released in "${releases[@]}"; do build_released "$1" "$released"; done
+build_released "$2" "${releases[-1]}"

@@ -19,11 +19,14 @@ from e2e.release import Release
 from support.common.prerequisites import missing
 from support.kube.access import KubectlError, program
 from support.kube.operator_namespace import QUICKSTART
+from support.spark.spark_operator import spark_applications
 
 RELEASE, NEWS, SCRATCH = "forebay-e2e", "forebay-e2e-news", "forebay-e2e-scratch"
 RESTORED = "forebay-e2e-restored"
-UPGRADED, BUSY = "forebay-e2e-upgraded", "forebay-e2e-busy"
-"""Each has a release of its own, so that an upgrade restarts no other test's pods."""
+UPGRADED = "forebay-e2e-upgraded"
+BUSY = "forebay-e2e-busy"
+BROKER = "forebay-e2e-broker"
+"""Each of these three has a release of its own, so that an upgrade restarts no other test's pods."""
 TEST_TIMEOUT_SECONDS = 1200
 """The timeout of each test, in seconds."""
 CLUSTER = pytest.StashKey[Cluster]()
@@ -79,6 +82,13 @@ def quickstart(release: Release, cluster: Cluster, tmp_path_factory: pytest.Temp
     return namespace
 
 
+@pytest.fixture(scope="session")
+def spark_kind(release: Release, cluster: Cluster) -> Iterator[None]:
+    """SparkApplications, until no test looks at the operator's log any more."""
+    with spark_applications(cluster):
+        yield
+
+
 @pytest.fixture
 def scratch(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[ClusterNamespace]:
     """Provide a namespace whose resources are deleted after the test."""
@@ -94,7 +104,8 @@ def pytest_runtest_makereport(item, call):
     cluster = item.config.stash.get(CLUSTER, None)
     if report.failed and cluster:
         report.sections += [
-            (name, collect_diagnostics(cluster, name)) for name in (RELEASE, NEWS, SCRATCH, RESTORED, UPGRADED, BUSY)
+            (name, collect_diagnostics(cluster, name))
+            for name in (RELEASE, NEWS, SCRATCH, RESTORED, UPGRADED, BUSY, BROKER)
         ]
     return report
 

@@ -16,8 +16,10 @@ from support.kube.operator_process import is_unexpected_error
 
 GROUP = "forebay.dev"
 OPERATOR = "app.kubernetes.io/name=forebay-operator"
-FIRST_RELEASE, LAST_RELEASE = "84a5cdb", "f5426c90"
-"""The commits of versions 0.1.0 and 0.2.0; tests/cluster/images.sh appends them to the tags of their images."""
+FIRST_RELEASE = "84a5cdb"
+SECOND_RELEASE = "f5426c90"
+THIRD_RELEASE = "8fb472d3"
+"""The commits of versions 0.1.0 to 0.3.0; tests/cluster/images.sh appends them to the tags of their images."""
 
 
 def git(*arguments: str) -> bytes:

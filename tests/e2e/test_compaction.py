@@ -1,6 +1,6 @@
 """Compactions run drivers and executors, by a stand-in for the Spark operator and as Jobs.
 
-test_telemetry.py covers the archive job.
+test_continuous_archive.py and test_telemetry.py cover the archive job.
 """
 
 import time
@@ -15,7 +15,7 @@ from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from support.common.eventually import eventually
 from support.kube.operator_namespace import outfeed_with_spill, peerfeed, resource
-from support.spark.spark_operator import SparkOperator, spark_applications
+from support.spark.spark_operator import SparkOperator
 
 ARTICLES = 400
 MEGABYTE = 1_000_000
@@ -28,13 +28,6 @@ PODS = "app.kubernetes.io/name=compaction"
 FINAL = {"Succeeded", "Failed", "DeadlineExceeded", "Cancelled"}
 RUN_SECONDS = 420
 """A run takes half a minute on an idle machine."""
-
-
-@pytest.fixture(scope="session")
-def spark_kind(release: Release, cluster: Cluster) -> Iterator[None]:
-    """SparkApplications, until no test looks at the operator's log any more."""
-    with spark_applications(cluster):
-        yield
 
 
 @pytest.fixture(scope="module")

@@ -18,7 +18,7 @@ from e2e.guide import follow_guide
 from e2e.helper_pod import copy_package, helper_pod
 from e2e.namespace import ClusterNamespace, condition
 from e2e.plugin import plugin
-from e2e.release import FIRST_RELEASE, LAST_RELEASE, Release, chart_of
+from e2e.release import FIRST_RELEASE, SECOND_RELEASE, Release, chart_of
 from e2e.store_client import StoreClient, client_in
 from forebay.pb.store.v1 import store_pb2 as pb
 from support.common.eventually import eventually
@@ -68,6 +68,8 @@ def installed(commit: str, namespace: str, current: Release, directory: Path) ->
     cluster, image = current.cluster, current.values["image"]
     old = Release(cluster, namespace, [namespace], f"{image['repository']}:{image['tag']}-{commit}")
     old.values["crds"] = {"enabled": False}
+    spark = current.values["spark"]["image"]
+    old.values["spark"] = {"image": {**spark, "tag": f"{spark['tag']}-{commit}"}}
     cluster("delete", "namespace", namespace, "--ignore-not-found", "--timeout=120s")
     old.create_namespaces()
     old.install(chart_of(commit, directory), wait=False)
@@ -84,16 +86,16 @@ def released(release: Release, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 
 @pytest.fixture(scope="module")
-def last_release(release: Release, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
+def second_release(release: Release, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
     """Version 0.2.0, with a Store that is starting and a pod for a client of that version."""
-    with installed(LAST_RELEASE, BUSY, release, tmp_path_factory.mktemp("released")) as old:
+    with installed(SECOND_RELEASE, BUSY, release, tmp_path_factory.mktemp("released")) as old:
         old.cluster.apply(*manifests(mirrors=1), client_pod(old, pause=0.2), namespace=BUSY)
         yield old
 
 
 @pytest.fixture(scope="module")
 def busy_upgrade(
-    last_release: Release, release: Release, tmp_path_factory: pytest.TempPathFactory
+    second_release: Release, release: Release, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[tuple[Upgrade, StoreClient]]:
     """Starts the client of version 0.2.0 and upgrades its operator; does not wait for the rollout."""
     namespace = ClusterNamespace(release.cluster, BUSY, tmp_path_factory.mktemp("busy"))
@@ -101,8 +103,8 @@ def busy_upgrade(
     before = Upgrade(namespace, until_in_sync(namespace), namespace.pods())
     with client_in(namespace, CLIENT, f"{NAME}-store.{BUSY}.svc:{PORT}") as client:
         client.until("settled", 1)
-        last_release.values["image"] = release.values["image"]
-        last_release.install(wait=False)
+        second_release.values["image"] = release.values["image"]
+        second_release.install(wait=False)
         yield before, client
 
 
@@ -115,7 +117,7 @@ def mirrored(
     client = client_pod(release)
     trio.apply(*manifests(mirrors=2, minInSyncReplicas=2, access=[EVERYBODY], listeners={"amqp": {}}), client)
     request.getfixturevalue("released")  # saves time: the Stores start together
-    request.getfixturevalue("last_release")
+    request.getfixturevalue("second_release")
     until(lambda: trio.pod_ready(CLIENT))
     yield trio
     cluster("delete", "pod", CLIENT, "-n", SCRATCH, "--wait=false")
@@ -386,8 +388,8 @@ async def test_an_upgrade_from_the_first_release_keeps_the_messages(upgrade: Upg
     assert not released.logged_errors()
 
 
-async def test_an_upgrade_from_the_last_release_under_traffic_loses_no_message(
-    busy_upgrade: tuple[Upgrade, StoreClient], last_release: Release
+async def test_an_upgrade_from_the_second_release_under_traffic_loses_no_message(
+    busy_upgrade: tuple[Upgrade, StoreClient], second_release: Release
 ):
     (namespace, _, before), client = busy_upgrade
     until(lambda: all(namespace.pod_ready(pod, other_than=before[pod]) for pod in PODS[:2]), 480)
@@ -396,4 +398,4 @@ async def test_an_upgrade_from_the_last_release_under_traffic_loses_no_message(
     client.end()
     print(f"upgrade: confirms paused for {client.pause():.1f} s")  # noqa: T201
     await check_nothing_lost(namespace, client)
-    assert not last_release.logged_errors()
+    assert not second_release.logged_errors()

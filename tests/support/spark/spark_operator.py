@@ -24,6 +24,7 @@ KIND = "sparkapplications.sparkoperator.k8s.io"
 SUBMIT = "/opt/spark/bin/spark-submit"
 TEMPLATES = "/templates"
 STEP_SECONDS = 1.0
+SUBMIT_SECONDS = 600
 SUBMIT_ERROR = "failed to submit spark application: failed to run spark-submit: "
 RBAC_RULES = [
     {
@@ -182,6 +183,7 @@ def submission(app: Body, attempt: int) -> list[Body]:
         "image": app["spec"]["image"],
         "imagePullPolicy": "IfNotPresent",
         "command": [SUBMIT, *arguments(app, attempt)],
+        "resources": {"requests": {"cpu": "100m"}},  # otherwise it starves on a busy node
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [{"name": "templates", "mountPath": TEMPLATES}, {"name": "tmp", "mountPath": "/tmp"}],
         "securityContext": {
@@ -195,6 +197,7 @@ def submission(app: Body, attempt: int) -> list[Body]:
     spec = {
         "serviceAccountName": ACCOUNT,
         "restartPolicy": "Never",
+        "activeDeadlineSeconds": SUBMIT_SECONDS,
         "containers": [container],
         "volumes": [{"name": "templates", "configMap": {"name": name}}, {"name": "tmp", "emptyDir": {}}],
     }
@@ -214,6 +217,8 @@ def arguments(app: Body, attempt: int) -> list[str]:
     """Return the arguments of spark-submit."""
     words = ["--master", "k8s://https://kubernetes.default.svc", "--deploy-mode", app["spec"]["mode"]]
     words += ["--name", app["metadata"]["name"]]
+    for timeout in ("connectionTimeout", "requestTimeout"):  # a busy machine exceeds the default of 10 seconds
+        words += ["--conf", f"spark.kubernetes.submission.{timeout}=120000"]
     for key, value in configuration(app, attempt):
         words += ["--conf", f"{key}={value}"]
     return [*words, app["spec"]["mainApplicationFile"], *app["spec"]["arguments"]]
