@@ -1,7 +1,6 @@
 """Builds a Compaction run as a single-pod Job in Spark's local mode, for clusters without the Spark operator."""
 
 from forebay.api.v1alpha1 import CompactionSpec
-from forebay.api.v1alpha1.compaction import DEFAULT_HEAP
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import LOCAL, min_overhead
@@ -40,7 +39,7 @@ def command(run: SparkRun) -> list[str]:
         "--master",
         f"local[{spec.driver.cores}]",
         "--driver-memory",
-        mebibytes(spec.driver.memory or DEFAULT_HEAP),
+        mebibytes(spec.driver.memory),
     ]
     return [SUBMIT, *local, *options, MAIN_FILE, *run.arguments]
 
@@ -48,7 +47,7 @@ def command(run: SparkRun) -> list[str]:
 def resources(spec: CompactionSpec) -> Body:
     """Return requests and limits: the heap plus the overhead that Spark would request for Python."""
     driver = spec.driver
-    heap = driver.memory or DEFAULT_HEAP
+    heap = driver.memory
     overhead = min_overhead(spec) or MIN_OVERHEAD
     memory = quantity(heap + max(overhead, heap * 2 // 5 // MEBIBYTE * MEBIBYTE))
     limits = {"memory": memory, **non_empty(cpu=driver.core_limit)}

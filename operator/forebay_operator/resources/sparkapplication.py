@@ -1,7 +1,6 @@
 """Builds a Compaction run as a SparkApplication for the Kubeflow Spark operator."""
 
 from forebay.api.v1alpha1 import CompactionSpec, Job, SparkDriver, SparkExecutor, Store
-from forebay.api.v1alpha1.compaction import DEFAULT_HEAP
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import min_overhead
@@ -98,11 +97,12 @@ def _is_small(run: SparkRun, part: SparkDriver | SparkExecutor) -> bool:
     """Return whether a pod has no size of its own, and does the work that `make bench-archive-memory` measures."""
     if run.compaction.spec.job is not Job.ARCHIVE or run.additional_stores or not isinstance(run.target, Store):
         return False
-    return part.memory is None and part.cores == 1 and run.target.spec.messages.max_size <= SMALL_MESSAGE_LIMIT
+    has_size = "memory" in part.model_fields_set or part.cores > 1
+    return not has_size and run.target.spec.messages.max_size <= SMALL_MESSAGE_LIMIT
 
 
 def _heap(run: SparkRun, part: SparkDriver | SparkExecutor) -> int:
-    return SMALL_HEAP if _is_small(run, part) else part.memory or DEFAULT_HEAP
+    return SMALL_HEAP if _is_small(run, part) else part.memory
 
 
 def _size(run: SparkRun, part: SparkDriver | SparkExecutor) -> Body:

@@ -12,6 +12,8 @@ T = TypeVar("T")
 MAX_LIST_LENGTH = 1000
 Items = Annotated[tuple[T, ...], Field(max_length=MAX_LIST_LENGTH)]
 """An immutable list with a default length limit."""
+NO_CRD_DEFAULT = object()
+"""Annotates a field that Kubernetes must not fill in, because the operator needs to know whether it was given."""
 
 
 class Model(BaseModel):

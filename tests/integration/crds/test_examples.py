@@ -39,7 +39,11 @@ SMALLEST = [
 
 def filled(value):
     """Return the spec with the model's defaults and without empty lists, which Kubernetes omits."""
-    return without_empty(read_object(value).resource.manifest()["spec"])
+    spec = without_empty(read_object(value).resource.manifest()["spec"])
+    for part in spec.keys() & {"driver", "executor"}:
+        if "memory" not in value["spec"].get(part, {}):
+            del spec[part]["memory"]  # The operator chooses it.
+    return spec
 
 
 def without_empty(value):

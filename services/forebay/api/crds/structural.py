@@ -13,7 +13,7 @@ from pydantic.fields import FieldInfo
 
 from forebay.api.crds.fields import FieldType, field_type, named_fields
 from forebay.api.crds.validations import Validation, model_validations, value_validations
-from forebay.api.model import Model
+from forebay.api.model import NO_CRD_DEFAULT, Model
 from forebay.api.rules import Distinct
 
 Schema = dict[str, Any]
@@ -44,10 +44,13 @@ def field_schema(field: FieldInfo, with_defaults: bool) -> Schema:
 def default(field: FieldInfo) -> Schema:
     """Return the `default` entry of a schema, which is omitted for None and for an empty list."""
     value = None if field.is_required() else field.get_default(call_default_factory=True)
-    if value in (None, ()):
+    if value in (None, ()) or NO_CRD_DEFAULT in field.metadata:
         return {}
     adapter: TypeAdapter[Any] = TypeAdapter(field.rebuild_annotation())
-    return {"default": without_empty(adapter.dump_python(value, mode="json", by_alias=True, exclude_none=True))}
+    members = type(value).model_fields if isinstance(value, Model) else {}
+    omitted = {name for name, member in members.items() if NO_CRD_DEFAULT in member.metadata}
+    dumped = adapter.dump_python(value, mode="json", by_alias=True, exclude_none=True, exclude=omitted)
+    return {"default": without_empty(dumped)}
 
 
 def without_empty(value: Any) -> Any:

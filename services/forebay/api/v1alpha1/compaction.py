@@ -8,7 +8,7 @@ from typing import Annotated, ClassVar, Literal, Self
 from pydantic import Field, model_validator
 from pydantic_core import PydanticCustomError
 
-from forebay.api.model import Items, Model
+from forebay.api.model import NO_CRD_DEFAULT, Items, Model
 from forebay.api.rules import (
     AllowedWhen,
     ClusterRule,
@@ -85,7 +85,6 @@ Moment = Annotated[
     ),
 ]
 Day = Annotated[str, Text("^[0-9]{4}-[0-9]{2}-[0-9]{2}$", "a date, e.g. 2026-11-28", max_length=10)]
-DEFAULT_HEAP = GIBIBYTE
 MAX_QUEUES = 100
 MAX_ADDITIONAL_STORES, MAX_ADDITIONAL_QUEUES = 31, 20
 
@@ -390,7 +389,7 @@ class SparkDriver(Model):
     """CPU request of the driver pod."""
     core_limit: CoreRequest | None = None
     """CPU limit of the driver pod, at least `coreRequest`. Default: none."""
-    memory: Annotated[int, Size("512MiB", "1TiB")] | None = None
+    memory: Annotated[int, Size("512MiB", "1TiB"), NO_CRD_DEFAULT] = GIBIBYTE
     """Java heap size of the driver. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
 
     The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.
@@ -410,7 +409,7 @@ class SparkExecutor(Model):
     """CPU request of each executor pod."""
     core_limit: CoreRequest | None = None
     """CPU limit of each executor pod, at least `coreRequest`. Default: none."""
-    memory: Annotated[int, Size("512MiB", "1TiB")] | None = None
+    memory: Annotated[int, Size("512MiB", "1TiB"), NO_CRD_DEFAULT] = GIBIBYTE
     """Java heap size of each executor. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
 
     The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.

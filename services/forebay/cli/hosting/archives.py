@@ -17,7 +17,6 @@ from forebay.api import ApiError, read_files
 from forebay.api.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT
 from forebay.api.v1alpha1 import Compaction, CompactionSpec
-from forebay.api.v1alpha1.compaction import DEFAULT_HEAP
 from forebay.cli.errors import InputError
 from forebay.cli.hosting.addresses import client_address
 from forebay.cli.hosting.host_options import HostOptions
@@ -68,7 +67,7 @@ def job_command(
         if (store := services.get(("Store", compaction.metadata.namespace, name))) is None:
             return JobCommand(problem=f"Store {name} is not run by this process; add it to the manifests, and restart")
         addresses[name] = client_address(store, hosting.tls)
-    conf = {"spark.driver.memory": f"{(spec.driver.memory or DEFAULT_HEAP) // 1024**2}m", **spec.spark_conf}
+    conf = {"spark.driver.memory": f"{spec.driver.memory // 1024**2}m", **spec.spark_conf}
     options = {
         "--output": local_output(spec, hosting.data),
         "--tls": hosting.tls,

@@ -5,6 +5,7 @@ import pytest
 from forebay.api.crds.structural import field_schema, object_schema
 from forebay.api.model import Model
 from forebay.api.v1alpha1 import AnnouncerSpec
+from forebay.api.v1alpha1.compaction import CompactionSpec
 from unit.api.crds.samples import Sample
 
 FIELDS = object_schema(Sample)["properties"]
@@ -73,3 +74,12 @@ def test_field_type_without_a_structural_schema_raises_type_error():
 
 def test_empty_list_is_omitted_from_an_object_default():
     assert field_schema(AnnouncerSpec.model_fields["torrents"], with_defaults=True)["default"] == {"mode": "off"}
+
+
+@pytest.mark.parametrize("part", ["driver", "executor"])
+def test_heap_of_a_spark_pod_has_its_released_default_only_in_python(part):
+    field = CompactionSpec.model_fields[part]
+    schema = field_schema(field, with_defaults=True)
+    assert field.default.memory == 1 << 30
+    assert "memory" not in schema["default"]
+    assert "default" not in schema["properties"]["memory"]
