@@ -127,6 +127,7 @@ nav:
       - reference/innfeed.md
   - Contributing:
       - contributing/architecture.md
+      - contributing/benchmarks.md
       - contributing/store-storage.md
       - contributing/store-queues.md
       - contributing/store-replication.md

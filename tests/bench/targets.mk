@@ -2,22 +2,17 @@
 BENCH := cd tests && $(abspath $(BIN))/python -m
 
 .PHONY: bench
-bench: venv ## Install the rivals and measure the throughput table of docs/performance.md (Debian 12, root, micromamba)
+bench: venv ## Install the rivals and measure the figures of docs/performance.md (Debian 12, root, micromamba)
 	tests/bench/install.sh outfeed store announcer
-	$(BENCH) bench.store_bench --rows everyday
-	$(BENCH) bench.store_bench --rows store store-rabbitmq4 store-jetstream \
-		confirm-1 confirm-1-rabbitmq4 confirm-1-jetstream mirrors bare \
-		amqp amqp-rabbitmq4 amqp-confirm-1 amqp-confirm-1-rabbitmq4 amqp-mirrors connections
-	$(BENCH) bench.store_bench --rows mqtt-20 mqtt-1 mqtt-subscriber mqtt-offline mqtt-memory mqtt-broadcast mqtt-failover
-	$(BENCH) bench.outfeed_bench --rows outfeed relay relay-20 backlog
-	$(BENCH) bench.queues_bench --rows start restart add memory descriptors
-	$(BENCH) bench.queues_bench --queues 10000 --rounds 1 --rows start restart memory descriptors
-	$(BENCH) bench.announcer_bench --seconds 3 --rivals opentracker --rows announcer http-close udp-swarms
+	$(BENCH) bench.store_bench --seconds 2 --rows everyday
+	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 mqtt-1 mqtt-subscriber mqtt-memory connections
+	$(BENCH) bench.failover_bench --rounds 1
+	$(BENCH) bench.queues_bench --rounds 1 --rows memory
+	$(BENCH) bench.outfeed_bench --rows relay backlog
+	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
 	$(BENCH) bench.router_bench --rows request router
-	$(BENCH) bench.conduit_bench --rows defaults
-	$(BENCH) bench.shovel_bench --messages 100000
-	$(BENCH) bench.verify_bench --gigabytes 7.5
-	$(BENCH) bench.cli_bench --rows publish queues offer
+	$(BENCH) bench.conduit_bench --rows defaults fleet
+	$(BENCH) bench.archive_memory
 
 .PHONY: bench-outfeed
 bench-outfeed: venv ## Measure outfeed against innd and innfeed (root; SCALE=10 for the full sizes)

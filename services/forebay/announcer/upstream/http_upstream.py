@@ -1,7 +1,7 @@
 """Sends announces to HTTP and HTTPS trackers.
 
-This uses its own connection pool and DNS cache instead of aiohttp's client, which takes more CPU per announce (see
-docs/performance.md). One client announce can fan out to 100 trackers, on the event loop that also serves the clients.
+This uses its own connection pool and DNS cache instead of aiohttp's client, which takes more CPU per announce.
+One client announce can fan out to 100 trackers, on the event loop that also serves the clients.
 """
 
 from __future__ import annotations
