@@ -40,7 +40,7 @@ def up(
             "--listen",
             metavar="IP",
             help="Address for AMQP, MQTT, the management API and the console, instead of 127.0.0.1. Beyond loopback, "
-            "it requires FOREBAY_USERNAME and FOREBAY_PASSWORD, and applies to gRPC only with --tls or --insecure.",
+            "it requires FOREBAY_USERNAME and FOREBAY_PASSWORD, and applies to gRPC only with --tls.",
             rich_help_panel=BROKER_PANEL,
         ),
     ] = "",

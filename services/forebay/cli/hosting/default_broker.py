@@ -119,7 +119,7 @@ class DefaultBroker:
 
     def _host_of(self, listener: str) -> str:
         """Return the address to listen on. The health port has no login, and gRPC has one only with TLS."""
-        is_open_grpc = listener == "grpc" and (self._hosting.tls or self._hosting.insecure)
+        is_open_grpc = listener == "grpc" and self._hosting.tls
         return self.host if listener in URLS or is_open_grpc or not self.is_public else LOOPBACK
 
     def urls(self) -> dict[str, str]:
@@ -150,8 +150,8 @@ class DefaultBroker:
         if self.is_public:
             public = (name for name, address in self._addresses.items() if not address.is_loopback)
             yield f"Listening for other machines on {self.host}: {', '.join(public)}."
-        if not (self._addresses["grpc"].is_loopback or self._hosting.tls):
-            yield "Warning: with --insecure, everybody who can reach the gRPC port has full access without a login."
+        if self.is_public and self._hosting.insecure and not self._hosting.tls:
+            yield "gRPC stays on loopback despite --insecure, because it has a login only with --tls."
         if self._login and quote(self._login.password, safe="") != self._login.password:
             yield "In a URL, the password must be percent-encoded."
         limit = self._store.spec.storage.free_limit

@@ -78,9 +78,9 @@ def test_data_of_a_store_with_other_manifests_is_refused(tmp_path):
         broker.check_data()
 
 
-def test_notes_warn_of_open_grpc_and_a_small_volume(tmp_path, monkeypatch):
+def test_notes_explain_closed_grpc_and_a_small_volume(tmp_path, monkeypatch):
     usage = shutil.disk_usage(tmp_path)._replace(free=48 << 20)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
     notes = " ".join(DefaultBroker(HostOptions(tmp_path, insecure=True), "0.0.0.0", {}, LOGIN).notes())
-    for expected in ("0.0.0.0: grpc, amqp", "full access without a login", "percent-encoded", "less than 128 MiB"):
+    for expected in ("0.0.0.0: amqp", "gRPC stays on loopback", "percent-encoded", "less than 128 MiB"):
         assert expected in notes
