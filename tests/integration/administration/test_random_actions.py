@@ -55,8 +55,13 @@ class Administrator:
             yield from self.random.sample(actions, len(actions))
 
     def configure(self, names):
+        names = self.with_target(names)
         self.deployment.children = {name: self.workload.child_spec(name) | self.fields.get(name, {}) for name in names}
         self.deployment.write()
+
+    def with_target(self, names):
+        """Keep the dead-letter target beside the length limit, which would drop the letters that wait for it."""
+        return [*names, "dead"] if self.fields and "capped" in names and "dead" not in names else names
 
     def some(self, names):
         return self.random.sample(sorted(names), self.random.randint(1, len(names)))
@@ -72,11 +77,12 @@ class Administrator:
         await self.deployment.apply()
 
     async def do_apply_some_files(self):
-        await self.deployment.apply(only=["service", *self.some(self.deployment.children)[1:]])
+        names = self.with_target(self.some(self.deployment.children)[1:])
+        await self.deployment.apply(only=["service", *names])
 
     async def do_merge(self):
         before = await self.workload.depths()
-        await self.deployment.apply("--merge", only=self.some(self.deployment.children))
+        await self.deployment.apply("--merge", only=self.with_target(self.some(self.deployment.children)))
         assert before.keys() <= (await self.workload.depths()).keys()
 
     async def do_rename(self):
