@@ -74,7 +74,9 @@ class UserSecrets:
         user = parse_resource(body, StoreUser)
         spec, namespace = user.spec, user.metadata.namespace
         field_name = "passwordHashFrom" if spec.password_hash_from else "passwordFrom"
-        name, key, value = user_secret_name(user.metadata.name), PASSWORD, ""
+        name = user_secret_name(user.metadata.name)
+        key = PASSWORD
+        value = ""
         if source := spec.password_from or spec.password_hash_from:
             name, key = source.secret_ref.name, source.secret_ref.key
             if key not in (texts := secrets.get(f"{namespace}/{name}", {})):

@@ -17,11 +17,11 @@ def file(tmp_path):
     return path
 
 
-def test_it_is_valid_without_the_store(file):
+def test_team_compaction_is_valid_without_the_store(file):
     [compaction] = read_files([file], teams=True).resources
     assert compaction.target_namespace == "platform"
 
 
-def test_it_does_not_run_outside_kubernetes(file):
+def test_team_compaction_does_not_run_outside_kubernetes(file):
     with pytest.raises(ManifestError, match=r"targetRef\.namespace: platform is another namespace"):
         read_files([file])
