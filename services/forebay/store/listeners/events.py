@@ -6,6 +6,8 @@ from collections import OrderedDict
 from forebay.pb.store.v1 import store_pb2 as pb
 
 MAX_EVENTS = 1000
+MAX_FAILED_LOGINS_PER_HOST = 100
+"""So that a client that tries many names does not displace the events of others."""
 MAX_MESSAGE_LENGTH = 600
 
 
@@ -24,8 +26,15 @@ class ClientEvents:
         event.count = earlier.count + 1 if earlier else 1
         event.time.FromNanoseconds(time.time_ns())
         self._events[key] = event
+        if event.reason == "LOGIN_FAILED" and not earlier:
+            self._limit_failed_logins(host)
         if len(self._events) > MAX_EVENTS:
             self._events.popitem(last=False)
+
+    def _limit_failed_logins(self, host: str) -> None:
+        keys = [key for key in self._events if key[0] == host and key[-1] == "LOGIN_FAILED"]
+        if len(keys) > MAX_FAILED_LOGINS_PER_HOST:
+            del self._events[keys[0]]
 
     def newest_first(self) -> list[pb.ClientEvent]:
         """Return the events."""
