@@ -84,8 +84,7 @@ class ProcessMemory:
                 gc.collect()
                 self._collect_at = _next_time(now, COLLECT_SECONDS)
             now = time.monotonic()
-            if hasattr(_libc, "malloc_trim"):
-                _libc.malloc_trim(0)
+            _release_free_memory()
             self._trim_at = _next_time(now, TRIM_SECONDS)
             return self._measure()
         return self._level()
@@ -93,6 +92,11 @@ class ProcessMemory:
     def can_receive(self, size: int) -> bool:
         """Return False if the process is under pressure, and copies of so many bytes would exceed its limit."""
         return not self.pressure() or self.resident + COPIES * size <= self.limit
+
+    def make_room(self, size: int) -> None:
+        """Return free memory to the system now, if copies of so many bytes would bring the process near its limit."""
+        if self.limit and resident_bytes() + COPIES * size > BASE_BYTES + headroom(self.limit) * CRITICAL:
+            _release_free_memory()
 
     def _measure(self) -> Pressure:
         self.resident = resident_bytes()
@@ -105,6 +109,11 @@ class ProcessMemory:
         # However large the data, an otherwise idle process must be able to take it.
         reserved = min(COPIES * self._expected, space * HIGH / 2)
         return Pressure((used + reserved >= space * HIGH) + (used >= space * CRITICAL))
+
+
+def _release_free_memory() -> None:
+    if hasattr(_libc, "malloc_trim"):
+        _libc.malloc_trim(0)
 
 
 def _next_time(started: float, interval: float) -> float:

@@ -1,5 +1,6 @@
 """Paces the reading of all Publish streams, so that requests in transit and unconfirmed messages fit in memory."""
 
+import asyncio
 from collections.abc import Callable, Hashable
 
 from forebay.runtime.transfer_budget import TransferBudget
@@ -11,6 +12,8 @@ FIRST_REQUEST_BYTES = 16 << 20
 OPENING_LAPSE, OPENING_WAITERS = 0.2, 8
 """New streams are often idle. So their reservations lapse sooner, by this factor unless large requests are arriving,
 and in proportion when more than this many wait."""
+ENDING_SECONDS = 0.01
+"""Time for streams that were ended to stop receiving."""
 DECAY = 0.99
 """Factor by which the recorded size of the largest recent request falls with each request."""
 
@@ -78,18 +81,31 @@ class Intake:
         """Like `try_reserve`, but wait."""
         await self._budget.acquire(reader, size)
 
-    def end_read(self, stream: Hashable, size: int) -> None:
-        """Note that a stream has read a request of this size, or has stopped reading."""
+    def end_read(self, stream: Hashable, size: int) -> bool:
+        """Note that a stream has read a request of this size, or has stopped reading.
+
+        Returns whether other streams were ended for lack of memory.
+        """
         self._reading.pop(stream, None)
         self._large.discard(stream)
         self._budget.release(stream)
         self._openings.release(stream)
         self._recent = max(self._recent * DECAY, size)
         # Streams that seemed idle can all start to send at once, faster than the periodic check would notice.
-        if size >= SMALL_BYTES and self._large and not self._fits(size * len(self._large)):
-            while self._large:
-                if end := self._reading.pop(self._large.pop(), None):
-                    end()
+        if size < SMALL_BYTES or not self._large or self._fits(size * len(self._large)):
+            return False
+        while self._large:
+            if end := self._reading.pop(self._large.pop(), None):
+                end()
+        return True
+
+    async def wait_for_ended(self, size: int) -> None:
+        """Hold a request after `end_read` has ended other streams. While it occupied the loop, they would receive."""
+        self.pin(size)
+        try:
+            await asyncio.sleep(ENDING_SECONDS)
+        finally:
+            self.pin(-size)
 
     def park(self, stream: Hashable, size: int, end: Callable[[], None]) -> None:
         """Count a request that has to wait, as during an alarm."""

@@ -112,9 +112,11 @@ class PublishStream:
             await self._intake.begin_read(self, previous, self._shed)
             request = await anext(requests, None)
         finally:
-            self._intake.end_read(self, request.size_bytes if request else 0)
+            ended_others = self._intake.end_read(self, request.size_bytes if request else 0)
         if request is None:
             return None
+        if ended_others:
+            await self._intake.wait_for_ended(request.size_bytes)
         if previous is None:
             self._session.open(request.publisher)
         if not self._has_capacity_now:

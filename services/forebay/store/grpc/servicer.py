@@ -14,7 +14,8 @@ from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_serve
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.interceptor import current_client
-from forebay.runtime.grpc.response_size import M, batches
+from forebay.runtime.grpc.response_size import BATCH_BYTES, M, batches
+from forebay.runtime.memory import PROCESS
 from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
@@ -308,12 +309,20 @@ def _page(items: Iterable[M], offset: int) -> tuple[list[M], int]:
     return page, offset + len(page) if len(page) < len(candidates) else 0
 
 
+def _read_request(request: bytes) -> PublishBatch:
+    if len(request) > BATCH_BYTES:
+        PROCESS.expect(len(request))
+        # The allocator keeps gRPC's receive buffers for gRPC's own threads, so the copies cannot reuse them.
+        PROCESS.make_room(len(request))
+    return read_batch(request)
+
+
 def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
     """Register the servicer, with handlers for Publish, Consume and ReadRange that leave messages serialized."""
     add_StoreServiceServicer_to_server(servicer, server)
     handlers: dict[str, Handler] = {
         "Publish": grpc.stream_stream_rpc_method_handler(
-            servicer.Publish, read_batch, pb.PublishResponse.SerializeToString
+            servicer.Publish, _read_request, pb.PublishResponse.SerializeToString
         ),
         "Consume": grpc.stream_stream_rpc_method_handler(servicer.Consume, pb.ConsumeRequest.FromString, None),
         "ReadRange": grpc.unary_unary_rpc_method_handler(servicer.ReadRange, pb.ReadRangeRequest.FromString, None),

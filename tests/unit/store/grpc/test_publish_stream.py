@@ -10,6 +10,7 @@ from forebay.store.grpc import publish_stream
 from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.intake import Intake
 from forebay.store.queueing.publishing.messages import read_batch
+from support.common.eventually import eventually
 from support.common.fake_clock import settle
 from unit.store.grpc.streams import Reader, Requests
 
@@ -270,3 +271,18 @@ async def test_a_large_request_ends_the_other_large_reads_if_they_cannot_fit(fit
         await intake.begin_read(stream, previous, lambda stream=stream: ended.add(stream))
     intake.end_read("arrived", 100_000)
     assert ended == (set() if fits else {"new", "large"})
+
+
+async def test_a_large_request_is_published_only_after_the_streams_that_it_displaces_have_ended(session, requests):
+    intake = Intake(1 << 30, 1 << 20, lambda _: False)
+    displaced = Reader(PublishStream(FakePublisherSession(), "", intake).run(Requests()))
+    reader = Reader(PublishStream(session, "", intake).run(requests))
+    ended_at_publish = []
+    session.publish = lambda *_: ended_at_publish.append(displaced.task.done())
+    await settle()
+    requests.send(batch(1, body=bytes(100_000)))
+    await eventually(lambda: ended_at_publish)
+    assert ended_at_publish == [True]
+    assert displaced.task.exception().reason == "MEMORY_EXHAUSTED"
+    assert intake.pinned == 0
+    reader.task.cancel()

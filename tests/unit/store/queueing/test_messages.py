@@ -1,5 +1,7 @@
 """The messages of a publish request, in serialized and parsed form."""
 
+import sys
+
 import pytest
 from google.protobuf.message import DecodeError
 from hypothesis import given
@@ -72,3 +74,11 @@ def test_malformed_message_bytes_raise_a_decode_error():
         request = b"".join(b"\x1a" + bytes([len(content)]) + content for content in contents)
         with pytest.raises(DecodeError):
             IncomingBatch(read_batch(request).messages, 1000)
+
+
+def test_a_parsed_batch_does_not_keep_its_request_in_memory():
+    request = pb.PublishRequest(messages=[pb.Message(body=b"body")]).SerializeToString()
+    references = sys.getrefcount(request)
+    batch = read_batch(request)
+    assert batch.messages.read[0].body == b"body"
+    assert sys.getrefcount(request) == references

@@ -47,7 +47,9 @@ class Messages:
     def read(self) -> list[pb.Message]:
         """The parsed messages. Raises `DecodeError` if one is malformed."""
         # Protobuf creates new wrapper objects on each iteration over a repeated field.
-        return list(self._read())
+        messages = list(self._read())
+        self._read = messages.copy  # The former may hold the whole request.
+        return messages
 
     @cached_property
     def plain_address(self) -> str | None:
