@@ -48,6 +48,7 @@ class LogFile:
 
     number: int
     size: int = FILE_HEAD_SIZE
+    synced_bytes: int = 0
     weight: int = 0
     bodies_stored: bool = False
     """The message store has written those of its bodies that are still needed."""
@@ -117,6 +118,10 @@ class WriteAheadLog:
         file.datasync()
         found.size = file.size()
         self.files = [*self.files, found]
+
+    def ends_before(self, number: int, size: int) -> bool:
+        """Return whether recovery has found the file with this number shorter than a size."""
+        return any(each.number == number and each.size < size for each in self.files if each is not self.current)
 
     def sections_of(self, directory: str, after: int) -> Iterator[Section]:
         """Yield the sections of a closed index that have a number above `after`."""
@@ -209,6 +214,7 @@ class WriteAheadLog:
         if self.unsynced and self._file:
             self._health.sync(self._file)
             self.unsynced = False
+            self.current.synced_bytes = self.current.size
 
     # Files
     def rotate(self) -> None:

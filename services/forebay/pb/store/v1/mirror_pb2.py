@@ -15,7 +15,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x66orebay/store/v1/mirror.proto\x12\x10\x66orebay.store.v1\"\xf8\x02\n\rFollowRequest\x12,\n\x05\x62\x65gin\x18\x01 \x01(\x0b\x32\x1d.forebay.store.v1.FollowBegin\x12\x31\n\x08\x63ontents\x18\x02 \x03(\x0b\x32\x1f.forebay.store.v1.MirrorContent\x12.\n\x07\x63hanges\x18\x03 \x03(\x0b\x32\x1d.forebay.store.v1.QueueChange\x12\x0c\n\x04step\x18\x04 \x01(\x04\x12\x10\n\x08\x63omplete\x18\x05 \x01(\x08\x12\x0f\n\x07\x63\x61talog\x18\x06 \x01(\x0c\x12-\n\x06probes\x18\x07 \x03(\x0b\x32\x1d.forebay.store.v1.MirrorProbe\x12\x1b\n\x0erequired_bytes\x18\x08 \x01(\x04H\x00\x88\x01\x01\x12\x0e\n\x06repair\x18\t \x01(\x08\x12\x36\n\ncheckpoint\x18\n \x01(\x0b\x32\".forebay.store.v1.ReplicaSetRecordB\x11\n\x0f_required_bytes\"_\n\x0b\x46ollowBegin\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0f\n\x07primary\x18\x02 \x01(\t\x12\x0f\n\x07relaxed\x18\x03 \x01(\x08\x12\x0f\n\x07\x63luster\x18\x04 \x01(\t\x12\x0e\n\x06queues\x18\x05 \x03(\t\"\x9e\x01\n\x0e\x46ollowResponse\x12\x0c\n\x04step\x18\x01 \x01(\x04\x12\x30\n\x06queues\x18\x02 \x03(\x0b\x32 .forebay.store.v1.QueueInventory\x12\x11\n\tfull_copy\x18\x03 \x01(\x08\x12\x0b\n\x03ids\x18\x04 \x03(\x0c\x12\x16\n\x0e\x61\x63\x63\x65pts_pieces\x18\x05 \x01(\x08\x12\x14\n\x0csync_seconds\x18\x06 \x01(\x01\"O\n\x0eQueueInventory\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\x30\n\x06levels\x18\x02 \x03(\x0b\x32 .forebay.store.v1.LevelInventory\"6\n\x0eLevelInventory\x12\x0e\n\x06\x62ounds\x18\x01 \x03(\x04\x12\x14\n\x0cmarks_digest\x18\x02 \x01(\x0c\"6\n\x0bMirrorProbe\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\r\n\x05level\x18\x02 \x01(\r\x12\x0b\n\x03seq\x18\x03 \x01(\x04\".\n\x0fReplicaPosition\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0c\n\x04step\x18\x02 \x01(\x04\"U\n\x10ReplicaSetRecord\x12\x0f\n\x07members\x18\x01 \x03(\t\x12\x30\n\x05\x66loor\x18\x02 \x01(\x0b\x32!.forebay.store.v1.ReplicaPosition\"\xf6\x01\n\x0cReplicaState\x12\x0f\n\x07\x63luster\x18\x01 \x01(\t\x12\r\n\x05\x65poch\x18\x02 \x01(\x04\x12\x33\n\x08position\x18\x03 \x01(\x0b\x32!.forebay.store.v1.ReplicaPosition\x12\x33\n\x07in_sync\x18\x04 \x01(\x0b\x32\".forebay.store.v1.ReplicaSetRecord\x12\x12\n\nincomplete\x18\x05 \x01(\x08\x12\x0f\n\x07\x64\x61maged\x18\x06 \x01(\x08\x12\x0f\n\x07suspect\x18\x07 \x01(\x08\x12\x15\n\runsynced_boot\x18\x08 \x01(\t\x12\x0f\n\x07swap_to\x18\t \x01(\t\"\xbc\x01\n\rReplicaStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12-\n\x05state\x18\x02 \x01(\x0b\x32\x1e.forebay.store.v1.ReplicaState\x12\x10\n\x08has_data\x18\x03 \x01(\x08\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12\x10\n\x08verified\x18\x05 \x01(\x08\x12\x11\n\tavailable\x18\x06 \x01(\x08\x12\x0f\n\x07primary\x18\x07 \x01(\x08\x12\x14\n\x0csync_seconds\x18\x08 \x01(\x01\"(\n\x11GetReplicaRequest\x12\x13\n\x0b\x66\x65nce_epoch\x18\x01 \x01(\x04\"F\n\x12GetReplicaResponse\x12\x30\n\x07replica\x18\x01 \x01(\x0b\x32\x1f.forebay.store.v1.ReplicaStatus\"*\n\x0ePromoteRequest\x12\x18\n\x10\x61\x63\x63\x65pt_data_loss\x18\x01 \x01(\x08\"v\n\x0fPromoteResponse\x12\x10\n\x08promoted\x18\x01 \x01(\x08\x12\x0f\n\x07problem\x18\x02 \x01(\t\x12\r\n\x05risks\x18\x03 \x03(\t\x12\x31\n\x08replicas\x18\x04 \x03(\x0b\x32\x1f.forebay.store.v1.ReplicaStatus\"<\n\rMirrorContent\x12\n\n\x02id\x18\x01 \x01(\x0c\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x12\x11\n\tcontinued\x18\x03 \x01(\x08\"\xa5\x03\n\x0bQueueChange\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\r\n\x05level\x18\x02 \x01(\r\x12\x34\n\tpublished\x18\x03 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorEntriesH\x00\x12<\n\x0c\x61\x63knowledged\x18\x04 \x01(\x0b\x32$.forebay.store.v1.MirrorAcknowledgedH\x00\x12\x36\n\tdelivered\x18\x05 \x01(\x0b\x32!.forebay.store.v1.MirrorDeliveredH\x00\x12.\n\x06marked\x18\x06 \x01(\x0b\x32\x1c.forebay.store.v1.MirrorMarkH\x00\x12\x32\n\x07removed\x18\x07 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorRemovedH\x00\x12\x30\n\x06opened\x18\x08 \x01(\x0b\x32\x1e.forebay.store.v1.MirrorOpenedH\x00\x12.\n\x05marks\x18\t \x01(\x0b\x32\x1d.forebay.store.v1.MirrorMarksH\x00\x42\x08\n\x06\x63hange\"\x1c\n\x0cMirrorOpened\x12\x0c\n\x04next\x18\x01 \x03(\x04\"p\n\rMirrorEntries\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x0b\n\x03ids\x18\x02 \x01(\x0c\x12\r\n\x05sizes\x18\x03 \x03(\r\x12\x10\n\x08\x65xpiries\x18\x04 \x03(\x04\x12\x0e\n\x06\x62odies\x18\x05 \x03(\x0c\x12\x12\n\ndeliveries\x18\x06 \x03(\r\"W\n\x12MirrorAcknowledged\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x0e\n\x06stored\x18\x03 \x01(\x0c\x12\x13\n\x0btotal_bytes\x18\x04 \x01(\x04\"C\n\x0fMirrorDelivered\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x12\n\ndeliveries\x18\x03 \x01(\r\")\n\nMirrorMark\x12\x0c\n\x04name\x18\x01 \x01(\x0c\x12\r\n\x05value\x18\x02 \x01(\x04\":\n\x0bMirrorMarks\x12+\n\x05marks\x18\x01 \x03(\x0b\x32\x1c.forebay.store.v1.MirrorMark\"\x0f\n\rMirrorRemoved2\xdd\x02\n\rMirrorService\x12O\n\x06\x46ollow\x12\x1f.forebay.store.v1.FollowRequest\x1a .forebay.store.v1.FollowResponse(\x01\x30\x01\x12R\n\tReplicate\x12\x1f.forebay.store.v1.FollowRequest\x1a .forebay.store.v1.FollowResponse(\x01\x30\x01\x12W\n\nGetReplica\x12#.forebay.store.v1.GetReplicaRequest\x1a$.forebay.store.v1.GetReplicaResponse\x12N\n\x07Promote\x12 .forebay.store.v1.PromoteRequest\x1a!.forebay.store.v1.PromoteResponseBF\n\x10\x66orebay.store.v1B\x06MirrorZ*forebay.dev/proto/forebay/store/v1;storev1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x66orebay/store/v1/mirror.proto\x12\x10\x66orebay.store.v1\"\xf8\x02\n\rFollowRequest\x12,\n\x05\x62\x65gin\x18\x01 \x01(\x0b\x32\x1d.forebay.store.v1.FollowBegin\x12\x31\n\x08\x63ontents\x18\x02 \x03(\x0b\x32\x1f.forebay.store.v1.MirrorContent\x12.\n\x07\x63hanges\x18\x03 \x03(\x0b\x32\x1d.forebay.store.v1.QueueChange\x12\x0c\n\x04step\x18\x04 \x01(\x04\x12\x10\n\x08\x63omplete\x18\x05 \x01(\x08\x12\x0f\n\x07\x63\x61talog\x18\x06 \x01(\x0c\x12-\n\x06probes\x18\x07 \x03(\x0b\x32\x1d.forebay.store.v1.MirrorProbe\x12\x1b\n\x0erequired_bytes\x18\x08 \x01(\x04H\x00\x88\x01\x01\x12\x0e\n\x06repair\x18\t \x01(\x08\x12\x36\n\ncheckpoint\x18\n \x01(\x0b\x32\".forebay.store.v1.ReplicaSetRecordB\x11\n\x0f_required_bytes\"_\n\x0b\x46ollowBegin\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0f\n\x07primary\x18\x02 \x01(\t\x12\x0f\n\x07relaxed\x18\x03 \x01(\x08\x12\x0f\n\x07\x63luster\x18\x04 \x01(\t\x12\x0e\n\x06queues\x18\x05 \x03(\t\"\x9e\x01\n\x0e\x46ollowResponse\x12\x0c\n\x04step\x18\x01 \x01(\x04\x12\x30\n\x06queues\x18\x02 \x03(\x0b\x32 .forebay.store.v1.QueueInventory\x12\x11\n\tfull_copy\x18\x03 \x01(\x08\x12\x0b\n\x03ids\x18\x04 \x03(\x0c\x12\x16\n\x0e\x61\x63\x63\x65pts_pieces\x18\x05 \x01(\x08\x12\x14\n\x0csync_seconds\x18\x06 \x01(\x01\"O\n\x0eQueueInventory\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\x30\n\x06levels\x18\x02 \x03(\x0b\x32 .forebay.store.v1.LevelInventory\"6\n\x0eLevelInventory\x12\x0e\n\x06\x62ounds\x18\x01 \x03(\x04\x12\x14\n\x0cmarks_digest\x18\x02 \x01(\x0c\"6\n\x0bMirrorProbe\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\r\n\x05level\x18\x02 \x01(\r\x12\x0b\n\x03seq\x18\x03 \x01(\x04\".\n\x0fReplicaPosition\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0c\n\x04step\x18\x02 \x01(\x04\"U\n\x10ReplicaSetRecord\x12\x0f\n\x07members\x18\x01 \x03(\t\x12\x30\n\x05\x66loor\x18\x02 \x01(\x0b\x32!.forebay.store.v1.ReplicaPosition\"\xa2\x02\n\x0cReplicaState\x12\x0f\n\x07\x63luster\x18\x01 \x01(\t\x12\r\n\x05\x65poch\x18\x02 \x01(\x04\x12\x33\n\x08position\x18\x03 \x01(\x0b\x32!.forebay.store.v1.ReplicaPosition\x12\x33\n\x07in_sync\x18\x04 \x01(\x0b\x32\".forebay.store.v1.ReplicaSetRecord\x12\x12\n\nincomplete\x18\x05 \x01(\x08\x12\x0f\n\x07\x64\x61maged\x18\x06 \x01(\x08\x12\x0f\n\x07suspect\x18\x07 \x01(\x08\x12\x15\n\runsynced_boot\x18\x08 \x01(\t\x12\x0f\n\x07swap_to\x18\t \x01(\t\x12\x10\n\x08log_file\x18\n \x01(\x04\x12\x18\n\x10log_synced_bytes\x18\x0b \x01(\x04\"\xbc\x01\n\rReplicaStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12-\n\x05state\x18\x02 \x01(\x0b\x32\x1e.forebay.store.v1.ReplicaState\x12\x10\n\x08has_data\x18\x03 \x01(\x08\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12\x10\n\x08verified\x18\x05 \x01(\x08\x12\x11\n\tavailable\x18\x06 \x01(\x08\x12\x0f\n\x07primary\x18\x07 \x01(\x08\x12\x14\n\x0csync_seconds\x18\x08 \x01(\x01\"(\n\x11GetReplicaRequest\x12\x13\n\x0b\x66\x65nce_epoch\x18\x01 \x01(\x04\"F\n\x12GetReplicaResponse\x12\x30\n\x07replica\x18\x01 \x01(\x0b\x32\x1f.forebay.store.v1.ReplicaStatus\"*\n\x0ePromoteRequest\x12\x18\n\x10\x61\x63\x63\x65pt_data_loss\x18\x01 \x01(\x08\"v\n\x0fPromoteResponse\x12\x10\n\x08promoted\x18\x01 \x01(\x08\x12\x0f\n\x07problem\x18\x02 \x01(\t\x12\r\n\x05risks\x18\x03 \x03(\t\x12\x31\n\x08replicas\x18\x04 \x03(\x0b\x32\x1f.forebay.store.v1.ReplicaStatus\"<\n\rMirrorContent\x12\n\n\x02id\x18\x01 \x01(\x0c\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x12\x11\n\tcontinued\x18\x03 \x01(\x08\"\xa5\x03\n\x0bQueueChange\x12\x0b\n\x03uid\x18\x01 \x01(\t\x12\r\n\x05level\x18\x02 \x01(\r\x12\x34\n\tpublished\x18\x03 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorEntriesH\x00\x12<\n\x0c\x61\x63knowledged\x18\x04 \x01(\x0b\x32$.forebay.store.v1.MirrorAcknowledgedH\x00\x12\x36\n\tdelivered\x18\x05 \x01(\x0b\x32!.forebay.store.v1.MirrorDeliveredH\x00\x12.\n\x06marked\x18\x06 \x01(\x0b\x32\x1c.forebay.store.v1.MirrorMarkH\x00\x12\x32\n\x07removed\x18\x07 \x01(\x0b\x32\x1f.forebay.store.v1.MirrorRemovedH\x00\x12\x30\n\x06opened\x18\x08 \x01(\x0b\x32\x1e.forebay.store.v1.MirrorOpenedH\x00\x12.\n\x05marks\x18\t \x01(\x0b\x32\x1d.forebay.store.v1.MirrorMarksH\x00\x42\x08\n\x06\x63hange\"\x1c\n\x0cMirrorOpened\x12\x0c\n\x04next\x18\x01 \x03(\x04\"p\n\rMirrorEntries\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x0b\n\x03ids\x18\x02 \x01(\x0c\x12\r\n\x05sizes\x18\x03 \x03(\r\x12\x10\n\x08\x65xpiries\x18\x04 \x03(\x04\x12\x0e\n\x06\x62odies\x18\x05 \x03(\x0c\x12\x12\n\ndeliveries\x18\x06 \x03(\r\"W\n\x12MirrorAcknowledged\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x0e\n\x06stored\x18\x03 \x01(\x0c\x12\x13\n\x0btotal_bytes\x18\x04 \x01(\x04\"C\n\x0fMirrorDelivered\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x12\n\ndeliveries\x18\x03 \x01(\r\")\n\nMirrorMark\x12\x0c\n\x04name\x18\x01 \x01(\x0c\x12\r\n\x05value\x18\x02 \x01(\x04\":\n\x0bMirrorMarks\x12+\n\x05marks\x18\x01 \x03(\x0b\x32\x1c.forebay.store.v1.MirrorMark\"\x0f\n\rMirrorRemoved2\xdd\x02\n\rMirrorService\x12O\n\x06\x46ollow\x12\x1f.forebay.store.v1.FollowRequest\x1a .forebay.store.v1.FollowResponse(\x01\x30\x01\x12R\n\tReplicate\x12\x1f.forebay.store.v1.FollowRequest\x1a .forebay.store.v1.FollowResponse(\x01\x30\x01\x12W\n\nGetReplica\x12#.forebay.store.v1.GetReplicaRequest\x1a$.forebay.store.v1.GetReplicaResponse\x12N\n\x07Promote\x12 .forebay.store.v1.PromoteRequest\x1a!.forebay.store.v1.PromoteResponseBF\n\x10\x66orebay.store.v1B\x06MirrorZ*forebay.dev/proto/forebay/store/v1;storev1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -40,35 +40,35 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_REPLICASETRECORD']._serialized_start=929
   _globals['_REPLICASETRECORD']._serialized_end=1014
   _globals['_REPLICASTATE']._serialized_start=1017
-  _globals['_REPLICASTATE']._serialized_end=1263
-  _globals['_REPLICASTATUS']._serialized_start=1266
-  _globals['_REPLICASTATUS']._serialized_end=1454
-  _globals['_GETREPLICAREQUEST']._serialized_start=1456
-  _globals['_GETREPLICAREQUEST']._serialized_end=1496
-  _globals['_GETREPLICARESPONSE']._serialized_start=1498
-  _globals['_GETREPLICARESPONSE']._serialized_end=1568
-  _globals['_PROMOTEREQUEST']._serialized_start=1570
-  _globals['_PROMOTEREQUEST']._serialized_end=1612
-  _globals['_PROMOTERESPONSE']._serialized_start=1614
-  _globals['_PROMOTERESPONSE']._serialized_end=1732
-  _globals['_MIRRORCONTENT']._serialized_start=1734
-  _globals['_MIRRORCONTENT']._serialized_end=1794
-  _globals['_QUEUECHANGE']._serialized_start=1797
-  _globals['_QUEUECHANGE']._serialized_end=2218
-  _globals['_MIRROROPENED']._serialized_start=2220
-  _globals['_MIRROROPENED']._serialized_end=2248
-  _globals['_MIRRORENTRIES']._serialized_start=2250
-  _globals['_MIRRORENTRIES']._serialized_end=2362
-  _globals['_MIRRORACKNOWLEDGED']._serialized_start=2364
-  _globals['_MIRRORACKNOWLEDGED']._serialized_end=2451
-  _globals['_MIRRORDELIVERED']._serialized_start=2453
-  _globals['_MIRRORDELIVERED']._serialized_end=2520
-  _globals['_MIRRORMARK']._serialized_start=2522
-  _globals['_MIRRORMARK']._serialized_end=2563
-  _globals['_MIRRORMARKS']._serialized_start=2565
-  _globals['_MIRRORMARKS']._serialized_end=2623
-  _globals['_MIRRORREMOVED']._serialized_start=2625
-  _globals['_MIRRORREMOVED']._serialized_end=2640
-  _globals['_MIRRORSERVICE']._serialized_start=2643
-  _globals['_MIRRORSERVICE']._serialized_end=2992
+  _globals['_REPLICASTATE']._serialized_end=1307
+  _globals['_REPLICASTATUS']._serialized_start=1310
+  _globals['_REPLICASTATUS']._serialized_end=1498
+  _globals['_GETREPLICAREQUEST']._serialized_start=1500
+  _globals['_GETREPLICAREQUEST']._serialized_end=1540
+  _globals['_GETREPLICARESPONSE']._serialized_start=1542
+  _globals['_GETREPLICARESPONSE']._serialized_end=1612
+  _globals['_PROMOTEREQUEST']._serialized_start=1614
+  _globals['_PROMOTEREQUEST']._serialized_end=1656
+  _globals['_PROMOTERESPONSE']._serialized_start=1658
+  _globals['_PROMOTERESPONSE']._serialized_end=1776
+  _globals['_MIRRORCONTENT']._serialized_start=1778
+  _globals['_MIRRORCONTENT']._serialized_end=1838
+  _globals['_QUEUECHANGE']._serialized_start=1841
+  _globals['_QUEUECHANGE']._serialized_end=2262
+  _globals['_MIRROROPENED']._serialized_start=2264
+  _globals['_MIRROROPENED']._serialized_end=2292
+  _globals['_MIRRORENTRIES']._serialized_start=2294
+  _globals['_MIRRORENTRIES']._serialized_end=2406
+  _globals['_MIRRORACKNOWLEDGED']._serialized_start=2408
+  _globals['_MIRRORACKNOWLEDGED']._serialized_end=2495
+  _globals['_MIRRORDELIVERED']._serialized_start=2497
+  _globals['_MIRRORDELIVERED']._serialized_end=2564
+  _globals['_MIRRORMARK']._serialized_start=2566
+  _globals['_MIRRORMARK']._serialized_end=2607
+  _globals['_MIRRORMARKS']._serialized_start=2609
+  _globals['_MIRRORMARKS']._serialized_end=2667
+  _globals['_MIRRORREMOVED']._serialized_start=2669
+  _globals['_MIRRORREMOVED']._serialized_end=2684
+  _globals['_MIRRORSERVICE']._serialized_start=2687
+  _globals['_MIRRORSERVICE']._serialized_end=3036
 # @@protoc_insertion_point(module_scope)

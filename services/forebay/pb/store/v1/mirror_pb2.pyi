@@ -103,7 +103,7 @@ class ReplicaSetRecord(_message.Message):
     def __init__(self, members: _Optional[_Iterable[str]] = ..., floor: _Optional[_Union[ReplicaPosition, _Mapping]] = ...) -> None: ...
 
 class ReplicaState(_message.Message):
-    __slots__ = ("cluster", "epoch", "position", "in_sync", "incomplete", "damaged", "suspect", "unsynced_boot", "swap_to")
+    __slots__ = ("cluster", "epoch", "position", "in_sync", "incomplete", "damaged", "suspect", "unsynced_boot", "swap_to", "log_file", "log_synced_bytes")
     CLUSTER_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
@@ -113,6 +113,8 @@ class ReplicaState(_message.Message):
     SUSPECT_FIELD_NUMBER: _ClassVar[int]
     UNSYNCED_BOOT_FIELD_NUMBER: _ClassVar[int]
     SWAP_TO_FIELD_NUMBER: _ClassVar[int]
+    LOG_FILE_FIELD_NUMBER: _ClassVar[int]
+    LOG_SYNCED_BYTES_FIELD_NUMBER: _ClassVar[int]
     cluster: str
     epoch: int
     position: ReplicaPosition
@@ -122,7 +124,9 @@ class ReplicaState(_message.Message):
     suspect: bool
     unsynced_boot: str
     swap_to: str
-    def __init__(self, cluster: _Optional[str] = ..., epoch: _Optional[int] = ..., position: _Optional[_Union[ReplicaPosition, _Mapping]] = ..., in_sync: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., incomplete: _Optional[bool] = ..., damaged: _Optional[bool] = ..., suspect: _Optional[bool] = ..., unsynced_boot: _Optional[str] = ..., swap_to: _Optional[str] = ...) -> None: ...
+    log_file: int
+    log_synced_bytes: int
+    def __init__(self, cluster: _Optional[str] = ..., epoch: _Optional[int] = ..., position: _Optional[_Union[ReplicaPosition, _Mapping]] = ..., in_sync: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., incomplete: _Optional[bool] = ..., damaged: _Optional[bool] = ..., suspect: _Optional[bool] = ..., unsynced_boot: _Optional[str] = ..., swap_to: _Optional[str] = ..., log_file: _Optional[int] = ..., log_synced_bytes: _Optional[int] = ...) -> None: ...
 
 class ReplicaStatus(_message.Message):
     __slots__ = ("name", "state", "has_data", "messages", "verified", "available", "primary", "sync_seconds")

@@ -90,7 +90,12 @@ class Volume:
         damaged = state.damaged or self.replica.has_damage() or (lacks_queue and not state.incomplete)
         if damaged:
             log.error("this replica is damaged, and will be replaced by a copy from the primary")
-        await self.save(suspect=suspect or self.replica.was_cut_off(), damaged=damaged, unsynced_boot="")
+        # A log that was cut between two records looks intact.
+        if self.replica.storage.wal.ends_before(state.log_file, state.log_synced_bytes):
+            log.error("the write-ahead log has lost synced records: check the disk")
+            suspect = True
+        suspect = suspect or self.replica.was_cut_off()
+        await self.save(suspect=suspect, damaged=damaged, unsynced_boot="", log_file=0, log_synced_bytes=0)
 
     async def save(self, **changes: Any) -> None:
         """Change fields of the state at once, and return when it is durable."""
@@ -100,6 +105,10 @@ class Volume:
             else:
                 setattr(self.state, name, value)
         async with self._saving:
+            if self.is_open:
+                file = self.replica.storage.wal.current
+                self.state.log_file = file.number
+                self.state.log_synced_bytes = file.synced_bytes
             state = pb.ReplicaState.FromString(self.state.SerializeToString())
             await finished(in_thread(lambda: state_file.write(self.directory, state)))
 
@@ -109,7 +118,7 @@ class Volume:
         if self.is_open:
             self.is_open = False
             await self.replica.storage.close()
-            await self.save(unsynced_boot="")
+            await self.save(unsynced_boot="", log_file=0, log_synced_bytes=0)
 
     async def reopen_if_needed(self) -> None:
         """Recover from a failed step, or move a committed copy into place."""
