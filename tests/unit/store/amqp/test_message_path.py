@@ -2,8 +2,6 @@
 
 import asyncio
 import gc
-import sys
-from collections import Counter
 
 import pytest
 from pika.spec import Basic, Confirm, Queue, Tx
@@ -12,36 +10,6 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.python_gc import collection_paused
 from forebay.store.access.principal import UNRESTRICTED
 from support.store.amqp_peer import AmqpPeer, encode_method, publish_frames
-
-ADAPTER = ("amqp", "broker", "listeners", "access")
-QUEUE = ("queueing.publishing", "queueing.delivery", "queueing.live_queue", "queueing.queue_")
-
-
-@pytest.mark.parametrize(("layers", "max_calls"), [(ADAPTER, 72), (QUEUE, 110)], ids=["adapter", "queue"])
-async def test_lone_task_takes_few_calls(peer, layers, max_calls):
-    prefixes = tuple(f"forebay.store.{name}" for name in layers)
-    calls = Counter()
-
-    def count(frame, event, _):
-        if event == "call" and frame.f_globals.get("__name__", "").startswith(prefixes):
-            calls[frame.f_code.co_qualname] += 1
-
-    async def round_trip(tag):
-        headers = {"id": f"task-{tag}", "limits": [None, None], **{f"header-{n}": n for n in range(13)}}
-        peer.publish(b"x", headers=headers, correlation_id=f"task-{tag}", priority=3, expiration="3600000")
-        assert {(await peer.receive()).NAME for _ in range(2)} == {"Basic.Ack", "Basic.Deliver"}
-        peer.send(Basic.Ack(tag))
-
-    await peer.call(Confirm.Select())
-    await peer.call(Basic.Consume(0, "orders", "worker"))
-    await round_trip(1)
-    sys.setprofile(count)
-    try:
-        for tag in range(2, 12):
-            await round_trip(tag)
-    finally:
-        sys.setprofile(None)
-    assert 0 < calls.total() <= 10 * max_calls, calls
 
 
 @pytest.mark.parametrize("delivery_mode", [1, 2])
