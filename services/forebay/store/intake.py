@@ -100,7 +100,7 @@ class Intake:
         return True
 
     async def wait_for_ended(self, size: int) -> None:
-        """Hold a request after `end_read` has ended other streams. While it occupied the loop, they would receive."""
+        """Let the streams that `end_read` has ended stop, or they keep receiving while this request is routed."""
         self.pin(size)
         try:
             await asyncio.sleep(ENDING_SECONDS)

@@ -3,7 +3,8 @@
 The marks belong to the index of level 0, the home. A mark must never be durable without the messages that it
 describes, so all other levels with new messages are synced before it is written. The last of them saves the home a
 sync: it carries copies of the marks behind its messages. A copy counts until the home has the mark itself, which the
-home records by starting a new generation.
+home records by starting a new generation. Only indexes with journals of their own write copies: the write-ahead log
+has all levels in one record.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

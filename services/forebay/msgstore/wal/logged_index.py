@@ -321,7 +321,7 @@ class LoggedIndex(QueueIndex):
             saved_marks = marks or self._marks.copy()
             work = self._table.begin_saving(next_seq)
         with self._saving(work):
-            # The files must not get ahead of the log, which has the bodies and the entries of the other levels.
+            # Saved entries must not get ahead of the log, which has the bodies and the entries of the other levels.
             self._wal.sync()
             self._checkpoint.save(work, sparse, next_seq, self._journal_start(saved_marks, section))
         self.saved_section = section

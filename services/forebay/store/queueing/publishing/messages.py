@@ -48,7 +48,7 @@ class Messages:
         """The parsed messages. Raises `DecodeError` if one is malformed."""
         # Protobuf creates new wrapper objects on each iteration over a repeated field.
         messages = list(self._read())
-        self._read = messages.copy  # The former may hold the whole request.
+        self._read = messages.copy  # Drop the parser, which may hold the whole request.
         return messages
 
     @cached_property
