@@ -88,6 +88,7 @@ class Committer(Generic[T]):
             self._settle(batch, self._attempt(batch))
             if last:
                 return
+            del entry, batch  # An idle thread must not keep them in memory.
 
     def _gather(self, batch: list[_Entry[T]]) -> bool:
         try:

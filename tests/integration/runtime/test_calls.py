@@ -1,6 +1,7 @@
 """Error handling, deadlines and limits that apply to every call, over a real connection."""
 
 import asyncio
+import weakref
 
 import grpc
 import pytest
@@ -17,6 +18,8 @@ from forebay.runtime import (
     UnavailableError,
     from_rpc_error,
 )
+from forebay.runtime.python_gc import collection_paused
+from forebay.runtime.tasks import finished
 from integration.runtime.echo import NAME, connected, hosted
 from support.common.eventually import eventually
 
@@ -66,6 +69,27 @@ async def test_a_services_own_error_arrives_with_its_details(call):
     assert error.reason == "SIZE_ZERO"
     assert error.violations[0].field == "spec.size"
     assert caught.value.details() == "cannot do that"
+
+
+async def test_failed_call_frees_its_data_without_a_garbage_collection(service, call):
+    held = weakref.WeakSet()
+
+    async def store(data):
+        raise OSError("the disk is full")
+
+    async def act(request):
+        data = frozenset([request])
+        held.add(data)
+        try:
+            await finished(store(data))
+        except OSError as error:
+            raise UnavailableError("try again") from error
+
+    service.act = act
+    with collection_paused():
+        with pytest.raises(AioRpcError, match="try again"):
+            await call(b"large")
+        await eventually(lambda: not held)
 
 
 async def test_method_raising_not_implemented_returns_unimplemented(client):

@@ -5,8 +5,8 @@ import json
 import math
 import re
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import ExitStack, asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
@@ -82,6 +82,7 @@ class CallGuard:
         call = _describe(method, context, self.authorizer.proxy)
         _call.set(call)
         with (
+            _freed_after_abort(),
             self.calls.track(call, streaming=streaming),
             bound_contextvars(request_id=request_id, method=method),
             self.metrics.call(method, context),
@@ -152,6 +153,27 @@ class CallGuard:
         """Return the time allowed for a call."""
         given: float | None = context.time_remaining()
         return self.deadlines.default if given is None else min(given, self.deadlines.maximum)
+
+
+@contextmanager
+def _freed_after_abort() -> Iterator[None]:
+    """Free a failed call and its data without waiting for a garbage collection.
+
+    gRPC stores the `AbortError` in the call, to which the frames in its traceback refer.
+    """
+    try:
+        yield
+    except AbortError as error:
+        # The traceback grows until gRPC has caught the error.
+        asyncio.get_running_loop().call_soon(_drop_tracebacks, error)
+        raise
+
+
+def _drop_tracebacks(error: BaseException | None) -> None:
+    if error and error.__traceback__:
+        error.__traceback__ = None
+        _drop_tracebacks(error.__cause__)
+        _drop_tracebacks(error.__context__)
 
 
 def time_remaining() -> float:
