@@ -90,11 +90,11 @@ class ProcessMemory:
         return self._level()
 
     def can_receive(self, size: int) -> bool:
-        """Return False if the process is under pressure, and copies of so many bytes would exceed its limit."""
+        """Return False if the process is under pressure, and copies of `size` bytes would exceed its limit."""
         return not self.pressure() or self.resident + COPIES * size <= self.limit
 
     def make_room(self, size: int) -> None:
-        """Return free memory to the system now, if copies of so many bytes would bring the process near its limit."""
+        """Return free memory to the system now, if copies of `size` bytes would bring the process near its limit."""
         if self.limit and resident_bytes() + COPIES * size > BASE_BYTES + headroom(self.limit) * CRITICAL:
             _release_free_memory()
 

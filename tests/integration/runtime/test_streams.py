@@ -103,6 +103,19 @@ async def test_connections_count_against_the_memory_for_streams(service, monkeyp
             chat.cancel()
 
 
+async def test_half_of_the_streams_are_admitted_while_memory_is_almost_exhausted(service, monkeypatch):
+    service.stream_limit, service.memory_limit = lambda: 6, lambda: 128 << 20
+    monkeypatch.setattr(host, "CONNECTION_BYTES", 0)
+    monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.CRITICAL)
+    async with hosted(service) as running, connected(running) as client:
+        chats = [await open_chat(client) for _ in range(3)]
+        assert (await failure(client.chat()().read())).reason == "TOO_MANY_STREAMS"
+        monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.HIGH)
+        chats.append(await open_chat(client))
+        for chat in chats:
+            chat.cancel()
+
+
 async def test_unary_call_limit_does_not_apply_to_health_checks(service):
     settings = HostSettings(grpc=GrpcSettings(concurrent_calls=1))
     async with hosted(service, settings) as running, connected(running) as client:

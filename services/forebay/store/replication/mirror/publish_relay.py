@@ -94,5 +94,8 @@ class PublishRelay:
             await self._intake.begin_read(call, previous, shed)
             box = await anext(requests, None)
         finally:
-            self._intake.end_read(call, len(box[0]) if box else 0)
+            size = len(box[0]) if box else 0
+            ended_others = self._intake.end_read(call, size)
+        if ended_others:
+            await self._intake.wait_for_ended(size)
         return box
