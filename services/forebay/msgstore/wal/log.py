@@ -116,8 +116,13 @@ class WriteAheadLog:
         if reader.damages and reader.damages[-1].torn:
             file.truncate(reader.damages[-1].offset)
         file.datasync()
-        found.size = file.size()
+        found.size = found.synced_bytes = file.size()
         self.files = [*self.files, found]
+
+    def synced_end(self) -> tuple[int, int]:
+        """Return the file number and the offset at which the synced records end, or zeros. It does not block."""
+        ends = ((each.number, each.synced_bytes) for each in self.files if each.synced_bytes > FILE_HEAD_SIZE)
+        return max(ends, default=(0, 0))
 
     def ends_before(self, number: int, size: int) -> bool:
         """Return whether recovery has found the file with this number shorter than a size."""

@@ -54,6 +54,18 @@ def test_damaged_log_of_the_primary_is_repaired_from_a_mirror(damage, kill_mirro
 
 
 @scenario
+async def test_synced_size_is_still_recorded_after_a_rotation(world):
+    assert await world.publish("plain", 2, 100)
+    volume = world.mirrors()[0].process.pod.volume
+    wal = volume.replica.storage.wal
+    written = wal.current
+    wal.rotate()
+    await volume.save()
+    state = state_file.read(volume.directory)
+    assert (state.log_file, state.log_synced_bytes) == (written.number, written.size)
+
+
+@scenario
 async def test_state_after_a_clean_stop_does_not_refer_to_the_log(world):
     assert await world.publish("plain", 2, 100)
     await asyncio.sleep(3 * HEARTBEAT_SECONDS)

@@ -95,7 +95,11 @@ class Volume:
             log.error("the write-ahead log has lost synced records: check the disk")
             suspect = True
         suspect = suspect or self.replica.was_cut_off()
-        await self.save(suspect=suspect, damaged=damaged, unsynced_boot="", log_file=0, log_synced_bytes=0)
+        self._note_log_end()
+        await self.save(suspect=suspect, damaged=damaged, unsynced_boot="")
+
+    def _note_log_end(self) -> None:
+        self.state.log_file, self.state.log_synced_bytes = self.replica.storage.wal.synced_end()
 
     async def save(self, **changes: Any) -> None:
         """Change fields of the state at once, and return when it is durable."""
@@ -106,9 +110,7 @@ class Volume:
                 setattr(self.state, name, value)
         async with self._saving:
             if self.is_open:
-                file = self.replica.storage.wal.current
-                self.state.log_file = file.number
-                self.state.log_synced_bytes = file.synced_bytes
+                self._note_log_end()
             state = pb.ReplicaState.FromString(self.state.SerializeToString())
             await finished(in_thread(lambda: state_file.write(self.directory, state)))
 
@@ -118,7 +120,8 @@ class Volume:
         if self.is_open:
             self.is_open = False
             await self.replica.storage.close()
-            await self.save(unsynced_boot="", log_file=0, log_synced_bytes=0)
+            self._note_log_end()
+            await self.save(unsynced_boot="")
 
     async def reopen_if_needed(self) -> None:
         """Recover from a failed step, or move a committed copy into place."""
