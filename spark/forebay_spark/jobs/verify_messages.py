@@ -27,7 +27,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Verify the store and print the results. Raises `JobError`, `OptionError` or `OSError`."""
-    inspection = StoreInspection(spark, DataDirectory(options.data.absolute()))
+    inspection = StoreInspection(spark, DataDirectory.find(options.data))
     try:
         result = inspection.result()
     except MessageStoreError as error:

@@ -24,6 +24,12 @@ class DataDirectory:
 
     path: Path
 
+    @classmethod
+    def find(cls, path: Path) -> Self:
+        """Return the directory that a user means. A Store keeps its messages in a subdirectory."""
+        nested = path / "data"
+        return cls((nested if (nested / "persistent").is_dir() else path).absolute())
+
     @property
     def messages(self) -> Path:
         """The directory of the message files. Raises `OptionError`."""

@@ -62,7 +62,7 @@ class MessagesSource(DataSource):
 
     def reader(self, schema: StructType) -> DataSourceReader:
         """Return a reader for the selected table. Raises `OptionError`."""
-        directory = DataDirectory(parse_local_path(self._option("path")).absolute())
+        directory = DataDirectory.find(parse_local_path(self._option("path")))
         return MessagesReader(
             self._table()(directory), int(self.options.get("parts", "1")), DriverView.of(directory.path)
         )

@@ -5,12 +5,14 @@ from pathlib import Path
 import pytest
 from google_crc32c import value
 
-from forebay.msgstore import Put, StoreSettings
+from forebay.msgstore import Put, RealDisk, StoreSettings
+from forebay.store.backing.queue_directory import DATA
 from forebay_spark.errors import JobError, OptionError
 from forebay_spark.jobs import verify_messages
 from forebay_spark.runtime.result import JobResult
 from support.outfeed.feed_logs import key, records
 from support.spark.data_directories import flip, locate_body, message_file, message_files, opened
+from support.store.hub import HubHarness, queue
 
 pytestmark = pytest.mark.slow
 
@@ -188,6 +190,16 @@ def test_verify_does_not_modify_the_data_directory(verify, directory):
     before = {file: file.stat().st_mtime_ns for file in directory.rglob("*")}
     verify(directory)
     assert {file: file.stat().st_mtime_ns for file in directory.rglob("*")} == before
+
+
+async def test_verify_accepts_the_directory_of_a_store(verify, tmp_path):
+    queues = HubHarness(RealDisk(tmp_path / DATA))
+    await queues.open(queue("q"))
+    await queues.publish("q", bytes(100_000))
+    await queues.close()
+    result = verify(tmp_path)
+    assert problem_counts(result) == {}
+    assert result.values["messages"] == 1
 
 
 def test_verify_refuses_a_directory_without_messages(verify, tmp_path):
