@@ -418,6 +418,12 @@ def degradations(hub: QueueHub) -> list[Degradation]:
     return found
 
 
+def _describe_loss(counters: store_pb2.QueueCounters) -> str:
+    if counters.index_damage:  # It is unknown how many messages those parts listed.
+        return "the queue's index or the write-ahead log is damaged on disk, so messages may be missing"
+    return f"{counters.lost} of the queue's messages could not be read from disk"
+
+
 def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     """Yield each problem of a queue."""
     counters = queue.counters
@@ -425,8 +431,7 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     if queue.state == store_pb2.QUEUE_STATE_CRASHED:
         yield Degradation("QueueCrashed", f"the queue crashed and is restarting: {queue.reason}", *subject)
     if counters.lost or counters.index_damage:
-        extent = f"{counters.lost} messages and {counters.index_damage} parts of the index"
-        yield Degradation("MessagesLost", f"{extent} are missing or damaged on disk: {_RESTORE}", *subject)
+        yield Degradation("MessagesLost", f"{_describe_loss(counters)}: {_RESTORE}", *subject)
     if queue.dead_letter_problem:
         yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
     if queue.delivery_problem:

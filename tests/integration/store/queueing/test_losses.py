@@ -6,6 +6,7 @@ import pytest
 
 from forebay.msgstore.disk import RealFile
 from forebay.runtime import UnavailableError
+from forebay.store.service import degradations
 from forebay.store.service_metrics import service_metrics
 from support.store.hub import queue
 
@@ -50,6 +51,7 @@ async def test_a_missing_or_truncated_index_file_is_reported(stopped, tmp_path, 
     await stopped.reopen()
     assert by_queue(stopped, "index_damage_total") == {"q": 1, "intact": 0}
     assert stopped.problems() == {("MessagesLost", "q")}
+    assert "messages may be missing" in degradations(stopped.hub)[0].message
 
 
 async def test_a_temporary_read_error_discards_nothing(stopped, monkeypatch):
