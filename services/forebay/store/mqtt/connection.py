@@ -122,16 +122,19 @@ class MqttConnection(ClientProtocol):
             self._input += data
             if len(self._input) < self._needed:
                 return
-            data = bytes(self._input)
-            self._input = bytearray()
         elif self._is_plain and not (self._gate.congested or self._space.full) and self._publishing.repeat(data):
             return
         try:
-            self._read_packets(data)
+            self._read_packets(self._take_input() if self._input else data)
         except Exception as error:  # noqa: BLE001 - it ends only this connection
             self._fail_on(error)
 
     # Packets
+    def _take_input(self) -> bytes:
+        data = bytes(self._input)
+        self._input = bytearray()
+        return data
+
     def _read_packets(self, data: bytes) -> None:
         if self._oversized:
             data = self._skip(self._oversized, data)
@@ -140,13 +143,11 @@ class MqttConnection(ClientProtocol):
         link = self._link
         congested = self._gate.congested or self._space.full
         self._needed = 0
-        while at + 1 < available and not link.closed:
+        while at + 1 < available and not link.closed and (self._accepted or not self._pending):
             head = data[at]
             size = data[at + 1]
             start = at + 2
             if size > 127 or not self._accepted:
-                if self._pending and not self._accepted:
-                    break
                 size, start = self._read_length(data, at)
                 if self._oversized:
                     data = self._skip(self._oversized, data[start:])
@@ -158,6 +159,11 @@ class MqttConnection(ClientProtocol):
                 break
             body = data[start:end]
             at = end
+            if size >= SMALL_BYTES:  # Free the input before the packet is copied again.
+                data = data[end:]
+                available = len(data)
+                at = 0
+                self._end_reservation()
             is_publish = head & 0xF0 == PUBLISH
             if (
                 self._held or self._pending or (congested and is_publish and self._must_wait(head, body))
@@ -335,9 +341,7 @@ class MqttConnection(ClientProtocol):
             head, body = self._held.popleft()
             self._held_bytes -= len(body) + HELD_OVERHEAD
             self._handle(head, body)
-        data = bytes(self._input)
-        self._input = bytearray()
-        self._read_packets(data)
+        self._read_packets(self._take_input())
 
     def _regulate(self) -> None:
         """Send what acknowledgements have made room for, and wait or stop reading while packets cannot be handled."""

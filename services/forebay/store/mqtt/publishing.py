@@ -97,7 +97,7 @@ class Publishing:
             envelope = self._read_envelope(head, body)
             self._envelope = envelope if envelope.size <= MAX_CACHED_BYTES else None
         packet_id = int.from_bytes(body[envelope.place_of_id])
-        payload = body[envelope.size :]
+        payload = memoryview(body)[envelope.size :]
         if envelope.qos and not packet_id:
             raise violation("the packet identifier is 0: use 1 to 65535")
         content = envelope.serialized + field_header(_BODY, len(payload)) + payload
@@ -175,7 +175,7 @@ class Publishing:
             raise violation(f"the topic alias {alias} is unknown: send it with a topic first")
         return publish._replace(topic=self._aliases[alias])
 
-    def _admit(self, envelope: Envelope, packet_id: int, content: bytes, payload: bytes) -> bool:
+    def _admit(self, envelope: Envelope, packet_id: int, content: bytes, payload: memoryview) -> bool:
         """Return True, or refuse a message that is forbidden or cannot be retained."""
         if envelope.denial:
             if not self._link.client.is_current:  # Its new permissions may well allow the message.
@@ -269,7 +269,7 @@ class Publishing:
             link.reply(reply)
 
     # QoS 2
-    def _publish_once(self, envelope: Envelope, packet_id: int, content: bytes, payload: bytes) -> None:
+    def _publish_once(self, envelope: Envelope, packet_id: int, content: bytes, payload: memoryview) -> None:
         session = self._link.session
         receipts = self._receipts
         self._unreleased.add(packet_id)
