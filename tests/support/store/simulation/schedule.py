@@ -253,6 +253,7 @@ class Schedule:
         await asyncio.sleep(1)
         await world.until(world.all_in_sync)
         await world.until(lambda: all(node.process.service.ready() for node in world.nodes.values()))
+        await world.until(lambda: _queues_are_running(world))
         assert await world.publish("both")
         await world.check_replicas()
         await world.check_messages()
@@ -265,6 +266,11 @@ def _has_recovered(world):
     if not world.all_in_sync() or world.primary.pod.primary.in_sync._handed_over:
         return False
     return all(node.process.pod.volume.disk.worst_seconds < SLOW_SECONDS for node in world.nodes.values())
+
+
+def _queues_are_running(world):
+    """A crashed queue refuses messages until it restarts, which waits for a read that began on a slow disk."""
+    return world.primary and all(each.live and not each.live.failed for each in world.primary.hub._queues.values())
 
 
 def _rank(node):
