@@ -1,5 +1,6 @@
 """Consumers that read large messages late."""
 
+import asyncio
 from contextlib import AsyncExitStack
 
 import pytest
@@ -41,5 +42,15 @@ async def test_replies_and_the_close_follow_an_unread_body(server):
         replies = [await client.read() for _ in range(3)]
         assert list(map(type, replies)) == [Basic.GetOk, Basic.QosOk, Connection.CloseOk]
         assert replies[0].body == BODY
+
+
+@pytest.mark.slow
+async def test_socket_stays_open_for_a_limited_time_after_the_close(server):
+    async with connect_amqp(server.amqp_port) as client:
+        await client.close()
+        for tag in range(1, 4):
+            client.send(Basic.Ack(tag))
+            await asyncio.sleep(0.05)
+        assert not client.writer.is_closing()
         with pytest.raises(ConnectionError, match="closed the socket"):
             await client.read()

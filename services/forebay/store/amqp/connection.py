@@ -27,7 +27,7 @@ log = structlog.stdlib.get_logger(__name__)
 CLOSE_SECONDS = 3.0
 """Time that a client has to read and answer `connection.close`."""
 FLUSH_SECONDS = 10.0
-"""Time that it has to read its last deliveries after its own close."""
+"""Time that it has to read its last deliveries and disconnect, after its own close."""
 PROBE_HEARTBEAT = 2
 CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2400
 """Estimated memory of each."""
@@ -50,6 +50,8 @@ class AmqpConnection(ClientProtocol):
         self._closing_channels: set[int] = set()
         self._input = b""
         self._started = self._paused = self._congested = self._closing = self._lost = self._has_read = False
+        self._lingering = False
+        """Whether the client's close has been answered, and the client is expected to disconnect."""
         self._pending: asyncio.Task[None] | None = None
         self._blocked = ""
         self._read_at = self._written_at = self._abort_at = inf
@@ -119,7 +121,9 @@ class AmqpConnection(ClientProtocol):
         """Handle the complete frames, and read on unless one has to wait."""
         if not (self._waiting or self._closing):
             self._input = self._input[self._handle_frames(self._input) :]
-        if self._closing:
+        if self._lingering:
+            self._input = b""
+        elif self._closing:
             self._look_for_close()
         self._link.flush()
         transport = self._link.transport
@@ -247,7 +251,8 @@ class AmqpConnection(ClientProtocol):
         link = self._link
         interval = self._handshake.heartbeat
         if self._closing:
-            self._abort_at = min(self._abort_at, now + (FLUSH_SECONDS if link.output.closing else CLOSE_SECONDS))
+            timeout = FLUSH_SECONDS if self._lingering or link.output.closing else CLOSE_SECONDS
+            self._abort_at = min(self._abort_at, now + timeout)
             if now >= self._abort_at:
                 link.transport.abort()
             return
@@ -291,7 +296,7 @@ class AmqpConnection(ClientProtocol):
 
     def end(self, error: ServiceError) -> None:
         """See `ClientProtocol`."""
-        if not self._started:
+        if self._lingering or not self._started:
             self._hang_up()
         elif not self._closing:
             self._close(AmqpError(Code.CONNECTION_FORCED, error.message), 0)
@@ -325,7 +330,9 @@ class AmqpConnection(ClientProtocol):
         for channel in list(self._channels.values()):
             await channel.finish()
         self._link.send(0, Method.CONNECTION_CLOSE_OK)
-        self._hang_up()
+        self._release()
+        # amqplib's close overtakes the frames of its channels. Writing those to a closed socket ends its process.
+        self._lingering = True
 
     def _hang_up(self) -> None:
         self._release()
