@@ -1,6 +1,7 @@
 """Limits on long-lived streams, and the conditions that end them."""
 
 import asyncio
+import threading
 
 import grpc
 import pytest
@@ -23,7 +24,7 @@ from forebay.runtime.grpc import open_calls, stream_monitor
 from forebay.runtime.grpc.connections import close_connections
 from forebay.runtime.grpc.interceptor import to_service_error
 from forebay.runtime.memory import PROCESS, Pressure
-from integration.runtime.echo import connected, hosted
+from integration.runtime.echo import NAME, connected, hosted
 from support.common.certificate_authority import CertificateAuthority, mount
 from support.common.eventually import eventually
 
@@ -103,17 +104,33 @@ async def test_connections_count_against_the_memory_for_streams(service, monkeyp
             chat.cancel()
 
 
-async def test_half_of_the_streams_are_admitted_while_memory_is_almost_exhausted(service, monkeypatch):
+async def test_half_of_the_streams_are_admitted_under_memory_pressure(service, monkeypatch):
     service.stream_limit, service.memory_limit = lambda: 6, lambda: 128 << 20
     monkeypatch.setattr(host, "CONNECTION_BYTES", 0)
-    monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.CRITICAL)
+    monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.HIGH)
     async with hosted(service) as running, connected(running) as client:
         chats = [await open_chat(client) for _ in range(3)]
         assert (await failure(client.chat()().read())).reason == "TOO_MANY_STREAMS"
-        monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.HIGH)
+        monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.NORMAL)
         chats.append(await open_chat(client))
         for chat in chats:
             chat.cancel()
+
+
+@pytest.mark.slow
+async def test_calls_that_wait_for_a_busy_service_are_limited_by_its_memory(service):
+    settings = GrpcSettings(memory_limit=128 << 20)
+    ended = threading.Event()
+    async with hosted(service, HostSettings(grpc=settings)) as running:
+        # The synchronous client blocks the service's event loop, so that it accepts no call.
+        with grpc.insecure_channel(f"127.0.0.1:{running.grpc_port}") as channel:
+            calls = [channel.unary_unary(f"/{NAME}/Chat").future(b"") for _ in range(settings.pending_calls + 100)]
+            for call in calls:
+                call.add_done_callback(lambda _: ended.set())
+            assert ended.wait(30)
+            codes = [call.code() for call in calls if call.done()]
+    assert set(codes) == {grpc.StatusCode.CANCELLED}
+    assert len(codes) <= 100
 
 
 async def test_unary_call_limit_does_not_apply_to_health_checks(service):

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from forebay.api.v1alpha1 import Announcer, Shovel, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.hosting.addresses import join_host_port
 from forebay.cli.hosting.service_kind import service_kind
@@ -44,9 +45,17 @@ class HostOptions:
                 receive_limit=kind.message_limit,
                 send_limit=kind.message_limit,
                 concurrent_calls=kind.concurrent_calls,
+                memory_limit=_memory_limit(resource),
             ),
             http=self.http or join_host_port(listeners.health.address or default, listeners.health.port),
             drain=self.drain,
             operator=self.operator,
             traces=self.traces,
         )
+
+
+def _memory_limit(resource: ServiceResource) -> int:
+    """Return the limit that the service will enforce, or 0. gRPC needs it before the service is configured."""
+    if isinstance(resource, Store):
+        return resource.spec.memory.limit
+    return resource.spec.memory if isinstance(resource, Announcer | Shovel) else 0

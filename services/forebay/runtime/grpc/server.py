@@ -12,11 +12,16 @@ from forebay.runtime.grpc.interceptor import DeadlineSettings
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT as LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT as MESSAGE_LIMIT
 from forebay.runtime.grpc.limits import MIN_PING_SECONDS, UNLIMITED_GRACE, keepalive_options
+from forebay.runtime.memory import headroom
 from forebay.runtime.network.address import check_plaintext, parse_address
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import server_credentials
 
-MAX_PENDING_CALLS = 20_000
+MIN_PENDING_CALLS, MAX_PENDING_CALLS = 1000, 20_000
+PENDING_CALL_BYTES = 17 << 10
+"""Memory of a call that waits in gRPC for the service to accept it."""
+PENDING_SHARE = 0.3
+"""Fraction of the headroom for such calls. It lets all the streams that fit in memory reconnect at once."""
 ACCEPT_SECONDS = 60
 """Time that a connection has for its handshake, and that a call may wait for a busy server to accept it."""
 
@@ -48,6 +53,16 @@ class GrpcSettings:
     keepalive_timeout: float = 20.0
     """Seconds to wait for the reply to a ping before closing the connection."""
     deadlines: DeadlineSettings = field(default_factory=DeadlineSettings)
+    memory_limit: int = 0
+    """The service's memory limit at startup, in bytes; 0 for none."""
+
+    @property
+    def pending_calls(self) -> int:
+        """The number of calls that may wait to be accepted. gRPC cancels further ones."""
+        calls = max(self.concurrent_calls, MAX_PENDING_CALLS)
+        if self.memory_limit:
+            calls = min(calls, int(headroom(self.memory_limit) * PENDING_SHARE / PENDING_CALL_BYTES))
+        return max(calls, MIN_PENDING_CALLS)
 
     def options(self) -> list[tuple[str, int]]:
         """Return the gRPC server options."""
@@ -60,8 +75,8 @@ class GrpcSettings:
             ("grpc.http2.min_ping_interval_without_data_ms", MIN_PING_SECONDS * 1000),
             ("grpc.keepalive_permit_without_calls", 1),
             # By default gRPC cancels calls at random once 1,000 wait to be accepted, as when all clients reconnect.
-            ("grpc.server.max_pending_requests", max(self.concurrent_calls, MAX_PENDING_CALLS)),
-            ("grpc.server.max_pending_requests_hard_limit", max(self.concurrent_calls, MAX_PENDING_CALLS)),
+            ("grpc.server.max_pending_requests", self.pending_calls),
+            ("grpc.server.max_pending_requests_hard_limit", self.pending_calls),
             ("grpc.server_max_unrequested_time_in_server", ACCEPT_SECONDS),
             ("grpc.server_handshake_timeout_ms", ACCEPT_SECONDS * 1000),
             ("grpc.max_allowed_incoming_connections", connection_limit()),

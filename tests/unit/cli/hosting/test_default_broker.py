@@ -11,6 +11,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.hosting.default_broker import DefaultBroker, Login, parse_host, parse_ports, read_login
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.summary import listener_addresses
+from forebay.store.memory_shares import MemoryShares
 from support.common.environment import CHECKOUT
 
 HOSTING = HostOptions(Path("unused"))
@@ -38,6 +39,12 @@ def test_only_listeners_with_a_login_leave_loopback(host, options, public):
     addresses = listener_addresses(store, hosting)
     assert {name for name, address in addresses.items() if not address.startswith("127.0.0.1:")} == public
     assert store.spec.mqtt.anonymous_user is None
+
+
+def test_waiting_calls_are_limited_but_all_streams_can_reconnect_at_once():
+    [store] = DefaultBroker(HOSTING, parse_host(""), {}, None).manifests.of(Store)
+    streams = MemoryShares.of(store.spec).streams
+    assert streams <= HOSTING.settings(store).grpc.pending_calls < 2 * streams
 
 
 def test_public_address_requires_a_login():
