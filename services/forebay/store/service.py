@@ -419,9 +419,12 @@ def degradations(hub: QueueHub) -> list[Degradation]:
 
 
 def _describe_loss(counters: store_pb2.QueueCounters) -> str:
+    problems = []
+    if counters.lost:
+        problems.append(f"{counters.lost} of the queue's messages could not be read from disk")
     if counters.index_damage:  # It is unknown how many messages those parts listed.
-        return "the queue's index or the write-ahead log is damaged on disk, so messages may be missing"
-    return f"{counters.lost} of the queue's messages could not be read from disk"
+        problems.append("the queue's index or the write-ahead log is damaged on disk, so messages may be missing")
+    return "; ".join(problems)
 
 
 def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:

@@ -52,6 +52,8 @@ async def test_a_missing_or_truncated_index_file_is_reported(stopped, tmp_path, 
     assert by_queue(stopped, "index_damage_total") == {"q": 1, "intact": 0}
     assert stopped.problems() == {("MessagesLost", "q")}
     assert "messages may be missing" in degradations(stopped.hub)[0].message
+    stopped.hub.queue("q").counters.lost = 3
+    assert "3 of the queue's messages" in degradations(stopped.hub)[0].message
 
 
 async def test_a_temporary_read_error_discards_nothing(stopped, monkeypatch):
