@@ -23,12 +23,16 @@ class DataDirectory:
     """A service's data directory, or the directory of a message store alone."""
 
     path: Path
+    prefix: str = ""
+    """Leads from the directory that the user named to `path`, in the names of queues."""
 
     @classmethod
     def find(cls, path: Path) -> Self:
         """Return the directory that a user means. A Store keeps its messages in a subdirectory."""
         nested = path / "data"
-        return cls((nested if (nested / "persistent").is_dir() else path).absolute())
+        if (nested / "persistent").is_dir():
+            return cls(nested.absolute(), f"{nested.name}/")
+        return cls(path.absolute())
 
     @property
     def messages(self) -> Path:

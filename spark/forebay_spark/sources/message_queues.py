@@ -76,14 +76,15 @@ class QueueEntries:
         """Yield the rows of one part. Raises `FormatError` for a newer format."""
         queues = {str(directory.relative_to(self._directory.path)): directory for directory in part.directories}
         log = MessageLog(self._directory, queues)
+        prefix = self._directory.prefix
         for name, directory in queues.items():
             index = _Index(self._directory, directory)
             for entries in index.segments(log.sections.pop(name, [])):
                 log.update_bodies()
-                yield _batch(name, entries, log.bodies)
-            yield _damages(name, index.damage)
+                yield _batch(prefix + name, entries, log.bodies)
+            yield _damages(prefix + name, index.damage)
         if part.is_first and log.damage:
-            yield _damages(LOG_DIRECTORY, log.damage)
+            yield _damages(prefix + LOG_DIRECTORY, log.damage)
 
     def batches(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
         """Same as `read`. Queue entries are too few to need the NumPy path."""

@@ -4,9 +4,11 @@ import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame
 
+from forebay.msgstore import RealDisk
 from forebay_spark.sources.messages import FORMAT, TABLES, MessagesSource
 from support.outfeed.feed_logs import key
 from support.spark.data_directories import opened
+from support.store.hub import HubHarness, queue
 
 pytestmark = pytest.mark.slow
 
@@ -38,6 +40,16 @@ def test_records_table_is_split_into_several_partitions(load, directory):
     records = load(directory, "records", parts=3)
     assert records.rdd.getNumPartitions() >= 3
     assert {bytes(row["id"]) for row in records.collect()} >= {key(number) for number in range(10, 40)}
+
+
+async def test_queues_are_named_relative_to_the_given_directory(load, tmp_path):
+    queues = HubHarness(RealDisk(tmp_path / "data"))
+    await queues.open(queue("q"))
+    await queues.publish("q", b"body")
+    await queues.close()
+    for path in (tmp_path, tmp_path / "data"):
+        [row] = load(path, "entries").collect()
+        assert (path / row["queue"]).is_dir()
 
 
 def test_queue_entries_table_is_empty_for_an_outfeed_directory(load, directory):
