@@ -1,7 +1,8 @@
 """Paces the reading of all Publish streams, so that requests in transit and unconfirmed messages fit in memory."""
 
 import asyncio
-from collections.abc import Callable, Hashable
+from collections.abc import AsyncIterator, Callable, Hashable
+from typing import TypeVar
 
 from forebay.runtime.transfer_budget import TransferBudget
 
@@ -16,6 +17,8 @@ ENDING_SECONDS = 0.01
 """Time for streams that were ended to stop receiving."""
 DECAY = 0.99
 """Factor by which the recorded size of the largest recent request falls with each request."""
+
+T = TypeVar("T")
 
 
 class Intake:
@@ -58,15 +61,31 @@ class Intake:
         """The bytes that have been read and are not yet confirmed."""
         return self._budget.pinned
 
+    async def read(
+        self, requests: AsyncIterator[T], size_of: Callable[[T], int], previous: int | None, end: Callable[[], None]
+    ) -> T | None:
+        """Return the next request of a gRPC stream when it is its turn, or None at the end. See `begin_read`."""
+        stream = object()
+        request = None
+        try:
+            await self.begin_read(stream, previous, end)
+            request = await anext(requests, None)
+        finally:
+            size = 0 if request is None else size_of(request)
+            ended_others = self.end_read(stream, size)
+        if ended_others:
+            await self._wait_for_ended(size)
+        return request
+
     async def begin_read(self, stream: Hashable, previous: int | None, end: Callable[[], None]) -> None:
         """Wait until a stream may read. `previous` is the size of its last request, and `end` ends the stream."""
-        budget, openings = self._budget, self._openings
+        openings = self._openings
         if not previous:
             factor = 1.0 if self._recent >= SMALL_BYTES else OPENING_LAPSE
             openings.lapse_factor = min(factor, OPENING_WAITERS / (openings.waiters + 1))
             await openings.acquire(stream, min(max(int(self._recent), FIRST_REQUEST_BYTES), self._largest))
         elif previous >= SMALL_BYTES or self.exhausted:
-            await budget.acquire(stream, previous)
+            await self.reserve(stream, previous)
         self._reading[stream] = end
         if not previous or previous >= SMALL_BYTES:
             self._large.add(stream)
@@ -99,7 +118,7 @@ class Intake:
                 end()
         return True
 
-    async def wait_for_ended(self, size: int) -> None:
+    async def _wait_for_ended(self, size: int) -> None:
         """Let the streams that `end_read` has ended stop, or they keep receiving while this request is routed."""
         self.pin(size)
         try:

@@ -107,16 +107,9 @@ class PublishStream:
         while self._submitted - self._written >= MAX_UNCONFIRMED:
             self._has_capacity.clear()
             await self._has_capacity.wait()
-        request = None
-        try:
-            await self._intake.begin_read(self, previous, self._shed)
-            request = await anext(requests, None)
-        finally:
-            ended_others = self._intake.end_read(self, request.size_bytes if request else 0)
+        request = await self._intake.read(requests, lambda batch: batch.size_bytes, previous, self._shed)
         if request is None:
             return None
-        if ended_others:
-            await self._intake.wait_for_ended(request.size_bytes)
         if previous is None:
             self._session.open(request.publisher)
         if not self._has_capacity_now:

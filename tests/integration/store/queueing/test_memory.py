@@ -235,3 +235,14 @@ async def test_full_queues_that_dead_letter_to_each_other_keep_delivering_when_l
     assert small.status("a").delivery_problem
     consumers["a"].session.allow(1)
     assert (await consumers["a"].bodies(21))[-1] == b"ready"
+
+
+async def test_messages_loaded_under_pressure_are_paged_out_without_a_delay(small):
+    small.process = FakeProcessMemory()
+    await small.open(queue("q"))
+    await fill(small, 20)
+    await small.reopen()
+    small.process.level = Pressure.HIGH
+    small.hub.memory.check_process()
+    await RecordingConsumer(small.hub, "q").deliveries(20)
+    assert small.hub.memory.check() < SHARES.deliveries

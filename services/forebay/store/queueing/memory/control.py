@@ -14,7 +14,7 @@ from forebay.store.queueing.memory.usage import MemoryMonitor
 ALARM_SECONDS = 1.0
 """Time for which the pressure must last before it raises the alarm, or be absent before it clears it."""
 SHRINK_SECONDS = 0.25
-"""Minimum interval between attempts to page out all queues."""
+"""Minimum interval between attempts to page out all queues, unless they have grown."""
 PRESSURE_LAPSE = 4
 """Under pressure an unread response counts longer, so that its connection is closed before the next one is sent."""
 
@@ -53,6 +53,7 @@ class MemoryControl:
     def check(self) -> int:
         """Enforce the shares, and return the bytes that messages use."""
         self._grown = 0
+        self._shrink_at = 0.0  # A few large loads within one interval would fill the remaining memory.
         self.check_process()
         self.on_check()
         used = self.queues.check(self.shares)

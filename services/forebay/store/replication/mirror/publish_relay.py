@@ -73,7 +73,7 @@ class PublishRelay:
     async def _send(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> None:
         previous: int | None = None
         with suppress(AioRpcError, asyncio.InvalidStateError):  # the call has ended, and its responses say why
-            while box := await self._read(requests, call, previous, shed):
+            while box := await self._intake.read(requests, lambda each: len(each[0]), previous, shed):
                 size = len(box[0])
                 self._process.expect(size)
                 # A small first request may only name the publisher, and says nothing about the next.
@@ -85,17 +85,3 @@ class PublishRelay:
                 finally:
                     self._intake.unpark(call, self._pinned.pop(call, 0))
             await call.done_writing()
-
-    async def _read(
-        self, requests: AsyncIterator[Box], call: Any, previous: int | None, shed: Callable[[], None]
-    ) -> Box | None:
-        box = None
-        try:
-            await self._intake.begin_read(call, previous, shed)
-            box = await anext(requests, None)
-        finally:
-            size = len(box[0]) if box else 0
-            ended_others = self._intake.end_read(call, size)
-        if ended_others:
-            await self._intake.wait_for_ended(size)
-        return box
