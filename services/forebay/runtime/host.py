@@ -132,7 +132,7 @@ class Host:
         if streams is None or not memory:
             return streams
         if PROCESS.pressure():
-            # Waiting calls and large messages need the rest. Half still admits consumers, which free memory.
+            # Waiting calls and large messages need the rest. Below half, streams are not the cause.
             streams //= 2
         used = connections * (TLS_CONNECTION_BYTES if self.settings.grpc.tls else CONNECTION_BYTES)
         return max(0, int(streams * (1 - used / (headroom(memory) * CLIENTS_SHARE))))
