@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from forebay.api.v1alpha1 import Announcer, Shovel, Store
+from forebay.api.v1alpha1 import Outfeed, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.hosting.addresses import join_host_port
 from forebay.cli.hosting.service_kind import service_kind
@@ -55,7 +55,7 @@ class HostOptions:
 
 
 def _memory_limit(resource: ServiceResource) -> int:
-    """Return the limit that the service will enforce, or 0. gRPC needs it before the service is configured."""
+    """Return a service's memory limit, or 0. gRPC needs it before the service is configured."""
     if isinstance(resource, Store):
         return resource.spec.memory.limit
-    return resource.spec.memory if isinstance(resource, Announcer | Shovel) else 0
+    return 0 if isinstance(resource, Outfeed) else resource.spec.memory
