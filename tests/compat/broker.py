@@ -14,7 +14,7 @@ from pika.adapters.blocking_connection import BlockingChannel
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
-BROKER_RELEASES = {"8fb472d3": "replica-dface0d7"}
+BROKER_RELEASES = {"8fb472d3": "replica-dface0d7", "913130e8": "replica-bf8fa7c5"}
 """The releases that have this fixture, and the `acceptOutdatedReplica` with which a Store opens one of its volumes."""
 VOLUMES = {"primary": "main-0", "mirror": "main-1"}
 """The pod that wrote each volume."""

@@ -20,7 +20,7 @@ from support.outfeed.corpus import synthetic
 from support.outfeed.server import OutfeedServer
 from support.store.server import StoreServer
 
-RELEASES = {commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90", "8fb472d3")}
+RELEASES = {commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90", "8fb472d3", "913130e8")}
 """The directory of each release's fixtures."""
 ENDINGS = ("stopped", "killed")
 ARTICLES = list(synthetic(60, 1000))

@@ -12,8 +12,22 @@ from pydantic import BaseModel
 from typer.main import get_command
 
 PACKAGES = (
-    *("api", "api.v1alpha1", "msgstore", "outfeed", "runtime", "spill", "store.backing"),
-    *("client", "client.bridge", "client.conduit", "client.conduitservice", "client.router", "client.sync"),
+    "forebay.api",
+    "forebay.api.v1alpha1",
+    "forebay.client",
+    "forebay.client.bridge",
+    "forebay.client.conduit",
+    "forebay.client.conduitservice",
+    "forebay.client.router",
+    "forebay.client.sync",
+    "forebay.msgstore",
+    "forebay.outfeed",
+    "forebay.runtime",
+    "forebay.spill",
+    "forebay.store.backing",
+    "forebay.testing",
+    "forebay_spark.archive",
+    "forebay_spark.connector",
 )
 """Everything in their `__all__` is public."""
 NAMES = (
@@ -22,14 +36,16 @@ NAMES = (
     "forebay.conduit.core.errors:NotAgreedError",
     "forebay.conduit.core.errors:SampleTooLargeError",
     "forebay.store.backing.variable:open_variable",
+    "forebay.testing.plugin:forebay_store",
     "forebay_operator.main:app",
     "forebay_spark.sources.messages:MessagesSource",
+    "forebay_spark.sources.outcomes:OutcomesSource",
 )
 
 
 def python_surface() -> Iterator[str]:
     """Yield each public name, followed by its parameters if it has any."""
-    exported = [f"forebay.{each}:{name}" for each in PACKAGES for name in import_module(f"forebay.{each}").__all__]
+    exported = [f"{each}:{name}" for each in PACKAGES for name in import_module(each).__all__]
     for name in (*exported, *NAMES):
         value = resolve_name(name)
         yield f"{name} {_parameters(value)}".strip()
