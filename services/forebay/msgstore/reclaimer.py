@@ -11,7 +11,7 @@ from forebay.msgstore.errors import DiskFullError, MessageStoreError
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reserve import Reserve
 from forebay.runtime.clock import Clock
-from forebay.runtime.tasks import finished
+from forebay.runtime.tasks import finished, in_thread
 from forebay.util.library_log import LibraryLogger
 
 ROUND_SECONDS = 1.0
@@ -53,7 +53,7 @@ class Reclaimer:
         while True:
             await clock.sleep(ROUND_SECONDS)
             try:
-                await finished(asyncio.get_running_loop().run_in_executor(None, self.reclaim))
+                await finished(in_thread(self.reclaim))
             except OSError as error:
                 log.error("cannot reclaim disk space", error=str(error))
             self.after_round(self._low_space)

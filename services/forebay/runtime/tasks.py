@@ -18,6 +18,11 @@ Work = Callable[[], Awaitable[None]]
 log = structlog.stdlib.get_logger(__name__)
 
 
+def in_thread(work: Callable[[], T]) -> asyncio.Future[T]:
+    """Run a blocking function in the default executor."""
+    return asyncio.get_running_loop().run_in_executor(None, work)
+
+
 async def finished(work: Awaitable[T]) -> T:
     """Run work to its end even if the caller is cancelled; the cancellation is raised after that."""
     task = asyncio.ensure_future(work)

@@ -14,8 +14,9 @@ from forebay.lifecycle.children import child_specs, read_child
 from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotFoundError
+from forebay.runtime.tasks import in_thread
 from forebay.store import policy_file
-from forebay.store.backing.queue_directory import DATA, in_thread, queue_path, stored_queues
+from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings, saved_declaration
 from forebay.store.configuration import Implementations, Selection, queue_spec

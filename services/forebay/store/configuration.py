@@ -21,7 +21,7 @@ from forebay.runtime.base_service import BaseSelection, NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.errors import FieldError
-from forebay.store.backing.registry import GROUP
+from forebay.store.backing.registry import BUILT_IN, GROUP
 from forebay.store.broker import arguments
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.exchanges import ConfiguredExchange
@@ -29,8 +29,6 @@ from forebay.store.policies.matching import Policy
 from forebay.store.queueing.publishing.topology import BUILT_IN_EXCHANGES, Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
-
-BUILT_IN = "variable"
 
 
 @dataclass

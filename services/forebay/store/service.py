@@ -32,11 +32,11 @@ from forebay.runtime.grpc.handlers import Handler
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
 from forebay.runtime.memory import headroom
 from forebay.runtime.service import Degradation
-from forebay.runtime.tasks import Supervisor, finished
+from forebay.runtime.tasks import Supervisor, finished, in_thread
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.grpc_callers import GrpcCallers
 from forebay.store.access.users import Users
-from forebay.store.backing.queue_directory import DATA, in_thread
+from forebay.store.backing.queue_directory import DATA
 from forebay.store.backing.scratch_disk import SCRATCH
 from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select

@@ -1,7 +1,7 @@
 """Keeps the write-ahead log short: moves what is still needed to the indexes and the message store, then deletes it."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -17,7 +17,7 @@ from forebay.msgstore.wal.files import DIRECTORY
 from forebay.msgstore.wal.log import LogFile, WriteAheadLog
 from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.msgstore.wal.logged_indexes import LoggedIndexes
-from forebay.runtime.tasks import finished
+from forebay.runtime.tasks import finished, in_thread
 from forebay.util.library_log import LibraryLogger
 
 MAX_FILE_BYTES = 32 << 20
@@ -142,7 +142,7 @@ class LogTrimmer:
 
     async def _rotate(self) -> None:
         try:
-            await _in_thread(self._wal.rotate)
+            await finished(in_thread(self._wal.rotate))
         except DiskFullError:
             self._may_start = False
 
@@ -150,12 +150,12 @@ class LogTrimmer:
         unsaved = dict.fromkeys(directory for file in files for directory in self._unsaved(file))
         indexes = [index for index in map(self._indexes.find, unsaved) if index is not None]
         for start in range(0, len(indexes), INDEXES_PER_STEP):
-            await _in_thread(partial(self._save, indexes[start : start + INDEXES_PER_STEP]))
+            await finished(in_thread(partial(self._save, indexes[start : start + INDEXES_PER_STEP])))
         if not all(file.bodies_stored for file in files):
             await finished(self._bodies.store_deferred())
             for file in files:
                 file.bodies_stored = True
-        await _in_thread(partial(self._delete_unneeded, files))
+        await finished(in_thread(partial(self._delete_unneeded, files)))
 
     def _unsaved(self, file: LogFile) -> list[str]:
         return [name for name, section in file.sections.items() if self._indexes.saved_section(name) < section]
@@ -205,11 +205,7 @@ class LogTrimmer:
 
     async def close(self) -> None:
         """Close the log once the indexes are closed, and delete it unless the next start needs it."""
-        await _in_thread(self._indexes.close)
+        await finished(in_thread(self._indexes.close))
         with suppress(MessageStoreError):  # `trim` meets it again, and reports it.
-            await _in_thread(self._wal.close)
+            await finished(in_thread(self._wal.close))
         await self.trim(rotate=False)
-
-
-async def _in_thread(work: Callable[[], None]) -> None:
-    await finished(asyncio.get_running_loop().run_in_executor(None, work))

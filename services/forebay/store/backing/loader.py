@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from forebay.msgstore import EntryBatch, QueueIndex
+from forebay.runtime.tasks import in_thread
 from forebay.store.backing.protocol import Bodies
-from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.run import Run
 
 

@@ -1,14 +1,10 @@
 """Layout of a store's data directory, and operations on whole queue directories."""
 
-import asyncio
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from pathlib import Path
-from typing import TypeVar
 
 from forebay.msgstore import Disk
-
-T = TypeVar("T")
 
 DATA = "data"
 """Subdirectory of the store's directory that holds messages and queues."""
@@ -58,8 +54,3 @@ def erase(disk: Disk, directory: str) -> None:
         else:
             disk.unlink(path)
     disk.remove_folder(directory)
-
-
-async def in_thread(work: Callable[[], T]) -> T:
-    """Run a blocking function in the default executor."""
-    return await asyncio.get_running_loop().run_in_executor(None, work)

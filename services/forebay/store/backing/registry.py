@@ -10,9 +10,9 @@ from forebay.msgstore import Disk, QueueIndex
 from forebay.msgstore.queue_index.shared_marks import share_marks
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FieldError
+from forebay.runtime.tasks import in_thread
 from forebay.store.backing.priority_queue import PriorityQueue
 from forebay.store.backing.protocol import BackingQueue, Bodies
-from forebay.store.backing.queue_directory import in_thread
 from forebay.util.aliases import renamed
 
 GROUP = "forebay.backing_queues"

@@ -5,10 +5,10 @@ from itertools import compress
 
 from forebay.msgstore import QueueIndex
 from forebay.msgstore.queue_index.records import ranges
+from forebay.runtime.tasks import in_thread
 from forebay.store.backing.held_messages import HeldMessages
 from forebay.store.backing.loader import MessageLoader, batch_to_run
 from forebay.store.backing.protocol import Bodies
-from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.queue_writer import QueueWriter
 from forebay.store.backing.run import Run
 

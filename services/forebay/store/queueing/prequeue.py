@@ -6,8 +6,9 @@ from enum import Enum
 
 from forebay.msgstore import Disk, QueueIndex
 from forebay.runtime.errors import FieldError
+from forebay.runtime.tasks import in_thread
 from forebay.store.backing.protocol import BackingQueue
-from forebay.store.backing.queue_directory import erase, in_thread, index_directories, queue_path, stored_max_priority
+from forebay.store.backing.queue_directory import erase, index_directories, queue_path, stored_max_priority
 from forebay.store.backing.registry import QueueEnvironment, open_queue
 from forebay.store.errors import StoredQueueConflictError
 from forebay.store.queueing.spec import QueueSpec

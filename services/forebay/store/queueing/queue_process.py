@@ -13,11 +13,10 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, Resource, ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit
-from forebay.runtime.tasks import Supervisor
+from forebay.runtime.tasks import Supervisor, in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.protocol import QueueDamage, get_damage
-from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.registry import QueueEnvironment
 from forebay.store.backing.run import Run
 from forebay.store.errors import UnknownDeliveryError

@@ -18,10 +18,9 @@ from forebay.msgstore.queue_index.shared_marks import share_marks
 from forebay.msgstore.wal.logged_index import LoggedPosition
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
-from forebay.runtime.tasks import finished
+from forebay.runtime.tasks import finished, in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.loader import batch_to_run
-from forebay.store.backing.queue_directory import in_thread
 from forebay.store.ranges import chunks, held_by
 from forebay.store.replication.primary.catch_up import find_index, message_id
 from forebay.store.replication.primary.changes import EMBEDDED_ID, marks_digest

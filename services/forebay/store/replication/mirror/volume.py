@@ -17,8 +17,8 @@ from forebay.msgstore.bodies.store import PERSISTENT
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Identity
-from forebay.runtime.tasks import finished
-from forebay.store.backing.queue_directory import DATA, QUEUES, in_thread
+from forebay.runtime.tasks import finished, in_thread
+from forebay.store.backing.queue_directory import DATA, QUEUES
 from forebay.store.replication.mirror import state_file
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary.disk_monitor import DiskMonitor

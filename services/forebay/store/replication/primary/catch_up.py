@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 
 from forebay.msgstore import QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.runtime.tasks import in_thread
 from forebay.store.backing.loader import MessageLoader, batch_to_run
-from forebay.store.backing.queue_directory import in_thread
 from forebay.store.backing.run import Run, Span
 from forebay.store.backing.run_queue import RunQueue
 from forebay.store.ranges import Ranges, chunks, held_by, intersect, subtract
