@@ -9,6 +9,12 @@ from bench.common import scratch_directory
 from bench.everyday import workloads
 from bench.everyday.comparison import Result, verdict
 from bench.loads import Sample, steady_rate
+from support.common.environment import TESTS
+
+
+def test_every_benchmark_has_a_make_target():
+    targets = (TESTS / "bench/targets.mk").read_text()
+    assert [file.name for file in TESTS.glob("bench/*_bench.py") if f" bench.{file.stem}" not in targets] == []
 
 
 def test_steady_rate_excludes_a_sample_that_overlaps_the_warm_up():
