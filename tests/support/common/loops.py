@@ -1,7 +1,7 @@
 """Lets connections finish closing before a test's event loop does.
 
 A TLS shutdown or unsent data keeps a socket open for a moment after `close`. If the loop ends first, the resource
-warning fails whichever test runs at the next garbage collection. A connection that nobody closed still warns.
+warning fails whichever test runs at the next garbage collection. A connection that nobody closed fails its own test.
 """
 
 import asyncio
@@ -16,7 +16,8 @@ _shutdown_asyncgens = BaseSelectorEventLoop.shutdown_asyncgens
 async def _shutdown(loop: BaseSelectorEventLoop) -> None:
     await _shutdown_asyncgens(loop)
     deadline = time.monotonic() + CLOSE_TIMEOUT
-    while any(each._sock for each in loop._transports.values()) and time.monotonic() < deadline:  # noqa: ASYNC110
+    while unclosed := [each._sock for each in loop._transports.values() if each._sock]:
+        assert time.monotonic() < deadline, f"still open {CLOSE_TIMEOUT:g} s after the test: {unclosed}"
         await asyncio.sleep(0.01)
 
 

@@ -19,6 +19,8 @@ async def stop_server(server: asyncio.AbstractServer, abort: Callable[[], object
             asyncio.get_running_loop().remove_reader(listener.fileno())
         await settle()
     server.close()
+    # With uvloop or Python 3.11, `wait_closed` returns while a connection is still on its way.
+    await settle()
     closed = asyncio.ensure_future(server.wait_closed())
     while not closed.done():
         abort()

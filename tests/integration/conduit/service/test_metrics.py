@@ -15,25 +15,27 @@ async def metric(server, name, *labels):
     return (await server.metrics()).get((f"forebay_conduit_{name}_total", *labels), 0)
 
 
-async def test_samples_with_lost_fragments_are_counted_and_not_delivered(make_node, outside, attach):
+async def test_samples_with_lost_fragments_are_counted_and_not_delivered(make_node, stack, outside, attach):
     press = make_node(extras={"fragments": {"timeout": "100ms"}})
     await press.start()
-    async with LossyProxy(("127.0.0.1", press.udp_port), 0.2, seed=5) as proxy:
-        edge = await outside(proxy.locator)
-        subscription = await (await attach(press)).subscribe(URI)
-        register = edge.participant.node.declarations
-        await edge.until(lambda: register.routing.targets_for_uri(URI).peers)
-        publisher, samples = edge.publisher(URI, reliable=False), [bytes([index]) * 20_000 for index in range(40)]
-        for sample in samples:
-            await publisher.write([sample])
-        await eventually(lambda: metric(press, "broken"))
-        # The reliable sample arrives after the others.
-        await edge.publisher(URI).write([b"last"])
-        found = []
-        async for delivery in subscription:
-            found += delivery.samples
-            if b"last" in found:
-                break
+    # The proxy outlives the edge node, which waits for its acknowledgements when it closes.
+    proxy = await stack.enter_async_context(LossyProxy(("127.0.0.1", press.udp_port), 0.2, seed=5))
+    edge = await outside(proxy.locator)
+    subscription = await (await attach(press)).subscribe(URI)
+    register = edge.participant.node.declarations
+    await edge.until(lambda: register.routing.targets_for_uri(URI).peers)
+    publisher, samples = edge.publisher(URI, reliable=False), [bytes([index]) * 20_000 for index in range(40)]
+    for sample in samples:
+        await publisher.write([sample])
+    await eventually(lambda: metric(press, "broken"))
+    proxy.forward.loss = proxy.backward.loss = 0
+    # The reliable sample arrives after the others.
+    await edge.publisher(URI).write([b"last"])
+    found = []
+    async for delivery in subscription:
+        found += delivery.samples
+        if b"last" in found:
+            break
     assert set(found) < {*samples, b"last"}
 
 
