@@ -40,7 +40,7 @@ async def consume(stub: StoreServiceStub) -> None:
 
 
 async def measure(consumers: int, connections: int, messages: int) -> dict[str, float]:
-    async with run_store({"jobs": {}}) as server, server.client() as store, AsyncExitStack() as stack:
+    async with run_store({"jobs": {}}, command=True) as server, server.client() as store, AsyncExitStack() as stack:
         options = [("grpc.use_local_subchannel_pool", 1)]
         channels = [grpc.aio.insecure_channel(server.address, options) for _ in range(min(connections, consumers))]
         stubs = [StoreServiceStub(await stack.enter_async_context(channel)) for channel in channels]

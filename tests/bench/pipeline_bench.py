@@ -141,7 +141,7 @@ async def filled_store(rows: int) -> AsyncIterator[tuple[StoreServer, Path]]:
         return make_message(QUEUE, generator.randbytes(BODY_BYTES), headers=headers)
 
     with scratch_directory() as directory:
-        async with run_store({QUEUE: {}}, directory) as server:
+        async with run_store({QUEUE: {}}, directory, command=True) as server:
             async with server.client() as store, store.publisher() as publisher:
                 for start in range(0, rows, BATCH):
                     await publisher.send([message() for _ in range(min(BATCH, rows - start))])

@@ -134,7 +134,7 @@ class Bench:
 
     async def recovery(self) -> None:
         """Print the time from a restart after SIGKILL until the backlog is available."""
-        async with run_store(store_load.queues(1), self.directory) as server:
+        async with run_store(store_load.queues(1), self.directory, command=True) as server:
             await store_load.run_load(server.address, Load(messages=BACKLOG, consumes=False))
             await server.kill()
             began = time.perf_counter()
@@ -146,7 +146,7 @@ class Bench:
     async def memory(self) -> None:
         """Print the resident memory of a Store with a long queue."""
         count = 5 * BACKLOG
-        async with run_store(store_load.queues(1), self.directory) as server:
+        async with run_store(store_load.queues(1), self.directory, command=True) as server:
             await store_load.run_load(server.address, Load(messages=count, consumes=False))
             used = cost(server.pid)
         print(f"memory: {used.rss / MIB:.0f} MiB resident with {count:,} messages of 1 KB in a queue", flush=True)

@@ -90,7 +90,7 @@ def sides(directory: Path, stack: ExitStack) -> dict[str, Side]:
 
     @asynccontextmanager
     async def store(queues: int) -> AsyncIterator[RunLoad]:
-        async with run_store(store_load.queues(queues), directory) as server:
+        async with run_store(store_load.queues(queues), directory, command=True) as server:
             yield partial(store_load.run_load, server.address)
 
     @asynccontextmanager

@@ -1,16 +1,19 @@
 """The `forebay` command as a process, and manifests on free ports."""
 
-import asyncio
 import json
+import shutil
 import signal
+import tempfile
+import weakref
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from support.common.commands import Result, run_command
-from support.common.environment import CHECKOUT, FOREBAY
+from support.common.commands import Result, run_command, start_command
+from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
+from support.common.processes import Forked
 
 QUICKSTART = CHECKOUT / "examples" / "quickstart"
 ARTICLES = CHECKOUT / "examples" / "articles"
@@ -25,53 +28,49 @@ async def forebay(*arguments, stdin=b"", within=180.0, patch="", **environment) 
 class BackgroundCommand:
     """A command that runs in the background."""
 
-    def __init__(self, process):
+    def __init__(self, process: Forked, output: Path):
         self.process = process
-        self.entries = []
+        self._output = output
+
+    @property
+    def entries(self):
         """Parsed log entries."""
-        self.out = []
+        return [json.loads(line) for line in complete_lines(self.process.log) if line.startswith("{")]
+
+    @property
+    def out(self):
         """Lines of its standard output."""
-        self.readers = [asyncio.ensure_future(self.read_log()), asyncio.ensure_future(self.read_out())]
-
-    async def read_log(self):
-        async for line in self.process.stderr:
-            if line.startswith(b"{"):
-                self.entries.append(json.loads(line))
-
-    async def read_out(self):
-        async for line in self.process.stdout:
-            self.out.append(line.decode())
+        return complete_lines(self._output)
 
     def events(self, event):
         return [entry for entry in self.entries if entry["event"] == event]
 
     async def logged(self, event, times=1):
-        await eventually(lambda: self.process.returncode is not None or len(self.events(event)) >= times)
+        await eventually(lambda: not self.process.running or len(self.events(event)) >= times)
         found = self.events(event)
-        assert len(found) >= times, self.entries[-5:]
+        assert len(found) >= times, self.process.tail()
         return found[-1]
 
     async def ended(self, number=signal.SIGTERM):
         """Send a signal and return the exit status."""
-        if self.process.returncode is None:
-            self.process.send_signal(number)
-        async with asyncio.timeout(40):
-            status = await self.process.wait()
-            await asyncio.gather(*self.readers)
-        return status
+        self.process.send(number)
+        await eventually(lambda: not self.process.running, within=40)
+        return self.process.status
+
+
+def complete_lines(file: Path) -> list[str]:
+    return [line.decode() for line in file.read_bytes().splitlines(keepends=True) if line.endswith(b"\n")]
 
 
 @asynccontextmanager
 async def started(*arguments) -> AsyncIterator[BackgroundCommand]:
-    """Run a command in the background for the duration of the block."""
-    process = await asyncio.create_subprocess_exec(
-        FOREBAY,
-        *map(str, arguments),
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.PIPE,
-        env={"PATH": "/usr/bin:/bin"},
-    )
-    running = BackgroundCommand(process)
+    """Run a command in the background for the duration of the block. Its output remains readable afterwards."""
+    directory = Path(tempfile.mkdtemp(prefix="command-"))
+    output = directory / "out"
+    output.touch()
+    process = await start_command(["forebay", *arguments], {"PATH": "/usr/bin:/bin"}, directory / "log", out=output)
+    running = BackgroundCommand(process, output)
+    weakref.finalize(running, shutil.rmtree, directory)
     try:
         yield running
     finally:

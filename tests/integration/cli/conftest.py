@@ -40,4 +40,4 @@ async def deployment(tmp_path_factory) -> AsyncIterator[QuickstartDeployment]:
     async with started("up", "-f", deployment.files, "--data", deployment.data) as deployment.running:
         await deployment.running.logged("ready", times=3)
         yield deployment
-    assert deployment.running.process.returncode == 0, deployment.running.entries[-5:]
+    assert deployment.running.process.status == 0, deployment.running.entries[-5:]

@@ -105,7 +105,7 @@ async def test_up_runs_the_announcer_example_and_serves_announces_and_scrapes(ex
         assert "connection failed" in (await example.announcer("forwarders")).out
         queue = await example.json("queue")
         assert (queue["capacity"], queue["swarms"], queue["peers"]) == (10_000, 1, 2)
-    assert running.process.returncode == 0
+    assert running.process.status == 0
 
 
 async def test_swarms_and_disabled_forwarders_survive_a_restart(example):
@@ -172,7 +172,7 @@ async def test_serve_runs_an_announcer_from_imported_manifests(tmp_path, tracker
         await eventually(lambda: tracker.requests)
         assert await example.conditions() == {"mine": "enabled"}
     assert tracker.requests[0].target.startswith("/announce?passkey=0123456789&info_hash=")
-    assert running.process.returncode == 0
+    assert running.process.status == 0
 
 
 async def test_announcer_in_pod_mode_listens_on_every_address(tmp_path):
@@ -191,4 +191,4 @@ async def test_announcer_in_pod_mode_listens_on_every_address(tmp_path):
             assert (await reader.readline()).startswith(b"HTTP/1.1 200 ")
             writer.close()
             await writer.wait_closed()
-    assert running.process.returncode == 0
+    assert running.process.status == 0

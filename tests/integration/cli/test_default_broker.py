@@ -94,6 +94,6 @@ async def test_port_in_use_also_stops_a_store_from_manifests(tmp_path):
 async def test_sighup_does_not_apply_the_defaults_again(tmp_path):
     async with started(*up_arguments(tmp_path)) as up:
         await up.logged("ready")
-        up.process.send_signal(signal.SIGHUP)
+        up.process.send(signal.SIGHUP)
         await up.logged("there are no files to reload, so the configuration is unchanged")
     assert (tmp_path / "data" / "revision").read_text() == "1\n"

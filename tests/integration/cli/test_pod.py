@@ -100,7 +100,7 @@ async def test_pod_starts_from_the_mounted_config_and_then_changes_only_by_apply
             async with pod.config as client, pod.outfeed as user:
                 assert [peer.name for peer in await user.peers()] == ["a"]
                 pod.mount(pod.document(peerfeed("a"), peerfeed("b"), peerfeed("c"), revision=7))
-                running.process.send_signal(signal.SIGHUP)
+                running.process.send(signal.SIGHUP)
                 await running.logged("SIGHUP ignored: the configuration does not come from files")
                 answer = await client.apply(pod.document(peerfeed("a"), peerfeed("b"), revision=6))
                 assert (answer.revision, answer.ignored) == (6, False)
@@ -162,7 +162,7 @@ async def test_draining_pod_reports_unready_but_keeps_serving(pod):
     pod.mount(pod.document())
     async with started(*pod.command, "--drain-endpoints", "120", "--drain-total", "180") as running:
         await running.logged("ready")
-        running.process.send_signal(signal.SIGTERM)
+        running.process.send(signal.SIGTERM)
         await running.logged("draining")
         status, page = await get(pod.ports["health"], "readyz")
         assert (status, '"phase": "draining"' in page) == (503, True)

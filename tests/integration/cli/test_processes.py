@@ -17,7 +17,7 @@ async def test_serve_runs_a_single_service_and_reloads_on_sighup(tmp_path):
     arguments = ("serve", "outfeed", "-f", tmp_path, "--name", "hub", "--data", tmp_path / "data")
     async with started(*arguments, "--http", "127.0.0.1:0") as running:
         assert (await running.logged("ready"))["grpc_port"] == port
-        running.process.send_signal(signal.SIGHUP)
+        running.process.send(signal.SIGHUP)
         await running.logged("configuration applied", times=2)
         assert await running.ended() == 0
 

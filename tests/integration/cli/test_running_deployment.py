@@ -141,12 +141,12 @@ async def test_refusals_command_reports_none_for_a_peer_that_accepts_everything(
 async def test_a_second_process_on_the_same_data_is_refused(deployment):
     result = await forebay("up", "-f", deployment.files, "--data", deployment.data)
     assert result.status == 2
-    assert f"is in use by process {deployment.running.process.pid}" in result.err
+    assert f"is in use by process {deployment.running.process.process.pid}" in result.err
 
 
 async def test_sighup_with_invalid_manifests_keeps_the_current_configuration(deployment):
     deployment.rewrite("peerfeeds.yaml", "reconnect:", "recnonect:")
-    deployment.running.process.send_signal(signal.SIGHUP)
+    deployment.running.process.send(signal.SIGHUP)
     entry = await deployment.running.logged("reload failed, keeping the current configuration")
     assert "did you mean reconnect?" in entry["problems"][0]
     assert set(await deployment.peers()) == {"east", "west"}
@@ -166,7 +166,7 @@ async def test_apply_sends_the_files_to_all_services(deployment):
 
 async def test_sighup_applies_changed_manifests(deployment):
     deployment.rewrite("peerfeeds.yaml", "window: 7", "window: 8")
-    deployment.running.process.send_signal(signal.SIGHUP)
+    deployment.running.process.send(signal.SIGHUP)
     await eventually(lambda: has_new_window(deployment))
 
 

@@ -25,7 +25,7 @@ from support.store.server import run_store
 
 @pytest.fixture
 async def server(tmp_path):
-    async with run_store({"jobs": {"bindings": ["jobs.#"]}}, tmp_path, command=False) as server:
+    async with run_store({"jobs": {"bindings": ["jobs.#"]}}, tmp_path) as server:
         yield server
 
 

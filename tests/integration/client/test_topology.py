@@ -29,7 +29,7 @@ PROPERTIES = {
 
 @pytest.fixture
 async def address(tmp_path):
-    async with run_store({"dead": {}, "other": {}}, tmp_path, command=False) as server:
+    async with run_store({"dead": {}, "other": {}}, tmp_path) as server:
         yield server.address
 
 

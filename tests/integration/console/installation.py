@@ -41,7 +41,7 @@ class Installation:
 
     def reload(self):
         self.write()
-        self.running.process.send_signal(signal.SIGHUP)
+        self.running.process.send(signal.SIGHUP)
 
     @asynccontextmanager
     async def up(self, *options):
@@ -49,12 +49,12 @@ class Installation:
         async with started("up", "-f", self.file, "--data", self.data, *options) as self.running:
 
             def printed():
-                assert self.running.process.returncode is None, self.running.entries[-5:]
+                assert self.running.process.status is None, self.running.entries[-5:]
                 return [line.split()[1] for line in self.running.out if line.startswith("Console: ")]
 
             [self.url] = await eventually(printed)
             yield self
-        assert self.running.process.returncode == 0, self.running.entries[-5:]
+        assert self.running.process.status == 0, self.running.entries[-5:]
 
     def add_everything(self, peer_port, queues):
         """Add all five services. Nothing listens for the peer `south` and the forwarder `upstream`."""

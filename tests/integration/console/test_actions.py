@@ -24,7 +24,7 @@ def long_replay_timeouts(monkeypatch):
 
 @pytest.fixture
 async def server(tmp_path):
-    async with run_store(QUEUES, tmp_path, command=False) as server:
+    async with run_store(QUEUES, tmp_path) as server:
         yield server
 
 

@@ -47,7 +47,7 @@ async def test_go_and_node_examples_exchange_a_message_with_a_store_and_a_router
     prepare, program = LANGUAGES[language]
     await run(prepare, directory)
 
-    async with run_store({"orders": {"bindings": ["orders.#"]}}, tmp_path, command=False) as store:
+    async with run_store({"orders": {"bindings": ["orders.#"]}}, tmp_path) as store:
         assert await run(f"{program.format('store')} {store.address}", directory) == f"hello from {language}\n"
         async with store.client() as client:
             assert await client.get("orders") == []

@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from integration.outfeed_service.waiting import ids
+from support.common.commands import run_command
 from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
@@ -200,9 +201,6 @@ async def test_channel_article_option_reads_one_article_from_stdin(outfeed, peer
 
 async def run_channel(outfeed, data, *options):
     """Run a channel on this input, and return its exit status and stderr."""
-    process = await asyncio.create_subprocess_exec(
-        FOREBAY, "channel", "--address", f"127.0.0.1:{outfeed.grpc_port}", *map(str, options),
-        stdin=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE,
-    )  # fmt: skip
-    _, errors = await asyncio.wait_for(process.communicate(data), 60)
-    return process.returncode, errors
+    words = ["forebay", "channel", "--address", outfeed.address, *options]
+    result = await run_command(words, dict(os.environ), data)
+    return result.status, result.err.encode()

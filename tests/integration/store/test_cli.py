@@ -7,6 +7,7 @@ import pytest
 
 from forebay.client import Store
 from integration.cli.command import CHECKOUT, forebay, started
+from support.common.eventually import eventually
 from support.common.ports import free_port
 
 pytestmark = pytest.mark.slow
@@ -124,6 +125,7 @@ async def test_status_commands_show_queue_and_store_state(store):
 async def test_interrupted_consumer_leaves_its_messages_in_the_queue(store, command):
     await store("publish", "orders", "--body", "a")
     async with started("store", "consume", "orders", "--then", "requeue", "--address", command.address) as consumer:
+        await eventually(lambda: consumer.out)
         await consumer.ended(signal.SIGINT)
     assert await bodies(store, "orders") == ["a"]
 
@@ -153,4 +155,4 @@ async def test_up_runs_the_store_example_and_keeps_messages_across_restarts(tmp_
             assert result.status == 0, result.err
             queues = (await forebay("store", "queues", "--output", "json", *address)).json()
             assert {queue["name"]: queue["ready"] for queue in queues} == {"jobs": 0, "orders": ready, "rejects": 0}
-        assert running.process.returncode == 0
+        assert running.process.status == 0

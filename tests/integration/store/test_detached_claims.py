@@ -5,7 +5,7 @@ from support.store.server import run_store
 
 
 async def test_a_drained_queue_keeps_its_claim_and_positions_while_it_is_detached():
-    async with run_store({"q": {"maxPriority": 1}}, command=False) as server, server.client() as store:
+    async with run_store({"q": {"maxPriority": 1}}) as server, server.client() as store:
         await store.publish("q", b"read")
         token = await store.claim("q", "reader")
         ends = [level.next for level in (await store.positions("q", token)).levels]

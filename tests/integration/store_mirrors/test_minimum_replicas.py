@@ -44,7 +44,7 @@ async def test_a_publisher_gets_the_reason_and_is_confirmed_when_the_mirror_retu
 
 @pytest.mark.slow
 async def test_the_manifest_of_a_mirrored_store_works_outside_kubernetes():
-    async with run_store({"orders": {}}, mirrors=2, minInSyncReplicas=2) as server:
+    async with run_store({"orders": {}}, mirrors=2, minInSyncReplicas=2, command=True) as server:
         async with insecure_channel(server.address) as channel:
             assert await publish(channel, "orders", numbered(1)) == [pb.OUTCOME_CONFIRMED]
         assert "minInSyncReplicas is ignored" in server.log_text()

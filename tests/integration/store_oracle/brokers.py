@@ -188,7 +188,7 @@ class StoreBroker:
 
     async def declare(self, queues: Mapping[str, QueueOptions]) -> None:
         specs = {name: spec_of(options) for name, options in queues.items()}
-        command = await self.stack.enter_async_context(run_store(specs, command=False))
+        command = await self.stack.enter_async_context(run_store(specs))
         channel = await self.stack.enter_async_context(grpc.aio.insecure_channel(command.address))
         self.stub = StoreServiceStub(channel)
 

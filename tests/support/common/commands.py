@@ -47,9 +47,11 @@ async def run_command(
         return Result(process.status, *((directory / each).read_bytes().decode() for each in ("out", "err")))
 
 
-async def start_command(words: Sequence[object], environment: Mapping[str, str], log: Path, patch: str = "") -> Forked:
+async def start_command(
+    words: Sequence[object], environment: Mapping[str, str], log: Path, patch: str = "", out: Path = Path(os.devnull)
+) -> Forked:
     """Start a command line that keeps running. Its standard error is appended to `log`."""
-    main = partial(_main, [*map(str, words)], environment, b"", Path(os.devnull), patch)
+    main = partial(_main, [*map(str, words)], environment, b"", out, patch)
     return await asyncio.to_thread(Forked, main, log)
 
 

@@ -181,7 +181,7 @@ class StoreServer(ServiceHarness):
 
 @asynccontextmanager
 async def run_store(
-    queues: Mapping[str, Spec], parent: Path | None = None, *, command: bool = True, **spec: Any
+    queues: Mapping[str, Spec], parent: Path | None = None, *, command: bool = False, **spec: Any
 ) -> AsyncIterator[StoreServer]:
     """Run a store in a temporary directory below `parent`."""
     with tempfile.TemporaryDirectory(prefix="store-", dir=parent) as directory:
