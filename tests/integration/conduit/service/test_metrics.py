@@ -18,8 +18,9 @@ async def metric(server, name, *labels):
 async def test_samples_with_lost_fragments_are_counted_and_not_delivered(make_node, stack, outside, attach):
     press = make_node(extras={"fragments": {"timeout": "100ms"}})
     await press.start()
-    # The proxy outlives the edge node, which waits for its acknowledgements when it closes.
+    # The proxy outlives both nodes, which wait for acknowledgements when they close.
     proxy = await stack.enter_async_context(LossyProxy(("127.0.0.1", press.udp_port), 0.2, seed=5))
+    stack.push_async_callback(press.close)
     edge = await outside(proxy.locator)
     subscription = await (await attach(press)).subscribe(URI)
     register = edge.participant.node.declarations
