@@ -17,8 +17,8 @@ from support.common.processes import die_with_parent
 from support.peers.valkey import run_valkey
 
 HERE, INSTALLED = Path(__file__).parent, CACHE / "conformance"
-GO_ATTEMPTS = 5
-"""Many Go tests allow a delivery only 200 ms, which a busy machine can miss. The Python suites rerun their own."""
+NO_RERUNS = "--force-reruns=0"
+"""Overrides a suite's own retries. The suites that CI runs get none."""
 
 
 @dataclass
@@ -93,11 +93,7 @@ async def amqp091_go(run: Run) -> None:
     for name in listed.split():
         if name in run.exceptions or run.only not in name:
             continue
-        for _ in range(GO_ATTEMPTS):
-            status, output = await run.execute(program, "-test.v", "-test.timeout=120s", f"-test.run=^{name}$")
-            if not status or "test timed out" in output:
-                break
-            run.repeated.append(name)
+        status, output = await run.execute(program, "-test.v", "-test.timeout=120s", f"-test.run=^{name}$")
         if status:
             run.failed[name] = output
         elif f"--- SKIP: {name} " in output:
@@ -107,7 +103,7 @@ async def amqp091_go(run: Run) -> None:
 
 
 async def kombu(run: Run) -> None:
-    await run.pytest("t/integration/test_py_amqp.py")
+    await run.pytest(NO_RERUNS, "t/integration/test_py_amqp.py")
 
 
 async def py_amqp(run: Run) -> None:
@@ -119,7 +115,7 @@ async def py_amqp(run: Run) -> None:
         certificate, key = authority.issue("client")
         (certificates / f"client_certificate{suffix}.pem").write_bytes(certificate)
         (certificates / f"client_key{suffix}.pem").write_bytes(key)
-    await run.pytest("t/integration/test_rmq.py")
+    await run.pytest(NO_RERUNS, "t/integration/test_rmq.py")
 
 
 async def aio_pika(run: Run) -> None:
