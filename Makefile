@@ -45,21 +45,46 @@ venv: $(VENV)/.ready ## Create the virtual environment from uv.lock
 run: venv ## Send orders over gRPC, AMQP and MQTT to a worker and a table; feed two news peers, and compact a backlog
 	@$(BIN)/python examples/pipeline/demo.py
 
+ALL_TESTS = $(BIN)/pytest --numprocesses $(WORKERS) $(if $(AREA),--area='$(AREA)') $(ARGS)
+QUICK_TESTS = FEW_EXAMPLES=1 $(ALL_TESTS) -m 'not slow and not external'
+
 .PHONY: test
-test: venv ## Run the quick tests, which need no other program and no root
-	$(BIN)/pytest --numprocesses $(WORKERS) -m 'not slow and not external'
+test: venv ## Run the quick tests, which need no other program and no root; AREA=router runs all tests of one area instead
+	$(if $(AREA),$(ALL_TESTS),$(QUICK_TESTS))
 
 .PHONY: test-unit
 test-unit: venv ## Run only the quick unit tests
-	$(BIN)/pytest --numprocesses $(WORKERS) -m 'not slow and not external' tests/unit
+	$(QUICK_TESTS) tests/unit
 
 .PHONY: test-all
 test-all: venv ## Run the slow tests and those against external programs too (SCALE=10 for the full sizes)
-	$(BIN)/pytest --numprocesses $(WORKERS) --durations=30
+	$(ALL_TESTS)
 
 .PHONY: test-slow
 test-slow: venv ## Run only the tests that `make test` leaves out
-	$(BIN)/pytest --numprocesses $(WORKERS) --durations=30 -m 'slow or external'
+	$(ALL_TESTS) -m 'slow or external'
+
+EXTENDED := test-explore test-schedules test-workloads fuzz conformance test-delta-spark soak
+
+.PHONY: test-extended
+test-extended: ## Run everything that a release requires besides .ci/run; takes hours (root)
+	$(MAKE) --jobs=1 --keep-going $(EXTENDED)
+
+.PHONY: test-schedules
+test-schedules: venv ## Simulate COUNT fault schedules of a mirrored Store (default 10,000), from the seed FIRST
+	cd tests && $(abspath $(BIN))/python -m support.store.simulation.schedule $(or $(FIRST),0) $(or $(COUNT),10000)
+
+WORKLOAD_AREAS = $(or $(AREA),store outfeed announcer router conduit)
+
+.PHONY: test-workloads
+test-workloads: $(WORKLOAD_AREAS:%=workloads-%) ## Run COUNT workloads (Store 200, others 50) from the seed FIRST; AREA selects a service (root)
+
+.PHONY: workloads-store
+workloads-store: venv
+	cd tests && $(abspath $(BIN))/python -m support.store.workload $(or $(FIRST),0) $(or $(COUNT),200)
+
+workloads-%: venv
+	cd tests && $(abspath $(BIN))/python -m support.workload $* $(or $(FIRST),0) $(or $(COUNT),50)
 
 .PHONY: test-explore
 test-explore: venv ## Run the property tests with new random examples, ten times as many

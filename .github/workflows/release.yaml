@@ -8,11 +8,20 @@ permissions:
   contents: read
 
 jobs:
-  check:
-    uses: ./.github/workflows/check.yaml
+  test:
+    # A disposable Debian 12 machine with micromamba, whose runner is root: the tests start a kubelet.
+    runs-on: [self-hosted, linux, x64]
+    timeout-minutes: 1200
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # Compatibility tests read earlier releases.
+          persist-credentials: false
+      - run: .ci/run
+      - run: make test-extended
 
   release:
-    needs: check
+    needs: [test]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:

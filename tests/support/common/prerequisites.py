@@ -1,13 +1,14 @@
 """Handling of programs and privileges that the machine lacks."""
 
-import os
 from typing import NoReturn
 
 import pytest
 
+from support.common.environment import CI
+
 
 def missing(reason: str) -> NoReturn:
     """Skip the test, or fail it in CI, which installs everything."""
-    if os.environ.get("CI"):
+    if CI:
         pytest.fail(f"{reason}, and CI is set")
     pytest.skip(reason)

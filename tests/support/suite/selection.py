@@ -1,0 +1,76 @@
+"""Selects tests by tier and by area."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from support.common.environment import TESTS
+
+QUICK_TIER = "not slow and not external"
+"""The marker expression of `make test`."""
+INTEGRATION = "tests/integration/"
+"""A test below this path gets the marker `slow`, unless it has the marker `quick`."""
+EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "s3_server", "small_disk", "tiny_disk"}
+"""A test that uses one of these gets the marker `external`."""
+SLOW_MODULE = re.compile(r"^pytestmark = (\[.*)?pytest\.mark\.(slow|external|inn)(,.*\]|\])?$", re.MULTILINE)
+AREA_PARTS = {
+    "store": ("msgstore", "storequeue", "broker", "amqp", "mqtt"),
+    "outfeed": ("feed_log", "peerfeed", "innfeed"),
+    "conduit": ("conduitnode",),
+    "operator": ("chart", "crds"),
+    "spark": ("archive",),
+}
+"""Further words that assign a test to an area."""
+
+
+def is_quick_tier(config: pytest.Config) -> bool:
+    return config.option.markexpr == QUICK_TIER
+
+
+def areas() -> list[str]:
+    """Return the names of the directories of unit and integration tests."""
+    packages = [*TESTS.glob("unit/*/__init__.py"), *TESTS.glob("integration/*/__init__.py")]
+    return sorted({package.parent.name for package in packages})
+
+
+def mentions(text: str, area: str) -> bool:
+    """Whether a text has the name of an area, or of one of its parts, as a word."""
+    words = "|".join([area, *AREA_PARTS.get(area, ())])
+    return re.search(rf"(?<![a-z])({words})s?(?![a-z])", text.lower()) is not None
+
+
+def may_have_quick_tests(name: str, source: str) -> bool:
+    if SLOW_MODULE.search(source):
+        return False
+    return not name.startswith(INTEGRATION) or "mark.quick" in source
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--area", help="run only the tests with this area in their path or name, such as router")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    area = config.option.area
+    if area is not None and area not in areas():
+        raise pytest.UsageError(f"AREA is {area!r}: use one of {', '.join(areas())}")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """In the quick tier, skip importing a module that has no quick tests."""
+    if not is_quick_tier(config) or not collection_path.match("test_*.py"):
+        return None
+    name = collection_path.relative_to(config.rootpath).as_posix()
+    return None if may_have_quick_tests(name, collection_path.read_text()) else True
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    for item in items:
+        if EXTERNAL_FIXTURES.intersection(item.fixturenames) or item.get_closest_marker("inn"):
+            item.add_marker(pytest.mark.external)
+        if item.nodeid.startswith(INTEGRATION) and not item.get_closest_marker("quick"):
+            item.add_marker(pytest.mark.slow)
+    if area := config.option.area:
+        config.hook.pytest_deselected(items=[item for item in items if not mentions(item.nodeid, area)])
+        items[:] = [item for item in items if mentions(item.nodeid, area)]

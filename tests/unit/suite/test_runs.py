@@ -1,0 +1,110 @@
+"""Runs of small suites with this suite's plugin: a run passes only if every selected test ran once."""
+
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+
+from support.common.environment import TESTS
+from support.suite.selection import QUICK_TIER
+
+pytestmark = pytest.mark.slow
+
+PASSES = "def test(): pass"
+SKIPS = {
+    "test_passes.py": PASSES,
+    "test_skips.py": "def test(): pytest.skip()",
+    "test_skips_module.py": "pytest.importorskip('absent')",
+}
+PARALLEL = "--numprocesses=2"
+
+
+@pytest.fixture
+def run(tmp_path):
+    def run(files, *options, ci=""):
+        (tmp_path / "pytest.ini").write_text(f"[pytest]\npythonpath = '{TESTS}'\nmarkers = slow\n quick\n")
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(f"import os, pytest\n{text}")
+        plugins = "-p", "xdist", "-p", "support.plugin", "--disable-plugin-autoload"
+        command = [sys.executable, "-m", "pytest", "-rp", "--basetemp=temporary", *plugins, *options]
+        environment = {"PATH": os.environ["PATH"], "CI": ci}
+        return subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+
+    return run
+
+
+def listed(label, result):
+    return sorted(re.findall(rf"^{label} (\S+)", result.stdout, re.MULTILINE))
+
+
+def test_shards_run_each_quick_test_once_and_a_collection_error_fails_the_run(run):
+    unit = {f"tests/unit/area{number}/test_{number}.py": PASSES for number in range(8)}
+    others = {
+        "tests/unit/test_broken.py": "raise ImportError",
+        "tests/integration/test_unmarked.py": PASSES,
+        "tests/integration/test_marked.py": f"@pytest.mark.quick\n{PASSES}\ndef test_unmarked(): pass",
+    }
+    result = run(unit | others, "-v", PARALLEL, "-m", QUICK_TIER)
+    assert result.returncode == 1
+    assert "scheduling tests via ByShard" in result.stdout
+    assert listed("PASSED", result) == [f"{name}::test" for name in ("tests/integration/test_marked.py", *unit)]
+    assert "1 error" in result.stdout
+
+
+@pytest.mark.parametrize("tier", [QUICK_TIER, ""], ids=["quick", "all"])
+def test_crashed_worker_fails_the_run_and_is_not_retried(run, tier, tmp_path):
+    crash = f"def test_crash():\n os.system('echo >> attempts')\n os._exit(0)\n{PASSES}"
+    result = run({"test_crash.py": crash}, PARALLEL, "-m", tier)
+    assert result.returncode == 1
+    assert "crashed while running" in result.stdout
+    assert (tmp_path / "attempts").read_text() == "\n"
+
+
+@pytest.mark.parametrize("workers", ["--numprocesses=0", PARALLEL])
+def test_skipped_test_or_module_fails_the_run_in_ci(run, workers):
+    result = run(SKIPS, workers, ci="1")
+    assert result.returncode == 1
+    assert listed("NOT RUN", result) == ["test_skips.py::test", "test_skips_module.py"]
+
+
+def test_skipped_test_is_allowed_outside_ci(run):
+    result = run(SKIPS)
+    assert result.returncode == 0
+    assert "Ran 1 of 2 collected tests" in result.stdout
+
+
+def test_run_that_ends_early_fails(run):
+    result = run({"test_exit.py": f"def test_exit(): pytest.exit('no time', returncode=0)\n{PASSES}"})
+    assert result.returncode == 1
+    assert "test_exit.py::test" in listed("NOT RUN", result)
+
+
+def test_repeated_test_fails_the_run(run):
+    result = run({"test_twice.py": PASSES}, "--keep-duplicates", "test_twice.py", "test_twice.py")
+    assert result.returncode == 1
+    assert listed("REPEATED", result) == ["test_twice.py::test"]
+
+
+def test_area_selects_by_path_or_name(run):
+    files = {"tests/integration/router/test_a.py": PASSES, "test_b.py": f"def test_router(): pass\n{PASSES}"}
+    result = run(files, "--area=router")
+    assert result.returncode == 0
+    assert listed("PASSED", result) == ["test_b.py::test_router", "tests/integration/router/test_a.py::test"]
+
+
+def test_unknown_area_is_refused_with_the_known_ones(run):
+    result = run({}, "--area=ruter")
+    assert result.returncode == pytest.ExitCode.USAGE_ERROR
+    assert re.search("AREA is 'ruter': use one of .*router", result.stderr)
+
+
+def test_cpu_time_of_a_file_includes_the_processes_that_it_starts(run):
+    busy = "import time\nwhile time.process_time() < 0.4: pass"
+    test = f"import subprocess, sys\ndef test(): subprocess.run([sys.executable, '-c', {busy!r}])"
+    result = run({"test_busy.py": test}, "--numprocesses=1", "--file-times=0")
+    [(cpu, tests)] = re.findall(r"^ *(\S+) +\S+ +(\d+) +test_busy.py$", result.stdout, re.MULTILINE)
+    assert float(cpu) >= 0.4
+    assert tests == "1"
