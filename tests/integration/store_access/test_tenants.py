@@ -1,6 +1,5 @@
-"""Limits of virtual hosts and users, repairs and credentials, with real clients."""
+"""Limits of virtual hosts, repairs and the audit log, with real clients."""
 
-import asyncio
 import json
 
 import pika
@@ -8,7 +7,6 @@ import pytest
 from grpc.aio import AioRpcError
 
 from forebay.client import NotFoundError
-from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from integration.store_access.clients import assert_ended, connect, connections, secure
 from support.common.eventually import eventually
@@ -24,24 +22,14 @@ async def start(server, **limits):
     await server.start()
 
 
-def shop(server, password="shop"):  # noqa: S107
-    return connect(server, "shop", password, "shop")
-
-
-def confirming(connection):
-    channel = connection.channel()
-    channel.confirm_delivery()
-    return channel
+def shop(server):
+    return connect(server, "shop", "shop", "shop")
 
 
 async def usage(server, resource):
     async with server.client() as store:
         entries = (await store.status()).usage
     return next((each.used, each.limit) for each in entries if (each.virtual_host, each.resource) == ("shop", resource))
-
-
-async def reasons(server):
-    return {each.reason for each in (await server.status()).degradations}
 
 
 async def test_limits_of_a_virtual_host_name_it_and_spare_the_others(server):
@@ -65,22 +53,6 @@ async def test_limits_of_a_virtual_host_name_it_and_spare_the_others(server):
         connection.channel().queue_declare("second")
 
 
-async def test_limits_of_a_user_span_its_connections_and_end_none(server):
-    await start(server)
-    with shop(server) as first:
-        server.users["shop"]["limits"] = {"maxConnections": 2, "maxChannels": 1}
-        await server.applied()
-        first.channel().close()
-        first.channel()
-        second = shop(server)
-        with pytest.raises(pika.exceptions.AMQPConnectionError, match="user 'shop' has reached its limit of 2"):
-            shop(server)
-        with pytest.raises(pika.exceptions.ConnectionClosedByBroker, match=r"530.*maxChannels"):
-            second.channel()
-    with shop(server) as again:
-        assert again.channel().is_open
-
-
 async def test_leaked_streams_leave_the_reserve_of_another_virtual_host(server, authority, tmp_path):
     async def open_streams(channel, count):
         for _ in range(count):
@@ -100,39 +72,6 @@ async def test_leaked_streams_leave_the_reserve_of_another_virtual_host(server, 
         with pytest.raises(AioRpcError, match=r"virtual host 'shop' has \d+ gRPC streams"):
             await open_streams(leaking, 5000)
         await open_streams(other, 3)
-
-
-async def publish_outcomes(server, *messages):
-    async with server.open_channel() as channel:
-        call = StoreServiceStub(channel).Publish(iter([pb.PublishRequest(first=1, messages=messages)]))
-        return [confirm.outcome async for response in call for confirm in response.confirms]
-
-
-@pytest.mark.parametrize("delay_ms", [0, 3_600_000])
-async def test_full_virtual_host_is_stopped_alone_until_it_has_room(server, delay_ms):
-    async def is_full():
-        return "VirtualHostFull" in await reasons(server)
-
-    async def is_blocked():
-        return any("maxStoredBytes" in each.blocked for each in await connections(server))
-
-    await start(server, maxStoredBytes="1MiB")
-    large = pb.Message(exchange="shop::", address="big", body=bytes(1_100_000), delay_ms=delay_ms)
-    async with server.client() as store:
-        await store.declare_queue("shop::big")
-        await publish_outcomes(server, large)
-        await eventually(is_full)
-        outcomes = await publish_outcomes(server, large, pb.Message(address="orders", delay_ms=delay_ms))
-        assert outcomes == [pb.OUTCOME_REFUSED, pb.OUTCOME_CONFIRMED]
-        channel = confirming(shop(server))
-        waiting = asyncio.create_task(asyncio.to_thread(channel.basic_publish, "", "big", b"kept"))
-        await eventually(is_blocked)
-        with connect(server) as other:
-            confirming(other).basic_publish("", "orders", b"x")
-        await store.purge("amq.delayed" if delay_ms else "shop::big")
-        await waiting
-    assert channel.basic_get("big")[2] == b"kept"
-    channel.connection.close()
 
 
 async def test_delayed_message_counts_until_it_has_left_also_after_a_restart(server):
@@ -190,50 +129,6 @@ async def test_disk_pressure_erases_a_deleted_queue_but_not_one_that_left_the_co
         server.queue("orders")
         await server.applied()
         assert [each.message.body for each in await store.get("orders", 5)] == [b"kept"]
-
-
-async def test_rotation_ends_only_the_logins_of_a_removed_password(server):
-    await start(server)
-    old = shop(server)
-    server.secrets["shop"] = {"password": "new", "old": "shop"}
-    server.users["shop"]["secondPasswordFrom"] = {"secretRef": {"name": "shop", "key": "old"}}
-    await server.applied()
-    with shop(server, "new") as new:
-        assert old.channel().is_open
-        assert [each.second_password for each in await connections(server)] == [True, False]
-        shop(server).close()
-        del server.users["shop"]["secondPasswordFrom"]
-        await server.applied()
-        assert_ended(old, "password was removed")
-        assert new.channel().is_open
-    with pytest.raises(pika.exceptions.ProbableAuthenticationError):
-        shop(server)
-
-
-async def test_binding_routes_only_while_its_user_is_allowed_to_create_it(server):
-    async def routes():
-        message = pb.Message(exchange="shop::amq.fanout")
-        return await publish_outcomes(server, message) == [pb.OUTCOME_CONFIRMED]
-
-    await start(server)
-    with shop(server) as connection:
-        connection.channel().queue_declare("tap", durable=True)
-        connection.channel().queue_bind("tap", "amq.fanout")
-    user = server.users.pop("shop")
-    await server.applied()
-    assert await routes()
-    server.user("shop", "shop", permissions=[{"virtualHost": "shop", **EVERYTHING, "read": "^tap$"}])
-    await server.applied()
-    assert not await routes()
-    del server.users["shop"]
-    await server.applied()
-    await server.stop()
-    await server.start()
-    assert not await routes()
-    assert "BindingsSuspended" in await reasons(server)
-    server.users["shop"] = user
-    await server.applied()
-    assert await routes()
 
 
 async def test_destructive_actions_are_logged_with_their_user(server):

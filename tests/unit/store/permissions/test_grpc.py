@@ -1,0 +1,173 @@
+"""The permissions that each RPC needs from a StoreUser, and what listings show it."""
+
+from contextlib import aclosing
+
+import pytest
+from pika.spec import BasicProperties, Queue
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import NotFoundError
+from forebay.store.copy_keys import record_copies
+from support.store.socketless import EVERYTHING
+from unit.store.grpc.streams import Requests
+from unit.store.permissions import table
+from unit.store.permissions.clients import Amqp, Mqtt, RefusedError
+from unit.store.permissions.table import NEW_KEY, PUBLISH, PUBLISH_TOPIC, TO_QUEUE, Row
+
+
+def unary(name, request, needs, **options):
+    return Row(name, lambda store, user: store.call(name, user, **request), needs, **options)
+
+
+def publish(*keys, copies=(), **fields):
+    async def act(store, user):
+        messages = [pb.Message(address=key, **fields) for key in keys]
+        if copies:
+            record_copies(messages[0], copies)
+        await store.publish(*messages, user=user)
+
+    return act
+
+
+def properties(**fields):
+    return b"".join(BasicProperties(**fields).encode())
+
+
+async def consume(store, user):
+    requests = Requests(pb.ConsumeRequest(start={"queue": "jobs", "credit": 1, "no_ack": True}))
+    async with aclosing(store.handle("Consume", requests, user)) as responses:
+        async for response in responses:
+            if pb.ConsumeResponse.FromString(response).deliveries:
+                break
+
+
+async def claim(store):
+    return (await store.call("ClaimQueue", queue="jobs", owner="reader")).token
+
+
+async def commit_positions(store, user):
+    token = await claim(store)
+    levels = (await store.call("GetPositions", queue="jobs", token=token)).levels
+    await store.call("CommitPositions", user, queue="jobs", token=token, positions=[each.next for each in levels])
+
+
+async def retain(store):
+    await store.publish(pb.Message(address="old", body=b"state", retain=True))
+
+
+async def delete_retained(store, user):
+    if not (await store.call("DeleteRetained", user, filter="#")).deleted:
+        raise RefusedError("nothing is visible")
+
+
+JOBS = {"queue": "jobs"}
+ROWS = [
+    Row("Publish", publish("old"), PUBLISH_TOPIC),
+    Row("Publish, exchange", publish("old", exchange="events"), PUBLISH),
+    Row("Publish, mixed batch", publish("old", "new"), [*PUBLISH_TOPIC, "write amq.topic new"]),
+    Row(
+        "Publish, copies",
+        publish("new", copies=["old"], exchange="events", amqp_properties=properties()),
+        [*PUBLISH, "write events new"],
+    ),
+    Row(
+        "Publish, other user_id",
+        publish("old", amqp_properties=properties(user_id="neighbor")),
+        [*PUBLISH_TOPIC, "impersonator"],
+        refusal="no write access|user_id is",
+    ),
+    Row("Consume", consume, ["read jobs"]),
+    unary("Get", JOBS, ["read jobs"]),
+    unary("Purge", JOBS, ["read jobs"]),
+    unary("Browse", JOBS, ["read jobs"], changes=False),
+    unary("GetQueue", JOBS, ["read jobs"], changes=False),
+    unary("GetPositions", JOBS, ["read jobs"], changes=False),
+    unary("ReadRange", JOBS | {"range": {"end": 1}}, ["read jobs"], changes=False),
+    unary("ClaimQueue", JOBS | {"owner": "reader"}, ["read jobs"]),
+    unary("ReleaseQueue", JOBS, ["read jobs"], prepare=claim),
+    Row("CommitPositions", commit_positions, ["read jobs"], prepare=claim),
+    unary("DeclareQueue", {"queue": {"name": "new"}}, ["configure new"]),
+    unary("DeleteQueue", JOBS, ["configure jobs"]),
+    unary("DeclareExchange", {"exchange": {"name": "new", "type": "direct"}}, ["configure new"]),
+    unary("DeleteExchange", {"exchange": "events"}, ["configure events"]),
+    unary("Bind", {"binding": TO_QUEUE | NEW_KEY}, table.BIND_QUEUE),
+    unary("Unbind", {"binding": TO_QUEUE}, table.UNBIND_QUEUE),
+    Row(
+        "DeleteRetained",
+        delete_retained,
+        [*PUBLISH_TOPIC, "read amq.topic", "read amq.topic old"],
+        prepare=retain,
+        refusal="no write access|nothing is visible",
+    ),
+    unary(
+        "CloseConnections",
+        {"user": "neighbor"},
+        ["administrator"],
+        prepare=table.connect_neighbor,
+        refusal="only its own connections",
+    ),
+]
+LISTINGS = {
+    "ListQueues": "jobs",
+    "ListExchanges": "events",
+    "ListBindings": "jobs",
+    "ListRetained": "old",
+    "ListConnections": "owner",
+    "ListClientEvents": "owner",
+    "ListSessions": "owner",
+}
+"""With a text that only the user `owner` may see."""
+TESTED_BELOW = {"GetStore", "GetPublisher", "DeleteSession"}
+
+
+@table.each_row(ROWS)
+async def test_rpc_needs_exactly_its_permissions(store, row):
+    await table.check(store, row)
+
+
+def test_every_rpc_has_a_row():
+    rpcs = set(pb.DESCRIPTOR.services_by_name["StoreService"].methods_by_name)
+    assert rpcs == table.operations(ROWS) | LISTINGS.keys() | TESTED_BELOW
+
+
+@pytest.fixture
+async def shared(store):
+    """A running Store with two full users of `/`, one without permissions, and the administrator of another host."""
+    store.spec = {"virtualHosts": [{"name": "shop"}]}
+    store.user("owner", EVERYTHING)
+    store.user("colleague", EVERYTHING)
+    store.user("powerless", {})
+    store.user("foreign", EVERYTHING | {"virtualHost": "shop"}, tags=["administrator"])
+    async with store.running():
+        await table.populate(store)
+        yield store
+
+
+async def test_listings_omit_what_the_user_has_no_access_to(shared):
+    await retain(shared)
+    await Mqtt(shared).login("owner")
+    client = await Amqp(shared).login("owner")
+    with pytest.raises(RefusedError):  # It causes a client event.
+        await client.call(Queue.Declare(queue="amq.new"))
+    for rpc, text in LISTINGS.items():
+        shown = [user for user in ("owner", "powerless", "foreign") if text in str(await shared.call(rpc, user))]
+        assert shown == ["owner"], rpc
+
+
+async def test_store_status_has_only_the_usage_of_own_virtual_hosts(shared):
+    usage = (await shared.call("GetStore", "foreign")).usage
+    assert {each.virtual_host for each in usage} == {"shop"}
+
+
+async def test_publisher_names_of_two_users_do_not_collide(shared):
+    for user in ("owner", "colleague"):
+        assert not (await shared.call("GetPublisher", user, publisher="app")).HasField("last_number")
+        assert await shared.publish(pb.Message(address="old"), user=user, publisher="app") == [pb.OUTCOME_CONFIRMED]
+        assert (await shared.call("GetPublisher", user, publisher="app")).last_number == 1
+
+
+async def test_only_its_own_user_deletes_an_mqtt_session(shared):
+    await Mqtt(shared).login("owner")
+    with pytest.raises(NotFoundError):
+        await shared.call("DeleteSession", "colleague", client_id="owner-device", user="owner")
+    assert (await shared.call("DeleteSession", "owner", client_id="owner-device")).sessions == 1

@@ -1,0 +1,67 @@
+"""The permissions that each MQTT operation needs."""
+
+from forebay.store.mqtt import packets
+from forebay.store.mqtt.fields import string
+from support.common.eventually import eventually
+from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2
+from unit.store.permissions import table
+from unit.store.permissions.clients import Mqtt, RefusedError
+from unit.store.permissions.table import PUBLISH_TOPIC, Row
+
+
+def publish(head, payload=b"body"):
+    async def act(store, user):
+        client = await Mqtt(store).login(user)
+        try:
+            if head & packets.QOS_BITS:
+                await client.publish(head, payload, "old")
+            else:
+                client.send(head, string("old") + payload)
+            await client.assert_idle()
+        except ConnectionError:  # MQTT 3.1.1 has no other way to refuse a message.
+            raise RefusedError(str(await store.call("ListClientEvents", user))) from None
+
+    return act
+
+
+def subscribe(pattern):
+    async def act(store, user):
+        client = await Mqtt(store).login(user)
+        _, body = await client.call(packets.SUBSCRIBE, FIRST + string(pattern) + b"\1")
+        if body[-1] != 1:
+            raise RefusedError(f"SUBACK {body[-1]}")
+
+    return act
+
+
+async def leave_will(store, user):
+    async def has_arrived():
+        return b"gone" in await store.bodies("jobs")
+
+    client = await Mqtt(store).login(user, will_topic="old")
+    client.transport.close()
+    await eventually(has_arrived)
+
+
+async def retain(store):
+    await publish(QOS_1 | packets.RETAIN)(store, "minimal")
+
+
+SUBSCRIBE = "read amq.topic", "read amq.topic new"
+GROUP = "configure amq.share.group/new", "read amq.share.group/new"
+ROWS = [
+    Row("CONNECT, will", leave_will, PUBLISH_TOPIC, refusal="CONNACK 5"),
+    Row("PUBLISH, QoS 0", publish(packets.PUBLISH), PUBLISH_TOPIC),
+    Row("PUBLISH, QoS 1", publish(QOS_1), PUBLISH_TOPIC),
+    Row("PUBLISH, QoS 2", publish(QOS_2), PUBLISH_TOPIC),
+    Row("PUBLISH, retained", publish(QOS_1 | packets.RETAIN), PUBLISH_TOPIC),
+    Row("PUBLISH, deleting a retained message", publish(QOS_1 | packets.RETAIN, b""), PUBLISH_TOPIC, prepare=retain),
+    Row("SUBSCRIBE", subscribe("new"), SUBSCRIBE, refusal="SUBACK 128"),
+    Row("SUBSCRIBE, wildcard", subscribe("#"), ["read amq.topic", "read amq.topic *"], refusal="SUBACK 128"),
+    Row("SUBSCRIBE, shared", subscribe("$share/group/new"), [*SUBSCRIBE, *GROUP], refusal="SUBACK 128"),
+]
+
+
+@table.each_row(ROWS)
+async def test_packet_needs_exactly_its_permissions(store, row):
+    await table.check(store, row)

@@ -1,0 +1,151 @@
+"""The limits and credentials of one virtual host or user affect no other."""
+
+from contextlib import AsyncExitStack, aclosing
+
+import pytest
+from pika.spec import Channel, Queue
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import ResourceExhaustedError
+from support.common.eventually import eventually
+from support.store.hub import CONFIRMED, REFUSED
+from support.store.socketless import EVERYTHING, MAX_STREAMS, PASSWORD
+from unit.store.grpc.streams import Requests
+from unit.store.permissions.clients import Amqp, RefusedError
+
+SHOP = EVERYTHING | {"virtualHost": "shop"}
+
+
+def with_tenants(store, **limits):
+    store.spec = {"virtualHosts": [{"name": "shop", "limits": limits}]}
+    store.user("shop", SHOP)
+    store.user("other", EVERYTHING)
+    return store.running()
+
+
+async def shop(store, password=PASSWORD):
+    return await Amqp(store).login("shop", "shop", password)
+
+
+async def connections(store):
+    return (await store.call("ListConnections")).connections
+
+
+def reasons(store):
+    return {each.reason for each in store.service.degradations()}
+
+
+async def test_user_cannot_enter_another_virtual_host(store):
+    async with with_tenants(store):
+        with pytest.raises(RefusedError, match="no access to the virtual host 'shop'"):
+            await Amqp(store).login("other", "shop")
+
+
+async def test_limits_of_a_virtual_host_spare_the_others(store):
+    async with with_tenants(store, maxConnections=1, maxQueues=1):
+        client = await shop(store)
+        with pytest.raises(RefusedError, match="'shop' has reached its limit of 1 connections"):
+            await shop(store)
+        await client.call(Queue.Declare(queue="first"))
+        with pytest.raises(RefusedError, match="maxQueues"):
+            await client.call(Queue.Declare(queue="second"))
+        other = await Amqp(store).login("other")
+        assert isinstance(await other.call(Queue.Declare(queue="second")), Queue.DeclareOk)
+
+
+async def test_limits_of_a_user_span_its_connections_and_end_none(store):
+    async with with_tenants(store):
+        clients = first, second = await shop(store), await shop(store)
+        store.user("shop", SHOP, limits={"maxConnections": 2, "maxChannels": 2})
+        await store.apply()
+        await first.call(Channel.Close(200, "", 0, 0))
+        await first.call(Channel.Open())
+        with pytest.raises(RefusedError, match="user 'shop' has reached its limit of 2"):
+            await shop(store)
+        with pytest.raises(RefusedError, match=r"530.*maxChannels"):
+            await second.call(Channel.Open(), 2)
+        for client in clients:
+            client.transport.close()
+        await store.flush()
+        again = await shop(store)
+        assert isinstance(await again.call(Channel.Open(), 2), Channel.OpenOk)
+
+
+async def test_leaked_streams_leave_the_reserve_of_another_virtual_host(store):
+    async def leak(count):
+        for _ in range(count):
+            responses = await streams.enter_async_context(aclosing(store.handle("Publish", Requests(), "shop")))
+            await anext(responses)
+
+    store.add("StoreQueue", "orders")
+    async with with_tenants(store), AsyncExitStack() as streams:
+        with pytest.raises(ResourceExhaustedError, match=r"virtual host 'shop' has \d+ gRPC streams"):
+            await leak(MAX_STREAMS)
+        assert await store.publish(pb.Message(address="orders"), user="other") == [CONFIRMED]
+
+
+@pytest.mark.parametrize("delay_ms", [0, 3_600_000])
+async def test_full_virtual_host_is_stopped_alone_until_it_has_room(store, delay_ms):
+    async def is_full(expected):
+        await store.clock.run(1)
+        return ("VirtualHostFull" in reasons(store)) == expected
+
+    large = pb.Message(exchange="shop::", address="big", body=bytes(1_100_000), delay_ms=delay_ms)
+    store.add("StoreQueue", "orders")
+    async with with_tenants(store, maxStoredBytes="1MiB"):
+        await store.call("DeclareQueue", queue={"name": "shop::big", "durable": True})
+        await store.publish(large)
+        await eventually(lambda: is_full(True))
+        assert await store.publish(large, pb.Message(address="orders", delay_ms=delay_ms)) == [REFUSED, CONFIRMED]
+        waiting = await shop(store)
+        waiting.publish(b"kept", "big")
+        other = await Amqp(store).login("other")
+        other.publish(b"x", "orders")
+        await other.confirmed()
+        assert [each.user for each in await connections(store) if "maxStoredBytes" in each.blocked] == ["shop"]
+        await store.call("Purge", queue="amq.delayed" if delay_ms else "shop::big")
+        await eventually(lambda: is_full(False))
+        await waiting.confirmed()
+        assert await store.bodies("shop::big") == [b"kept"]
+
+
+async def test_rotation_ends_only_the_logins_of_a_removed_password(store):
+    async with with_tenants(store):
+        old = await shop(store)
+        store.user("shop", SHOP, passwords=["new", PASSWORD])
+        await store.apply()
+        new = await shop(store, "new")
+        await old.call(Channel.Open(), 2)
+        await shop(store)
+        assert [each.second_password for each in await connections(store)] == [True, False, True]
+        store.user("shop", SHOP, passwords=["new"])
+        await store.apply()
+        with pytest.raises(RefusedError, match=r"320.*password was removed"):
+            await old.receive()
+        assert isinstance(await new.call(Channel.Open(), 2), Channel.OpenOk)
+        with pytest.raises(RefusedError, match="login was refused"):
+            await shop(store)
+
+
+async def test_binding_routes_only_while_its_user_is_allowed_to_create_it(store):
+    async def routes():
+        return await store.publish(pb.Message(exchange="shop::amq.fanout")) == [CONFIRMED]
+
+    async with with_tenants(store):
+        client = await shop(store)
+        await client.call(Queue.Declare(queue="tap", durable=True))
+        await client.call(Queue.Bind(0, "tap", "amq.fanout"))
+        del store.resources["StoreUser", "shop"]
+        await store.apply()
+        assert await routes()
+        store.user("shop", SHOP | {"read": "^tap$"})
+        await store.apply()
+        assert not await routes()
+        del store.resources["StoreUser", "shop"]
+        await store.apply()
+    async with store.running():
+        assert not await routes()
+        assert "BindingsSuspended" in reasons(store)
+        store.user("shop", SHOP)
+        await store.apply()
+        assert await routes()
