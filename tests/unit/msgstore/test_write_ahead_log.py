@@ -132,6 +132,25 @@ async def check_recovery(disk, allowed):
         assert await queues.found() == found
 
 
+@pytest.mark.parametrize(
+    "steps",
+    ["append sync", "append rotate sync", "append rotate commit", "commit append rotate append rotate append sync"],
+)
+async def test_sync_covers_all_earlier_appends_also_in_previous_files(steps):
+    disk = PowerLossDisk()
+    with suppress(MessageStoreError, OSError):  # Closing fails without power.
+        async with opened(disk) as queues:
+            for step in steps.split():
+                if step in ("append", "commit"):
+                    queues.publish(NAMES[0])
+                    queues.publish(*NAMES)
+                    queues.commit(sync=step == "commit")
+                else:
+                    getattr(queues.storage.wal, step)()
+            survivor = disk.after_power_loss()
+    await check_recovery(survivor, [queues.expected])
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 async def test_power_loss_at_any_operation_of_commits_and_rotations_keeps_whole_commits(seed):
