@@ -5,19 +5,14 @@ the time and the Lease in `facts.json`.
 """
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import pika
-from pika.adapters.blocking_connection import BlockingChannel
 
+from compat.fixtures import releases_since
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
-BROKER_RELEASES = {"8fb472d3": "replica-dface0d7", "913130e8": "replica-bf8fa7c5"}
-"""The releases that have this fixture, and the `acceptOutdatedReplica` with which a Store opens one of its volumes."""
-VOLUMES = {"primary": "main-0", "mirror": "main-1"}
-"""The pod that wrote each volume."""
+BROKER_RELEASES = releases_since("8fb472d3")
 
 EXCHANGES = {"events": "topic", "copies": "fanout", "by-header": "headers", "failed": "direct"}
 QUEUES = {
@@ -66,13 +61,3 @@ def configure(store: StoreServer | StorePods) -> None:
     store.enable_mqtt(reconnectGracePeriod="1s")
     store.queue("readings", bindings=["plant.#"])
     store.queue("sales")
-
-
-@contextmanager
-def amqp_channel(server: StoreServer) -> Iterator[BlockingChannel]:
-    """Open a channel with publisher confirms."""
-    parameters = pika.URLParameters(f"{server.amqp_url}?heartbeat=0&socket_timeout=120&stack_timeout=120")
-    with pika.BlockingConnection(parameters) as connection:
-        channel = connection.channel()
-        channel.confirm_delivery()
-        yield channel

@@ -2,7 +2,6 @@
 
 import json
 import os
-import tarfile
 import time
 from pathlib import Path
 
@@ -13,15 +12,12 @@ from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from support.announcer.server import AnnouncerServer
 from support.common.commands import start_command
-from support.common.environment import DATA
 from support.common.eventually import eventually
 from support.conduit.server import ConduitProcess
 from support.outfeed.corpus import synthetic
 from support.outfeed.server import OutfeedServer
 from support.store.server import StoreServer
 
-RELEASES = {commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90", "8fb472d3", "913130e8")}
-"""The directory of each release's fixtures."""
 ENDINGS = ("stopped", "killed")
 ARTICLES = list(synthetic(60, 1000))
 # Small bodies are kept in the queue index, large ones in the message store.
@@ -36,14 +32,6 @@ TRACKER = {"host": "127.84.5.1", "port": 9969}
 """A fixed loopback address, because stored jobs are tied to the URL of their forwarder."""
 URI = "/plant/press/force"
 SAMPLES = [b"sample %d" % n for n in range(200)]
-
-
-def extract(release: str, name: str, directory: Path) -> dict:
-    """Unpack a fixture, and return the facts that were recorded with it."""
-    with tarfile.open(RELEASES[release] / f"{name}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(directory)  # noqa: S202
-    return json.loads((directory / "facts.json").read_text())
 
 
 class CompatDeployment:

@@ -5,13 +5,12 @@ format version gets a directory of its own.
 """
 
 import asyncio
-import json
 import subprocess
 import sys
-import tarfile
 import tempfile
 import time
 from contextlib import AsyncExitStack
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -28,7 +27,11 @@ from compat.deployment import (
     URI,
     CompatDeployment,
 )
+from compat.fixtures import pack
 from compat.record_broker import record_broker
+from compat.record_recovery import record_erasure, record_handover
+from compat.record_store_state import record_store_state
+from compat.router_backlog import record_router_backlog
 from compat.surface import cli_surface, crd_surface, python_surface
 from forebay.client import OutfeedClient
 from forebay.pb.announcer.v1 import announcer_pb2
@@ -81,7 +84,7 @@ async def fill_conduit(deployment: CompatDeployment, stack: AsyncExitStack) -> i
         return (await client.node()).spilled
 
 
-async def record_data(directory: Path, ending: str) -> None:
+async def record_data(ending: str, directory: Path, target: Path) -> None:
     east, tracker = RecordingPeer(), HttpTracker()
     await east.start()
     await tracker.start(**TRACKER)
@@ -98,7 +101,7 @@ async def record_data(directory: Path, ending: str) -> None:
         else:
             assert await asyncio.to_thread(deployment.running.stop, 60) == 0
     await tracker.stop()
-    (directory / "facts.json").write_text(json.dumps({"time": time.time(), "spilled": spilled}))
+    pack(target / f"{ending}.tar.xz", {"data": deployment.data}, spilled=spilled)
 
 
 def main(release: Path, target: Path) -> None:
@@ -108,12 +111,11 @@ def main(release: Path, target: Path) -> None:
         (target / f"{name}.txt").write_text("\n".join(sorted(lines)) + "\n")
     build = [FOREBAY.with_name("buf"), "build", release / "protos", "--exclude-source-info"]
     subprocess.run([*build, "--output", target / "protos.binpb"], check=True)
-    for ending in ENDINGS:
-        with tempfile.TemporaryDirectory() as directory, tarfile.open(target / f"{ending}.tar.xz", "w:xz") as archive:
-            asyncio.run(record_data(Path(directory), ending))
-            for name in ("data", "facts.json"):
-                archive.add(Path(directory, name), name)
-    asyncio.run(record_broker(target))
+    recorders = [partial(record_data, ending) for ending in ENDINGS]
+    recorders += record_broker, record_store_state, record_handover, record_erasure, record_router_backlog
+    for record in recorders:
+        with tempfile.TemporaryDirectory() as directory:
+            asyncio.run(record(Path(directory), target))
 
 
 if __name__ == "__main__":

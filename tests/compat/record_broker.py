@@ -1,13 +1,9 @@
 """Records the fixture that `compat.broker` describes. It needs SeaweedFS."""
 
 import asyncio
-import json
 import os
-import shutil
 import subprocess
-import tarfile
 import tempfile
-import time
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
@@ -15,6 +11,8 @@ import pika
 from pyarrow.fs import copy_files
 
 from compat import broker
+from compat.channels import amqp_channel
+from compat.volumes import kill_pods, pack_volumes
 from integration.store_mqtt.clients import PUBREC, Paho, Raw
 from support.common.environment import FOREBAY
 from support.peers.seaweedfs import S3Server
@@ -92,38 +90,25 @@ def back_up(server: StoreServer, target: Path) -> None:
 def fill_and_kill(pods: StorePods, fixture: Path) -> None:
     server = pods.primary
     with ExitStack() as stack:
-        channel = stack.enter_context(broker.amqp_channel(server))
+        channel = stack.enter_context(amqp_channel(server))
         declare(channel)
         fill_table(server, channel, fixture / "table")
         fill_queues(channel)
         fill_sessions(server.mqtt_port)
         stack.enter_context(closing(Paho(server.mqtt_port, "device", will="wills")))
         back_up(server, fixture / "bucket")
-        assert sorted(pods.members) == pods.names
-        for pod in pods.pods.values():
-            pod.freeze()
-        for pod in pods.pods.values():
-            pod.running.kill()
+        kill_pods(pods)
         with suppress(pika.exceptions.AMQPConnectionError):
             stack.close()
 
 
-async def record_broker(target: Path) -> None:
-    with tempfile.TemporaryDirectory() as directory:
-        fixture = Path(directory)
-        pods = StorePods(fixture, mirrors=1, minInSyncReplicas=2)
-        broker.configure(pods)
-        try:
-            await pods.start()
-            await pods.wait_in_sync()
-            await asyncio.to_thread(fill_and_kill, pods, fixture)
-        finally:
-            await pods.close()
-        assert pods.holder == broker.VOLUMES["primary"]
-        for volume, pod in broker.VOLUMES.items():
-            shutil.move(pods.pods[pod].data, fixture / volume)
-        facts = {"time": time.time(), "lease": pods.lease, "uids": pods.primary.uids}
-        (fixture / "facts.json").write_text(json.dumps(facts))
-        with tarfile.open(target / "broker.tar.xz", "w:xz") as archive:
-            for name in (*broker.VOLUMES, "bucket", "table", "facts.json"):
-                archive.add(fixture / name, name)
+async def record_broker(directory: Path, target: Path) -> None:
+    pods = StorePods(directory, mirrors=1, minInSyncReplicas=2)
+    broker.configure(pods)
+    try:
+        await pods.start()
+        await pods.wait_in_sync()
+        await asyncio.to_thread(fill_and_kill, pods, directory)
+    finally:
+        await pods.close()
+    pack_volumes(target / "broker.tar.xz", pods, directory / "bucket", directory / "table")

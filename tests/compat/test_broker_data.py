@@ -9,15 +9,13 @@ import pytest
 import pytest_asyncio
 
 from compat import broker
-from compat.broker import BODIES, SALES, amqp_channel
-from compat.deployment import extract
-from compat.wall_clock import set_wall_clock
+from compat.broker import BODIES, SALES
+from compat.channels import amqp_channel, bodies, get_all, wait_for_messages
+from compat.fixtures import extract
+from compat.volumes import VOLUMES, pods_on, store_on
 from integration.store_mqtt.clients import PUBREC, Paho, Raw
 from support.common.commands import run_command
-from support.common.eventually import eventually
 from support.common.prerequisites import missing
-from support.store.pods import StorePods
-from support.store.server import StoreServer
 
 
 @pytest.fixture(scope="module", params=broker.BROKER_RELEASES)
@@ -28,14 +26,12 @@ def release(request):
 async def start_store(release, source, directory, seconds_later=1):
     """Start a Store without mirrors on a volume, or on the restored backup."""
     facts = extract(release, "broker", directory)
-    server = StoreServer(directory, acceptOutdatedReplica=broker.BROKER_RELEASES[release])
-    server.data = directory / source
+    server = store_on(directory / source, facts, seconds_later)
     if source == "backup":
         [archive] = (directory / "bucket").glob("*.tar")
         await forebay("restore", archive, "--data", server.data)
         server.data /= "store/default.main"
     broker.configure(server)
-    set_wall_clock(server, facts["time"] + seconds_later)
     await server.start()
     return server
 
@@ -46,7 +42,7 @@ async def forebay(*words, environment=None):
     return result
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module", params=[*broker.VOLUMES, "backup"])
+@pytest_asyncio.fixture(scope="module", loop_scope="module", params=[*VOLUMES, "backup"])
 async def server(request, release, tmp_path_factory):
     server = await start_store(release, request.param, tmp_path_factory.mktemp(request.param))
     yield server
@@ -59,18 +55,6 @@ def channel(server):
     """A channel. What a test leaves unacknowledged is there for the next one."""
     with amqp_channel(server) as channel:
         yield channel
-
-
-def get_all(channel, queue):
-    """Return the properties and body of each ready message."""
-    found = []
-    while (delivery := channel.basic_get(queue))[0]:
-        found.append(delivery[1:])
-    return found
-
-
-def bodies(channel, queue):
-    return [body for _, body in get_all(channel, queue)]
 
 
 def assert_tasks(channel):
@@ -143,11 +127,6 @@ async def upgraded(request, release, tmp_path):
     await server.close()
 
 
-async def wait_for_messages(channel, queue, count):
-    await eventually(lambda: channel.queue_declare(queue, passive=True).method.message_count >= count)
-    return bodies(channel, queue)
-
-
 @pytest.mark.parametrize("upgraded", [broker.DELAY_SECONDS + 1], indirect=True)
 async def test_delayed_messages_arrive_when_they_are_due(upgraded):
     with amqp_channel(upgraded) as channel:
@@ -179,16 +158,8 @@ async def test_primary_and_mirror_replicate_again_and_fail_over(release, tmp_pat
             assert_tasks(channel)
             assert bodies(channel, "quorum") == [*BODIES, b"new"]
 
-    facts = extract(release, "broker", tmp_path)
-    pods = StorePods(tmp_path, mirrors=1)
+    pods = pods_on(tmp_path, extract(release, "broker", tmp_path))
     broker.configure(pods)
-    pods.api.objects["main"] = facts["lease"]
-    pods.shorten_lease()
-    for volume, name in broker.VOLUMES.items():
-        pod = pods.pods[name]
-        pod.data = tmp_path / volume
-        pod.uids.update(facts["uids"])
-        set_wall_clock(pod, facts["time"] + 1)
     try:
         await pods.start()
         await asyncio.to_thread(publish)

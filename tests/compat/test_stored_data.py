@@ -12,14 +12,13 @@ from compat.deployment import (
     ARTICLES,
     ENDINGS,
     MESSAGES,
-    RELEASES,
     SAMPLES,
     TORRENTS,
     TRACKER,
     URI,
     CompatDeployment,
-    extract,
 )
+from compat.fixtures import RELEASES, extract
 from forebay.client import OutfeedClient
 from support.announcer.trackers import HttpTracker, Reply
 from support.common.eventually import eventually

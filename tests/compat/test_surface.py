@@ -5,7 +5,7 @@ from functools import cache
 
 import pytest
 
-from compat.deployment import RELEASES
+from compat.fixtures import RELEASES
 from compat.surface import breaks, cli_surface, crd_surface, python_surface
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.yaml_text import load_yaml

@@ -1,0 +1,38 @@
+"""Where the fixtures of each release are, and how they are packed."""
+
+import json
+import tarfile
+import time
+from collections.abc import Mapping
+from io import BytesIO
+from pathlib import Path
+
+from support.common.environment import DATA
+
+RELEASES = {commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90", "8fb472d3", "913130e8")}
+"""The directory of each release's fixtures, oldest first."""
+
+
+def releases_since(first: str) -> list[str]:
+    """Return a release and all later ones."""
+    commits = list(RELEASES)
+    return commits[commits.index(first) :]
+
+
+def pack(file: Path, directories: Mapping[str, Path], **facts) -> None:
+    """Write a fixture that has these directories under their keys, and the time and other facts in `facts.json`."""
+    content = json.dumps({"time": time.time(), **facts}).encode()
+    member = tarfile.TarInfo("facts.json")
+    member.size = len(content)
+    with tarfile.open(file, "x:xz") as archive:
+        archive.addfile(member, BytesIO(content))
+        for name, directory in directories.items():
+            archive.add(directory, name)
+
+
+def extract(release: str, name: str, directory: Path) -> dict:
+    """Unpack a fixture, and return the facts that were recorded with it."""
+    with tarfile.open(RELEASES[release] / f"{name}.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(directory)  # noqa: S202
+    return json.loads((directory / "facts.json").read_text())
