@@ -16,6 +16,8 @@ from compat.volumes import VOLUMES, pods_on, store_on
 from integration.store_mqtt.clients import PUBREC, Paho, Raw
 from support.common.commands import run_command
 from support.common.prerequisites import missing
+from support.peers import seaweedfs
+from support.spark.archives import run_archive, table_rows
 
 
 @pytest.fixture(scope="module", params=broker.BROKER_RELEASES)
@@ -119,15 +121,14 @@ def test_repeated_qos_2_publish_is_stored_once(server, channel):
     assert bodies(channel, "readings") == [b"once"]
 
 
-@pytest.fixture
-async def upgraded(request, release, tmp_path):
-    """A Store on the primary's volume, for one test. Its parameter is the number of seconds since the kill."""
-    server = await start_store(release, "primary", tmp_path, getattr(request, "param", 1))
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def upgraded(release, tmp_path_factory):
+    """A Store on the primary's volume, after all delays have passed. Each test changes queues of its own."""
+    server = await start_store(release, "primary", tmp_path_factory.mktemp("upgraded"), broker.DELAY_SECONDS + 1)
     yield server
     await server.close()
 
 
-@pytest.mark.parametrize("upgraded", [broker.DELAY_SECONDS + 1], indirect=True)
 async def test_delayed_messages_arrive_when_they_are_due(upgraded):
     with amqp_channel(upgraded) as channel:
         assert sorted(await wait_for_messages(channel, "reminders", len(BODIES))) == BODIES
@@ -147,7 +148,6 @@ async def test_bindings_and_dead_letter_targets_route_new_messages(upgraded):
         assert await wait_for_messages(channel, "rejected", 1) == [b"new"]
 
 
-@pytest.mark.slow
 async def test_primary_and_mirror_replicate_again_and_fail_over(release, tmp_path):
     def publish():
         with amqp_channel(pods.primary) as channel:
@@ -175,13 +175,11 @@ async def test_primary_and_mirror_replicate_again_and_fail_over(release, tmp_pat
 @pytest.mark.slow
 @pytest.mark.external
 async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(upgraded, tmp_path, tmp_path_factory):
-    from support.peers import seaweedfs  # the quick tier does not need Arrow here
-
     if reason := seaweedfs.lacking():
         missing(reason)
     s3 = seaweedfs.S3Server(tmp_path_factory.mktemp("s3"))
     location = "s3://readiness/main"
-    [archive] = (tmp_path / "bucket").glob("*.tar")
+    [archive] = (upgraded.directory / "bucket").glob("*.tar")
     try:
         s3.start()
         for file in archive.parent.iterdir():
@@ -198,11 +196,8 @@ async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(upgr
     assert archive.stem in names
 
 
-@pytest.mark.slow
-async def test_archive_job_continues_its_delta_table_with_the_remembered_schema(upgraded, tmp_path):
-    from support.spark.archives import run_archive, table_rows  # the quick tier does not need Spark here
-
-    table = tmp_path / "table"
+async def test_archive_job_continues_its_delta_table_with_the_remembered_schema(upgraded):
+    table = upgraded.directory / "table"
     rows = [(number, number, date(2026, 3, number + 1), body) for number, body in enumerate(SALES)]
     assert table_rows(table, "position", "id", "date", "body") == rows[: broker.ARCHIVED]
     source = "--store", upgraded.address, "--queue", "sales"

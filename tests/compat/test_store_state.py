@@ -2,10 +2,8 @@
 
 import asyncio
 import json
-import os
 from contextlib import closing, suppress
 from datetime import date
-from functools import partial
 
 import pytest
 import pytest_asyncio
@@ -14,6 +12,7 @@ from pika.exceptions import ChannelClosedByBroker, UnroutableError
 from compat import store_state as state
 from compat.channels import amqp_channel, bodies, get_all, publish, wait_for_depth, wait_for_messages
 from compat.fixtures import extract
+from compat.free_space import fake_free_space
 from compat.volumes import VOLUMES, store_on
 from forebay.client import LifecycleClient
 from forebay_spark.archive.tasks import run_here
@@ -223,26 +222,13 @@ async def test_interrupted_will_does_not_replace_a_newer_retained_message(server
         assert client.payloads(1) == [b"online"]
 
 
-def _with_fake_free_space(factory, size):
-    real = os.statvfs
-
-    def statvfs(path):
-        found = real(path)
-        blocks = size // found.f_frsize
-        return os.statvfs_result((*found[:3], blocks, blocks, *found[5:]))
-
-    os.statvfs = statvfs
-    return factory()
-
-
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def limited(release, tmp_path_factory):
     """A Store that is short of disk space, and allows an MQTT session one message."""
     server = upgraded_store(release, "primary", tmp_path_factory.mktemp("limited"))
     server.spec["mqtt"]["maxSessionMessages"] = 1
     server.spec["storage"] = {"freeLimit": "512MiB"}
-    factory = server.factory()
-    server.factory = lambda: partial(_with_fake_free_space, factory, 256 << 20)
+    fake_free_space(server, 256 << 20)
     await server.start()
     yield server
     await server.close()
