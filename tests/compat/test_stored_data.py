@@ -38,11 +38,13 @@ async def deployment(request, tmp_path_factory):
     deployment = CompatDeployment(directory, east.port, west.port, tracker.url())
     deployment.east, deployment.west, deployment.tracker = servers
     deployment.facts = facts
-    await deployment.start(deployment.facts["time"] + 1)
-    yield deployment
-    assert await asyncio.to_thread(deployment.running.stop) == 0
-    for server in servers:
-        await server.stop()
+    try:
+        await deployment.start(deployment.facts["time"] + 1)
+        yield deployment
+        assert await asyncio.to_thread(deployment.running.stop) == 0
+    finally:  # The next deployment needs the tracker's address.
+        for server in servers:
+            await server.stop()
 
 
 def contents(messages):
