@@ -32,10 +32,12 @@ def node(apiserver: ApiServer, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 
 @asynccontextmanager
-async def running_operator(server: ApiServer, directory: Path, values: Body | None) -> AsyncIterator[OperatorNamespace]:
+async def running_operator(
+    server: ApiServer, directory: Path, values: Body | None, *, forked: bool = True
+) -> AsyncIterator[OperatorNamespace]:
     """Provide a namespace with a running operator. The operator's log is included in failure reports."""
     async with KubeClient(server.admin) as client:
-        cluster = OperatorNamespace(server, directory, client, values)
+        cluster = OperatorNamespace(server, directory, client, values, forked=forked)
         cluster.install()
         try:
             cluster.operator.start()
@@ -50,8 +52,8 @@ async def make_cluster(apiserver: ApiServer, node: Running, tmp_path: Path) -> A
     """Provide a factory that installs the operator with the given chart values."""
     async with AsyncExitStack() as stack:
 
-        async def make(values: Body | None = None) -> OperatorNamespace:
-            return await stack.enter_async_context(running_operator(apiserver, tmp_path, values))
+        async def make(values: Body | None = None, *, forked: bool = True) -> OperatorNamespace:
+            return await stack.enter_async_context(running_operator(apiserver, tmp_path, values, forked=forked))
 
         yield make
 

@@ -1,7 +1,6 @@
 """The operator recovers after the API server is stopped, frozen or overloaded."""
 
 import asyncio
-import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
@@ -87,9 +86,7 @@ async def saturated(cluster: OperatorNamespace) -> AsyncIterator[None]:
 
 def throttled_writes(apiserver: ApiServer, user: str) -> list[str]:
     """Return the operator's write requests that were rejected with 429."""
-    # The last line may be half written.
-    events = map(json.loads, apiserver.audit_log.read_text().split("\n")[:-1])
-    refused = [event for event in events if event["user"]["username"] == user and code(event) == TOO_MANY_REQUESTS]
+    refused = [event for event in apiserver.requests_of(user) if code(event) == TOO_MANY_REQUESTS]
     return [event["requestURI"] for event in refused if event["verb"] in ("patch", "create")]
 
 

@@ -38,8 +38,9 @@ async def deployed(apiserver: ApiServer, tmp_path: Path) -> AsyncIterator[Operat
 
 @pytest.fixture
 async def spark(apiserver: ApiServer) -> None:
-    """Install the SparkApplication CRD."""
-    await install_spark_crd(apiserver)
+    """Install the SparkApplication CRD if it is missing. The API server needs seconds to apply it, even unchanged."""
+    if "sparkoperator.k8s.io" not in apiserver.admin.kubectl("api-versions"):
+        await install_spark_crd(apiserver)
 
 
 @pytest.fixture
@@ -61,7 +62,7 @@ async def apply_target(cluster: OperatorNamespace) -> None:
 
 async def install_spark_crd(apiserver: ApiServer) -> None:
     definition = json.dumps(spark_crd.definition())
-    apiserver.admin.kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=definition)
+    apiserver.admin.kubectl("create", "-f", "-", stdin=definition)
     await eventually(lambda: apiserver.admin.kubectl("get", spark_crd.NAME, "-A", "-o", "json"), within=60, every=0.5)
 
 

@@ -69,7 +69,8 @@ async def test_standby_operator_takes_over_when_the_leader_is_killed(make_cluste
         other.kill()
 
 
-async def test_operator_exits_with_status_0_on_sigterm(cluster: OperatorNamespace):
+async def test_operator_exits_with_status_0_on_sigterm(make_cluster):
+    cluster = await make_cluster(forked=False)
     await cluster.apply(*outfeed_with_spill())
     await eventually(lambda: cluster.client.find("StatefulSet", cluster.namespace, "hub-outfeed"))
     await asyncio.to_thread(cluster.operator.stop)

@@ -1,7 +1,6 @@
 """The API server's audit log shows that the operator uses every RBAC permission that it has."""
 
 import asyncio
-import json
 
 import pytest
 import yaml
@@ -35,11 +34,9 @@ def used(cluster: OperatorNamespace) -> set[RbacPermission]:
     """Return the permissions used so far. A patch that created an object also counts as a create."""
     found = set()
     user = f"system:serviceaccount:{cluster.system}:forebay"
-    # The last line may be half written.
-    for line in cluster.server.audit_log.read_text().split("\n")[:-1]:
-        event = json.loads(line)
+    for event in cluster.server.requests_of(user):
         status = event["responseStatus"]["code"]
-        if event["user"]["username"] != user or status == 403 or "resource" not in event.get("objectRef", {}):
+        if status == 403 or "resource" not in event.get("objectRef", {}):
             continue
         object_ref = event["objectRef"]
         plural = "/".join(part for part in (object_ref["resource"], object_ref.get("subresource")) if part)

@@ -13,7 +13,7 @@ async def test_watch_resumes_after_a_crd_is_deleted_and_reinstalled(cluster: Ope
     try:
         await eventually(lambda: "cannot watch the API server yet" in cluster.operator.log.read_text(), within=90)
     finally:
-        await in_thread(apiserver.install_resources)
+        await in_thread(apiserver.install_resources, "peerfeeds.forebay.dev")
     await cluster.apply(peerfeed("after"))
     await cluster.until_ready(("Peerfeed", "after"))
     assert cluster.operator.alive
@@ -26,7 +26,7 @@ async def test_operator_waits_for_missing_crds_at_startup(cluster: OperatorNames
         cluster.operator.start()
         await eventually(lambda: "cannot watch the API server yet" in cluster.operator.log.read_text(), within=90)
     finally:
-        await in_thread(apiserver.install_resources)
+        await in_thread(apiserver.install_resources, "spills.forebay.dev")
     await cluster.apply(*outfeed_with_spill())
     await cluster.until_ready()
 

@@ -7,8 +7,10 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from multiprocessing import forkserver
 from pathlib import Path
 
 PRELOADED = [
@@ -26,6 +28,7 @@ PRELOADED = [
 """Modules that the fork server imports once. Those of the tests are not on its path."""
 PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None, use_errno=True)
+_forking = threading.Lock()
 
 
 def die_with_parent() -> None:
@@ -96,13 +99,21 @@ class Running:
 class Forked(Running):
     """A function that runs in a fork of a preloaded process, so that it starts in a tenth of a second."""
 
-    def __init__(self, main: Callable[[], None], log: Path) -> None:
+    def __init__(self, main: Callable[[], None], log: Path, server: forkserver.ForkServer | None = None) -> None:
+        """Start the process, from `server` if it needs other modules than `PRELOADED`."""
         self.log = log
         log.touch()
         context = multiprocessing.get_context("forkserver")
         context.set_forkserver_preload(PRELOADED)
         self.process = context.Process(target=_run_logged, args=(main, log), daemon=True)
-        self.process.start()
+        # multiprocessing has no parameter for the server.
+        with _forking:
+            default = forkserver.connect_to_new_process
+            forkserver.connect_to_new_process = server.connect_to_new_process if server else default
+            try:
+                self.process.start()
+            finally:
+                forkserver.connect_to_new_process = default
 
     @property
     def status(self) -> int | None:

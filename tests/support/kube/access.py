@@ -1,13 +1,18 @@
 """A user's access to an API server: a kubeconfig and a kubectl wrapper."""
 
 import asyncio
+import http.client
 import json
 import os
 import shutil
+import ssl
 import subprocess
+from collections.abc import Iterable
+from contextlib import closing
 from functools import cached_property
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from support.common.environment import CACHE
 
@@ -55,15 +60,28 @@ class Access:
         path.write_text(json.dumps(content))
         return path
 
+    def connect(self) -> http.client.HTTPSConnection:
+        context = ssl.create_default_context(cafile=self.authority)
+        return http.client.HTTPSConnection(urlsplit(self.url).netloc, timeout=180, context=context)
+
+    def post(self, path: str, body: dict[str, Any]) -> Any:
+        """Create an object and return it, at a small fraction of the cost of kubectl."""
+        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
+        with closing(self.connect()) as connection:
+            connection.request("POST", path, json.dumps(body), headers)
+            response = connection.getresponse()
+            answer = json.load(response)
+        assert response.status == http.HTTPStatus.CREATED, answer
+        return answer
+
     def kubectl(self, *arguments: object, stdin: str = "", within: float = 180) -> str:
         """Run kubectl and return its output. Raises `KubectlError`."""
         return run_kubectl(self.kubeconfig, *arguments, stdin=stdin, within=within)
 
     def apply(self, *objects: dict[str, Any], namespace: str = "") -> str:
-        """Run kubectl apply. `namespace` is the default for objects that specify none."""
-        text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
+        """Run kubectl apply, without its slow validation. `namespace` is the default for objects that specify none."""
         scope = ["-n", namespace] if namespace else []
-        return self.kubectl("apply", *scope, "-f", "-", stdin=text)
+        return self.kubectl("apply", "--validate=false", *scope, "-f", "-", stdin=as_stream(objects))
 
     def get(self, *arguments: object) -> Any:
         """kubectl get: an object, or a list of objects."""
@@ -78,6 +96,11 @@ class Access:
             if str(error).endswith(("no", "no - no RBAC policy matched")):
                 return False
             raise
+
+
+def as_stream(objects: Iterable[dict[str, Any]]) -> str:
+    """Serialize objects for kubectl. For a List, it would download the schema of the whole API, and may time out."""
+    return "\n".join(map(json.dumps, objects))
 
 
 def run_kubectl(kubeconfig: Path, *arguments: object, stdin: str = "", within: float = 180) -> str:

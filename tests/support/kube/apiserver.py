@@ -19,11 +19,11 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.environment import CHECKOUT
 from support.common.ports import free_port
 from support.common.processes import Running
-from support.kube.access import Access, binaries, program
+from support.kube.access import Access, binaries, program, run_kubectl
 
 CRDS = CHECKOUT / "charts" / "forebay" / "files" / "crds"
 SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
-READY_SECONDS = 60.0
+READY_SECONDS = 240.0
 TOKEN = "token-of-this-test-run"
 CONTROLLERS = (
     "clusterrole-aggregation-controller",
@@ -37,7 +37,6 @@ CONTROLLERS = (
     "persistentvolume-expander-controller",
     "persistentvolumeclaim-protection-controller",
     "replicaset-controller",
-    "serviceaccount-controller",
     "statefulset-controller",
 )
 """Controllers that act on the operator's objects. Others would evict all pods, since no node reports status."""
@@ -45,7 +44,7 @@ AUDIT_POLICY = {
     "apiVersion": "audit.k8s.io/v1",
     "kind": "Policy",
     "omitStages": ["RequestReceived", "ResponseStarted"],
-    "rules": [{"level": "Metadata"}],
+    "rules": [{"level": "Metadata", "userGroups": ["system:serviceaccounts"]}],
 }
 namespaces = count(1)
 
@@ -86,15 +85,23 @@ class ApiServer:
 
     def account(self, namespace: str, name: str) -> Access:
         """Return a service account's credentials, valid for one hour."""
-        token = self.admin.kubectl("create", "token", name, "-n", namespace, "--duration", "1h")
-        return self.access(f"{namespace}.{name}", token.strip())
+        path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token"
+        request = self.admin.post(path, {"spec": {"expirationSeconds": 3600}})
+        return self.access(f"{namespace}.{name}", request["status"]["token"])
+
+    def requests_of(self, user: str) -> list[dict]:
+        """Return the audit events of a service account."""
+        # The last line may be half written.
+        lines = self.audit_log.read_text().split("\n")[:-1]
+        return [json.loads(line) for line in lines if f'"username":"{user}"' in line]
 
     def start(self) -> None:
         """Start all processes, wait until the server is ready and install the chart's CRDs."""
         self._start_etcd()
         self.start_server()
-        self.start_controllers()
         self.install_resources()
+        # The garbage collector would take 30 seconds to notice CRDs that are installed after its start.
+        self.start_controllers()
 
     def stop(self) -> None:
         """Kill all processes; their state is disposable."""
@@ -179,18 +186,16 @@ class ApiServer:
             wait(self._serves, self.server)
             self.restart_controllers()
 
-    def install_resources(self) -> None:
-        """Apply the chart's CRDs, if any."""
-        if any(CRDS.glob("*.yaml")):
-            self.admin.kubectl("apply", "--server-side", "--force-conflicts", "-f", CRDS)
-            self.admin.kubectl("wait", "--for=condition=Established", "-f", CRDS, "--timeout=60s", within=90)
+    def install_resources(self, name: str = "") -> None:
+        """Apply the chart's CRDs, or the one with that name."""
+        install_crds(self.kubeconfig, CRDS / f"{name}.yaml" if name else CRDS)
 
     def namespace(self, prefix: str = "test", **labels: str) -> str:
         """A new namespace, with its default service account."""
         name = f"{prefix}-{next(namespaces)}"
         metadata = {"name": name, "labels": labels}
-        self.admin.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
-        self.admin.kubectl("wait", "--for=create", "serviceaccount/default", "-n", name, "--timeout=30s")
+        self.admin.post("/api/v1/namespaces", {"metadata": metadata})
+        self.admin.post(f"/api/v1/namespaces/{name}/serviceaccounts", {"metadata": {"name": "default"}})
         return name
 
     def _start_etcd(self) -> None:
@@ -248,10 +253,16 @@ class ApiServer:
             (self.directory / name).write_bytes(content)
 
 
+def install_crds(kubeconfig: Path, source: Path = CRDS) -> None:
+    """Apply the CRDs of a file or directory, and wait until they are served."""
+    names = run_kubectl(kubeconfig, "apply", "--server-side", "--force-conflicts", "-f", source, "-o", "name")
+    run_kubectl(kubeconfig, "wait", "--for=condition=Established", *names.split(), "--timeout=170s")
+
+
 def wait(check: Callable[[], bool], process: Running) -> None:
     """Wait for a server. Raises `AssertionError` with the log tail if it exits or times out."""
     deadline = time.monotonic() + READY_SECONDS
     while not check():
         if not process.running or time.monotonic() > deadline:
             raise AssertionError(f"{process.log} ends:\n{process.tail()}")
-        time.sleep(0.05)
+        time.sleep(0.25)

@@ -1,9 +1,16 @@
 """Helpers that locate the chart and render it with Helm."""
 
+import atexit
+import io
 import json
 import os
+import shutil
 import subprocess
+import tarfile
 from collections.abc import Mapping, Sequence
+from functools import cache
+from pathlib import Path
+from tempfile import mkdtemp
 from typing import Any
 
 from support.common.environment import CHECKOUT
@@ -15,6 +22,9 @@ KUBERNETES = "1.30.0"
 """The oldest version that the chart supports."""
 MONITORING = "monitoring.coreos.com/v1/ServiceMonitor"
 """The API version passed to Helm to simulate a cluster with the Prometheus CRDs."""
+FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE = "84a5cdb", "f5426c90", "8fb472d3"
+"""The commits of versions 0.1.0 to 0.3.0; tests/cluster/images.sh appends them to the tags of their images."""
+
 Values = Mapping[str, Any]
 Body = dict[str, Any]
 
@@ -30,11 +40,31 @@ def helm(*arguments: object, stdin: str = "", environment: Mapping[str, str] | N
     command = [executable, *map(str, arguments)]
     environment = {**(environment or os.environ), "GOGC": "400"}
     done = subprocess.run(
-        command, input=stdin, capture_output=True, text=True, timeout=120, check=False, env=environment
+        command, input=stdin, capture_output=True, text=True, timeout=360, check=False, env=environment
     )
     if done.returncode:
         raise HelmError(f"{' '.join(command)}: {done.stderr.strip() or done.stdout.strip()}")
     return done.stdout
+
+
+@cache
+def chart_without_schemas() -> Path:
+    """Return a copy of the chart whose CRDs have only their names. Helm would spend most of its time on the rest."""
+    directory = mkdtemp()
+    atexit.register(shutil.rmtree, directory)
+    chart = shutil.copytree(CHART, Path(directory, CHART.name))
+    for path in chart.glob("files/crds/*.yaml"):
+        text = path.read_text()
+        path.write_text(text[: text.index("\n  versions:\n")])
+    return chart
+
+
+def chart_of(commit: str, directory: Path) -> Path:
+    """Extract the chart of a commit below `directory`."""
+    content = subprocess.check_output(["git", "-C", CHECKOUT, "archive", commit, "charts/forebay"])
+    with tarfile.open(fileobj=io.BytesIO(content)) as archive:
+        archive.extractall(directory, filter="data")
+    return directory / "charts" / "forebay"
 
 
 def render(
@@ -50,7 +80,7 @@ def render(
     options = ["--kube-version", KUBERNETES, "--namespace", namespace, "--values", "-", *known]
     if not crds:
         options.append("--set=crds.enabled=false")
-    text = helm("template", name, CHART, *options, stdin=json.dumps(values or {}))
+    text = helm("template", name, CHART if crds else chart_without_schemas(), *options, stdin=json.dumps(values or {}))
     return load_yaml_documents(text)
 
 

@@ -2,11 +2,13 @@
 
 import asyncio
 import base64
+import json
 import os
 import sys
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -27,12 +29,14 @@ from support.kube.apiserver import CHECKOUT, ApiServer
 from support.kube.client import APPLY, Body, KubeClient, path
 from support.kube.helm_chart import only, render
 from support.kube.operator_process import OperatorProcess
+from support.kube.sandbox import RESOLVER
 
 API = "forebay.dev/v1alpha1"
 EXAMPLES = CHECKOUT / "examples"
 QUICKSTART = EXAMPLES / "quickstart"
 RBAC_KINDS = ("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
 IMAGE = "localhost/forebay:test"
+NAMESPACE_PLACEHOLDER, SYSTEM_PLACEHOLDER = "namespace-placeholder", "system-placeholder"
 KINDS = (
     "Spill",
     "Outfeed",
@@ -56,12 +60,21 @@ KINDS = (
 class OperatorNamespace:
     """A test namespace and its operator, with helpers to inspect and change resources."""
 
-    def __init__(self, server: ApiServer, directory: Path, client: KubeClient, values: Body | None = None) -> None:
+    def __init__(
+        self,
+        server: ApiServer,
+        directory: Path,
+        client: KubeClient,
+        values: Body | None = None,
+        *,
+        forked: bool = False,
+    ) -> None:
         """Create the namespaces. `directory` is a private working directory; `values` are passed to the chart."""
         self.server = server
         self.directory = directory
         self.client = client
         self.values = values or {}
+        self.forked = forked
         self.namespace = server.namespace("news", **{"pod-security.kubernetes.io/enforce": "restricted"})
         self.system = server.namespace("system")
         self.operator: OperatorProcess
@@ -69,8 +82,11 @@ class OperatorNamespace:
     def install(self) -> None:
         """Create the operator's service account and RBAC objects, as `helm install` does, and prepare its process."""
         image = {"image": {"repository": IMAGE.partition(":")[0], "tag": IMAGE.partition(":")[2]}}
-        values = {"namespaces": [self.namespace], **image, **self.values}
-        bodies = render(values, name="forebay", namespace=self.system)
+        values = {"namespaces": [NAMESPACE_PLACEHOLDER], **image, **self.values}
+        text = render_once(json.dumps(values))
+        bodies = json.loads(
+            text.replace(NAMESPACE_PLACEHOLDER, self.namespace).replace(SYSTEM_PLACEHOLDER, self.system)
+        )
         wanted = [body for body in bodies if body["kind"] in RBAC_KINDS and not is_hook(body)]
         self.server.admin.apply(*wanted)
         self.settings = yaml.safe_load(only(bodies, "ConfigMap")["data"]["settings.yaml"])
@@ -79,7 +95,7 @@ class OperatorNamespace:
     def another_operator(self, name: str) -> OperatorProcess:
         """Create another operator replica."""
         account = self.server.account(self.system, "forebay")
-        return OperatorProcess(account, self.directory, self.system, self.settings, name)
+        return OperatorProcess(account, self.directory, self.system, self.settings, name, forked=self.forked)
 
     async def apply(self, *bodies: Body) -> None:
         """Apply objects as kubectl does with server-side apply."""
@@ -113,9 +129,10 @@ class OperatorNamespace:
 
     async def until_ready(self, *names: tuple[str, str], within: float = 120) -> None:
         """Wait until the resources, given as (kind, name), are Ready. Defaults to all resources in the namespace."""
+        wanted = names or await self.resources()
 
         async def check() -> bool:
-            for kind, name in names or await self.resources():
+            for kind, name in wanted:
                 await self.is_ready(kind, name)
             return True
 
@@ -205,16 +222,21 @@ class OperatorNamespace:
             return [verdict async for verdict in client.offer(articles)]
 
     async def remove(self) -> None:
-        """Stop the operator and delete both namespaces."""
+        """Stop the operator and the pods. Its own namespace stays: it is idle, and deletion takes many requests."""
         await asyncio.to_thread(self.operator.kill)
-        for name in (self.namespace, self.system):
-            await self.client.delete("Namespace", "", name)
+        await self.client.delete("Namespace", "", self.namespace)
+
+
+@cache
+def render_once(values: str) -> str:
+    """Render the chart for all tests with these values. Both the values and the objects are JSON."""
+    return json.dumps(render(json.loads(values), name="forebay", namespace=SYSTEM_PLACEHOLDER))
 
 
 def start_node(server: ApiServer, directory: Path) -> Running:
     """Start the fake node that runs the API server's pods; see kubelet.py."""
     command = [sys.executable, "-m", "support.kube.kubelet", server.kubeconfig, directory]
-    return Running(command, directory / "kubelet.log", {**os.environ, "PYTHONPATH": str(TESTS)})
+    return Running(command, directory / "kubelet.log", {**os.environ, **RESOLVER, "PYTHONPATH": str(TESTS)})
 
 
 def is_ready(body: Body) -> bool:

@@ -1,31 +1,48 @@
 """Runs the operator as a subprocess of a test."""
 
 import json
+import os
 import sys
+from functools import cache, partial
+from multiprocessing.forkserver import ForkServer
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import aiohttp
 import yaml
 
 from support.common.ports import free_port
-from support.common.processes import Running
+from support.common.processes import Forked, Running
 from support.kube.access import Access
+from support.kube.entry_points import run_entry_point
 
 ERROR_LEVELS = ("error", "critical")
 RETRIED = "will retry"
 """kopf logs this text at error level for every request that it retries."""
 
 
+@cache
+def fork_server() -> ForkServer:
+    """Start a server that has imported the operator, which takes seconds."""
+    server = ForkServer()
+    server.set_forkserver_preload(["forebay_operator.main", "forebay_operator.application"])
+    # The operator's own default; this process may have set another.
+    with patch.dict(os.environ, GRPC_VERBOSITY="NONE"):
+        server.ensure_running()
+    return server
+
+
 class OperatorProcess:
     """A restartable operator process with a single log file."""
 
     def __init__(
-        self, access: Access, directory: Path, namespace: str, settings: dict[str, Any], name: str = "a"
+        self, access: Access, directory: Path, namespace: str, settings: dict[str, Any], name: str, *, forked: bool
     ) -> None:
         """Set up a replica called `name`, with the operator's credentials and the namespace of its pod."""
         self.access = access
         self.name = name
+        self.forked = forked
         self.settings = directory / "settings.yaml"
         self.settings.write_text(yaml.safe_dump(settings))
         self.log = directory / f"operator-{name}.log"
@@ -37,15 +54,18 @@ class OperatorProcess:
     def start(self) -> None:
         """Start the operator without waiting for readiness."""
         assert not self.alive
-        command = [sys.executable, "-m", "forebay_operator.main"]
-        options = ["--settings", self.settings, "--http", f"127.0.0.1:{self.port}"]
+        options = ["--settings", str(self.settings), "--http", f"127.0.0.1:{self.port}"]
         environment = {
             "KUBECONFIG": str(self.access.kubeconfig),
             "POD_NAMESPACE": self.namespace,
             "POD_NAME": f"operator-{self.name}",
             "PYTHONUNBUFFERED": "1",
         }
-        self.running = Running([*command, *options], self.log, environment)
+        if self.forked:
+            main = partial(run_entry_point, ["forebay-operator", *options], environment)
+            self.running = Forked(main, self.log, fork_server())
+        else:
+            self.running = Running([sys.executable, "-m", "forebay_operator.main", *options], self.log, environment)
 
     @property
     def alive(self) -> bool:

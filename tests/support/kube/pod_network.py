@@ -10,7 +10,7 @@ from pathlib import Path
 
 RANGE = IPv4Network("100.64.0.0/10")
 """Shared address space (RFC 6598), which hosts do not normally use."""
-TOOLS = ("ip", "unshare", "nsenter", "mount", "chroot")
+TOOLS = ("ip", "nsenter", "mount")
 
 
 def missing_network_prerequisites() -> str:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from support.kube.volumes import Volumes
 
 PROBE_SECONDS = 0.3
+READY_PROBE_SECONDS = 2.0
 RESTART_SECONDS = (0.2, 1.0, 2.0, 5.0, 5.0, 5.0, 30.0)
 """Backoff delays before an exited container is restarted."""
 
@@ -102,13 +103,13 @@ class PodRunner:
 
     async def _monitor(self, box: Sandbox) -> int:
         """Report readiness until the container exits, and return its exit status."""
-        ended = asyncio.ensure_future(box.process.wait())
+        ended = asyncio.ensure_future(box.wait())
         while not ended.done():
             ready = await self._probe(box)
             if ready != self.ready and not ended.done():
                 self.ready = ready
                 await self._report("Running")
-            await asyncio.wait([ended], timeout=PROBE_SECONDS)
+            await asyncio.wait([ended], timeout=READY_PROBE_SECONDS if ready else PROBE_SECONDS)
         return ended.result()
 
     async def _probe(self, box: Sandbox) -> bool:
@@ -198,7 +199,7 @@ class PodRunner:
         return {"PodScheduled": True, "Initialized": True, "ContainersReady": self.ready, "Ready": self.ready}
 
 
-PROBE_TIMEOUT = aiohttp.ClientTimeout(total=2)
+PROBE_TIMEOUT = aiohttp.ClientTimeout(total=10)
 
 
 def condition(kind: str, good: bool) -> Body:
