@@ -14,17 +14,22 @@ context=$(mktemp -d); trap 'rm -rf "$context"' EXIT
 
 has() { buildah inspect --type image "$1" >/dev/null 2>&1; }
 
-build_base() { # name tag debian-packages
-  mmdebstrap --quiet --variant=minbase --include="ca-certificates$3" bookworm "$context/root.tar"
-  # Builds must trust the same CAs as this machine.
-  cp /etc/ssl/certs/ca-certificates.crt "$context/"
-  buildah build -q -f "$HERE/$1.Containerfile" -t "$2" "$context" >/dev/null
+build_base() { # name tag. Large directories are copied from /context, since COPY would hash them.
+  buildah build -q -v "$context:/context:ro" -f "$HERE/$1.Containerfile" -t "$2" "$context" >/dev/null
 }
+
+# Builds must trust the same CAs as this machine.
+cp /etc/ssl/certs/ca-certificates.crt "$context/"
+
+if ! has localhost/forebay-base-debian:12; then
+  mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io bookworm "$context/root.tar"
+  build_base debian localhost/forebay-base-debian:12
+fi
 
 base=localhost/forebay-base-python:$python
 if ! has "$base"; then
   conda_create "$context/python" --relocate-prefix /opt/python --always-copy "python=$python"
-  build_base python "$base" ""
+  build_base python "$base"
 fi
 
 spark_base=localhost/forebay-base-spark:$spark
@@ -33,7 +38,7 @@ if ! has "$spark_base"; then
   mkdir "$context/spark"
   mv "$context"/site/pyspark/{bin,sbin,jars,python} "$context/spark/"
   cp "$HERE/spark-entrypoint.sh" "$context/"
-  build_base spark "$spark_base" ,python3,python3-pip,tini,procps,openjdk-17-jre-headless
+  build_base spark "$spark_base"
 fi
 
 releases=(84a5cdb f5426c90 8fb472d3)
@@ -47,7 +52,7 @@ build_released() { # image commit
   mkdir -p "$context/$2"
   git archive "$2" services/forebay operator/forebay_operator spark/forebay_spark | tar -x -C "$context/$2"
   buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" -t "$1-$2" "$context/$2" >/dev/null
-  "$HERE/load-image.sh" "$1-$2"
+  "$HERE/load-image.sh" "$1-$2" --incremental
 }
 
 for released in "${releases[@]}"; do build_released "$1" "$released"; done

@@ -72,8 +72,7 @@ start scheduler "$BIN/kube-scheduler" --kubeconfig=scheduler.conf --leader-elect
 cat > cni/10-pods.conflist <<C
 {"cniVersion":"0.4.0","name":"pods","plugins":[
  {"type":"bridge","bridge":"fbcni0","isGateway":true,"ipMasq":false,"hairpinMode":true,
-  "ipam":{"type":"host-local","dataDir":"$DIR/ipam","ranges":[[{"subnet":"$POD_CIDR"}]],"routes":[{"dst":"0.0.0.0/0"}]}},
- {"type":"portmap","capabilities":{"portMappings":true}}]}
+  "ipam":{"type":"host-local","dataDir":"$DIR/ipam","ranges":[[{"subnet":"$POD_CIDR"}]],"routes":[{"dst":"0.0.0.0/0"}]}}]}
 C
 cat > containerd.toml <<C
 version = 2
@@ -85,6 +84,8 @@ state = "$DIR/containerd/state"
   sandbox_image = "localhost/pause:1"
   # without CAP_SYS_RESOURCE every pod would fail on oom_score_adj
   restrict_oom_score_adj = true
+  # seconds between walks through the files of every container
+  stats_collect_period = 600
   netns_mounts_under_state_dir = true
   [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
     runtime_type = "io.containerd.runc.v2"
@@ -117,7 +118,7 @@ podLogsDir: $DIR/log/pods
 C
 echo "nameserver 127.0.0.1" > resolv.conf
 start kubelet "$BIN/kubelet" --config kubelet.yaml --kubeconfig kubelet.conf --hostname-override node1 --node-ip "$NODE_IP" \
-  --root-dir "$DIR/kubelet" --cert-dir "$DIR/kubelet/pki"
+  --root-dir "$DIR/kubelet" --cert-dir "$DIR/kubelet/pki" --housekeeping-interval=5m
 start proxy "$BIN/kube-proxy" --kubeconfig=proxy.conf --hostname-override=node1 --cluster-cidr="$POD_CIDR" --proxy-mode=nftables --conntrack-max-per-core=0
 "$HERE/system-images.sh" >&2
 kubectl apply -f "$HERE/system.yaml" >/dev/null
