@@ -36,7 +36,7 @@ class Case:
     def document(self) -> dict[str, Any]:
         """Return the case as a promtool test file."""
         return {
-            "rule_files": [str(ALERTS)],
+            "rule_files": ["rules.yaml"],
             "evaluation_interval": "1m",
             "tests": [
                 {
@@ -291,6 +291,8 @@ def promtool(*arguments):
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
 def test_alert_fires_only_for_the_expected_metric_series(case, tmp_path):
     path = tmp_path / "case.yaml"
+    # promtool would evaluate all other rules for every minute too.
+    (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": [{"name": "one", "rules": [RULES[case.alert]]}]}))
     path.write_text(yaml.safe_dump(case.document()))
     promtool("test", "rules", path)
 
@@ -304,7 +306,7 @@ def test_operator_of_another_release_does_not_hide_a_missing_one(tmp_path):
     labels = (("peer", ""), ("pod", ""), ("namespace", "system"))
     case = Case("ForebayOperatorDown", {"forebay_operator_queue_length": "0x15"}, 11, summary, labels)
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump(only(rendered("monitoring"), "PrometheusRule")["spec"]))
-    (tmp_path / "case.yaml").write_text(yaml.safe_dump(case.document() | {"rule_files": ["rules.yaml"]}))
+    (tmp_path / "case.yaml").write_text(yaml.safe_dump(case.document()))
     promtool("test", "rules", tmp_path / "case.yaml")
 
 

@@ -8,15 +8,27 @@ from functools import partial
 import pytest
 import yaml
 
+from forebay_operator.permissions import Scope
 from integration.chart.samples import each_sample, rendered
+from integration.chart.test_roles import permissions, used
 from support.common.eventually import eventually
-from support.kube.access import OLDEST_PROGRAMS
+from support.common.yaml_text import load_yaml
+from support.kube.access import OLDEST_PROGRAMS, as_stream
 from support.kube.apiserver import CRDS
 from support.kube.client import KubeClient
-from support.kube.helm_chart import CHART, HelmError, helm, of_kind, only, render
+from support.kube.helm_chart import (
+    CHART,
+    FIRST_RELEASE,
+    HelmError,
+    chart_of,
+    chart_without_schemas,
+    helm,
+    of_kind,
+    only,
+    render,
+)
 
 NAMES = ["spills.forebay.dev", "outfeeds.forebay.dev", "peerfeeds.forebay.dev", "compactions.forebay.dev"]
-WITHOUT_CRDS = "--set=crds.enabled=false"
 ADOPT = ("--set=crds.adopt=true", "--take-ownership")
 SPILL = {
     "apiVersion": "forebay.dev/v1alpha1",
@@ -38,14 +50,24 @@ def namespace(apiserver):
 def release(apiserver, namespace):
     """Helm with the release `it`, which is gone at the end."""
     run = partial(helm, environment={"KUBECONFIG": str(apiserver.kubeconfig), "HOME": str(apiserver.directory)})
-    yield lambda command, *options: run(command, "it", *options, "--namespace", namespace)
+
+    def run_on_release(command, *options):
+        # Helm's validation downloads the schema of the whole API, and `dry_run` is stricter.
+        unchecked = [] if command == "uninstall" else ["--disable-openapi-validation"]
+        return run(command, "it", *options, *unchecked, "--namespace", namespace)
+
+    yield run_on_release
     run("uninstall", "it", "--namespace", namespace, "--ignore-not-found")
 
 
+def without_crds():
+    """Return Helm's arguments for the rest of the chart."""
+    return chart_without_schemas(), "--set=crds.enabled=false"
+
+
 def dry_run(apiserver, bodies):
-    text = json.dumps({"apiVersion": "v1", "kind": "List", "items": bodies})
     options = ("--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict")
-    return apiserver.admin.kubectl("apply", *options, "-f", "-", stdin=text)
+    return apiserver.admin.kubectl("apply", *options, "-f", "-", stdin=as_stream(bodies))
 
 
 @each_sample
@@ -67,30 +89,30 @@ def test_the_operators_pod_is_admitted_where_pods_are_restricted(apiserver, name
 def test_chart_admits_no_kubernetes_older_than_the_tested_one(apiserver):
     version = subprocess.check_output([OLDEST_PROGRAMS / "kube-apiserver", "--version"], text=True)
     with pytest.raises(HelmError, match="requires kubeVersion"):
-        helm("template", CHART, WITHOUT_CRDS, f"--kube-version=1.{int(version.split('.')[1]) - 1}.0")
+        helm("template", *without_crds(), f"--kube-version=1.{int(version.split('.')[1]) - 1}.0")
 
 
 def test_install_notes_list_the_next_steps(release):
-    notes = release("install", CHART, WITHOUT_CRDS, "--dry-run=server").split("NOTES:")[1]
+    notes = release("install", *without_crds(), "--dry-run=server").split("NOTES:")[1]
     for step in ("kubectl apply", "kubectl get forebay", "kubectl forebay status", "helm test it", "make image"):
         assert step in notes
 
 
 def test_manifests_in_the_install_notes_are_valid(apiserver, namespace, release):
-    notes = release("install", CHART, WITHOUT_CRDS, "--dry-run=server").split("<<'END'\n")[1].split("\nEND")[0]
+    notes = release("install", *without_crds(), "--dry-run=server").split("<<'END'\n")[1].split("\nEND")[0]
     apiserver.admin.kubectl("apply", "--dry-run=server", "--validate=strict", "-n", namespace, "-f", "-", stdin=notes)
 
 
 def test_leader_election_can_be_turned_on_and_off(apiserver, namespace, release):
-    release("install", CHART, WITHOUT_CRDS)
+    release("install", *without_crds())
 
     def strategy():
         spec = apiserver.admin.get("deployment", "it-forebay", "-n", namespace)["spec"]
         return spec["replicas"], spec["strategy"]["type"]
 
-    release("upgrade", CHART, WITHOUT_CRDS, "--set", "leaderElection.enabled=true")
+    release("upgrade", *without_crds(), "--set", "leaderElection.enabled=true")
     assert strategy() == (2, "RollingUpdate")
-    release("upgrade", CHART, WITHOUT_CRDS, "--reset-values")
+    release("upgrade", *without_crds(), "--reset-values")
     assert strategy() == (1, "Recreate")
     assert not apiserver.admin.get("poddisruptionbudgets", "-n", namespace)["items"]
 
@@ -107,8 +129,8 @@ def deploy(apiserver, namespace, release):
     """Render the chart against the cluster and apply its Deployment server-side; return the strategy."""
 
     def run(*, elected, edit=lambda manifests: manifests):
-        options = ("--dry-run=server", "--set", f"crds.enabled=false,leaderElection.enabled={json.dumps(elected)}")
-        manifests = release("template", CHART, "--show-only", "templates/deployment.yaml", *options)
+        options = ("--dry-run=server", "--set", f"leaderElection.enabled={json.dumps(elected)}")
+        manifests = release("template", *without_crds(), "--show-only", "templates/deployment.yaml", *options)
         return apply_server_side(apiserver, edit(manifests))
 
     yield run
@@ -128,13 +150,13 @@ def test_leader_election_can_be_turned_off_where_an_earlier_chart_left_the_defau
 
 
 def test_an_upgrade_skips_a_missing_namespace_until_it_exists(apiserver, namespace, release):
-    release("install", CHART, "--set", "crds.enabled=false,namespaces={news}")
-    values = ("--set", "crds.enabled=false,namespaces={news,absent}")
-    assert "no Role in them: absent." in release("upgrade", CHART, *values)
+    release("install", *without_crds(), "--set", "namespaces={news}")
+    values = ("--set", "namespaces={news,absent}")
+    assert "no Role in them: absent." in release("upgrade", *without_crds(), *values)
     account = apiserver.account(namespace, "it-forebay")
     assert account.can("get", "secrets", "news")
     apiserver.admin.kubectl("create", "namespace", "absent")
-    assert "WARNING" not in release("upgrade", CHART, *values)
+    assert "WARNING" not in release("upgrade", *without_crds(), *values)
     assert account.can("get", "secrets", "absent")
 
 
@@ -152,35 +174,62 @@ def test_crds_applied_with_kubectl_are_used_while_they_match_the_chart(apiserver
     assert "REVISION: 2" in release("upgrade", CHART)
 
 
-def test_crds_and_resources_survive_uninstall_and_reinstall(apiserver, namespace, release):
-    release("install", CHART, *ADOPT)
-    apiserver.admin.apply(SPILL, namespace=namespace)
-    uid = apiserver.admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"]
-    release("uninstall")
-    assert apiserver.admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"] == uid
-    release("install", CHART)
-    assert apiserver.admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"] == uid
+async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_their_resources(
+    apiserver, namespace, release, tmp_path
+):
+    """One test, since each installation of the CRDs takes seconds."""
+    admin = apiserver.admin
+    # Helm has to create this one, and adopts the others.
+    admin.kubectl("delete", "crd", "storeusers.forebay.dev")
+    release("install", chart_of(FIRST_RELEASE, tmp_path), "--take-ownership")
+    admin.apply(SPILL, namespace=namespace)
+    uid = admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"]
+    assert not has_current_schema(apiserver, "spills.forebay.dev")
 
+    release("upgrade", CHART, *ADOPT)
+    assert has_current_schema(apiserver, "spills.forebay.dev")
+    assert has_current_schema(apiserver, "storeusers.forebay.dev")
 
-def test_install_fails_if_another_release_owns_the_crds(apiserver, namespace, release):
-    release("install", CHART, *ADOPT)
     environment = {"KUBECONFIG": str(apiserver.kubeconfig), "HOME": str(apiserver.directory)}
     with pytest.raises(HelmError, match="invalid ownership metadata"):
-        helm("install", "other", CHART, "--namespace", namespace, environment=environment)
+        helm(
+            "install", "other", CHART, "--disable-openapi-validation", "--namespace", namespace, environment=environment
+        )
 
-
-def test_uninstall_removes_everything_except_the_crds(apiserver, namespace, release):
-    release("install", CHART, *ADOPT)
     release("uninstall")
     kinds = "deployments,configmaps,serviceaccounts,services,roles,rolebindings,networkpolicies,pods"
-    found = apiserver.admin.get(kinds, "-n", namespace, "-l", "app.kubernetes.io/managed-by=Helm")["items"]
-    assert not found
-    assert apiserver.admin.get("crd", *NAMES)["items"]
+    await eventually(
+        lambda: not admin.get(kinds, "-n", namespace, "-l", "app.kubernetes.io/managed-by=Helm")["items"], every=1
+    )
+    assert admin.get("crd", *NAMES)["items"]
+
+    release("install", CHART)
+    assert admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"] == uid
+
+
+def has_current_schema(apiserver, name):
+    [current] = load_yaml((CRDS / f"{name}.yaml").read_text())["spec"]["versions"]
+    [served] = apiserver.admin.get("crd", name)["spec"]["versions"]
+    return served["schema"] == current["schema"]
+
+
+async def test_installed_operator_has_only_the_permissions_that_it_uses(apiserver, namespace, release):
+    def granted(account, where):
+        review = account.post("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", {"spec": {"namespace": where}})
+        return permissions({"rules": review["status"]["resourceRules"]})
+
+    everybody = granted(apiserver.account(namespace, "default"), namespace)
+    release("install", *without_crds(), "--set=namespaces={news}")
+    operator = apiserver.account(namespace, "it-forebay")
+
+    await eventually(lambda: granted(operator, "news") - everybody == used(Scope.WATCHED, Scope.LISTED))
+    assert granted(operator, namespace) - everybody <= used(Scope.OWN)
+    assert granted(operator, "kube-system") == everybody
 
 
 def test_operator_can_access_secrets_only_in_its_managed_namespaces(apiserver, namespace, release):
     values = ["--set", "clusterWide=true", "--set", "namespaces={news}"]
-    release("install", CHART, WITHOUT_CRDS, *values)
+    release("install", *without_crds(), *values)
     account = apiserver.account(namespace, "it-forebay")
     assert account.can("get", "secrets", "news")
     assert account.can("get", "secrets/forebay-ca-news", namespace)
@@ -193,7 +242,7 @@ def test_operator_can_access_secrets_only_in_its_managed_namespaces(apiserver, n
 
 
 async def test_built_in_roles_gain_forebay_resources_within_their_namespace(apiserver, release):
-    release("install", CHART, WITHOUT_CRDS, "--set=userRoles=true")
+    release("install", *without_crds(), "--set=userRoles=true")
     for role in ("admin", "edit", "view"):
         apiserver.admin.kubectl("create", "rolebinding", role, f"--clusterrole={role}", f"--user={role}", "-n", "news")
 

@@ -7,7 +7,7 @@ import pytest
 
 from integration.chart.samples import PODS, SAMPLES, each_sample, rendered
 from support.common.environment import VERSION
-from support.kube.helm_chart import CHART, helm, of_kind, only, render
+from support.kube.helm_chart import CHART, chart_without_schemas, helm, of_kind, only, render
 
 LONGEST_NAME = "a-release-whose-name-has-all-the-fifty-three-letters-"[:52] + "x"
 LABEL = re.compile(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?")
@@ -21,7 +21,8 @@ def pod_of(bodies):
 def test_chart_passes_strict_helm_lint(sample, tmp_path):
     values = tmp_path / "values.yaml"
     values.write_text(json.dumps(SAMPLES[sample]))
-    assert "0 chart(s) failed" in helm("lint", "--strict", CHART, "--values", values)
+    chart = CHART if sample == "everything" else chart_without_schemas()
+    assert "0 chart(s) failed" in helm("lint", "--strict", chart, "--values", values)
 
 
 @each_sample

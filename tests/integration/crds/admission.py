@@ -1,15 +1,14 @@
-"""Dry-run admission checks against an API server, over a single connection."""
+"""Admission checks against an API server, over a single connection."""
 
 import http.client
 import json
-import ssl
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import Any
-from urllib.parse import urlsplit
 
 from forebay.api.kinds import RESOURCE_KINDS
 from support.kube.access import Access
+from support.kube.client import APPLY
 
 
 class Admission:
@@ -17,17 +16,27 @@ class Admission:
 
     def __init__(self, connection: http.client.HTTPSConnection, token: str, namespace: str) -> None:
         self._connection = connection
-        self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        self._token = token
         self._namespace = namespace
 
     def refusal(self, manifest: dict[str, Any]) -> str:
         """Return the rejection message, or an empty string if the resource would be accepted."""
-        plural = RESOURCE_KINDS[manifest["kind"]].plural
-        path = f"/apis/forebay.dev/v1alpha1/namespaces/{self._namespace}/{plural}?dryRun=All&fieldValidation=Strict"
-        self._connection.request("POST", path, json.dumps(manifest), self._headers)
+        return self._send("POST", f"{self._collection(manifest)}?dryRun=All", manifest, "application/json")
+
+    def apply(self, manifest: dict[str, Any]) -> str:
+        """Create or change a resource. Return the rejection message, or an empty string."""
+        path = f"{self._collection(manifest)}/{manifest['metadata']['name']}?fieldManager=test"
+        return self._send("PATCH", path, manifest, APPLY)
+
+    def _collection(self, manifest: dict[str, Any]) -> str:
+        return f"/apis/forebay.dev/v1alpha1/namespaces/{self._namespace}/{RESOURCE_KINDS[manifest['kind']].plural}"
+
+    def _send(self, method: str, path: str, manifest: dict[str, Any], content_type: str) -> str:
+        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": content_type}
+        self._connection.request(method, f"{path}&fieldValidation=Strict", json.dumps(manifest), headers)
         response = self._connection.getresponse()
         answer = json.loads(response.read())
-        if response.status == 201:
+        if response.status in (200, 201):
             return ""
         assert response.status in (400, 422), answer
         return str(answer["message"])
@@ -36,10 +45,5 @@ class Admission:
 @contextmanager
 def admission(access: Access, namespace: str) -> Iterator[Admission]:
     """Open an admission connection with the given credentials."""
-    address = urlsplit(access.url)
-    context = ssl.create_default_context(cafile=access.authority)
-    connection = http.client.HTTPSConnection(address.hostname or "", address.port, context=context)
-    try:
+    with closing(access.connect()) as connection:
         yield Admission(connection, access.token, namespace)
-    finally:
-        connection.close()

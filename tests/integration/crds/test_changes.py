@@ -13,14 +13,14 @@ FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
 
 
 @pytest.fixture(scope="module")
-def changed(apiserver):
-    """Creates a resource with a spec, then changes it to another."""
-    namespace, numbers = apiserver.namespace("changes"), count()
+def changed(server):
+    """Creates a resource with a spec, then changes it to another. Returns the rejection message, if any."""
+    numbers = count()
 
-    def change(kind, *specs):
+    def change(kind, old, new):
         head = {"apiVersion": "forebay.dev/v1alpha1", "kind": kind, "metadata": {"name": f"it-{next(numbers)}"}}
-        for spec in specs:
-            apiserver.admin.apply({**head, "spec": spec}, namespace=namespace)
+        assert server.apply({**head, "spec": old}) == ""
+        return server.apply({**head, "spec": new})
 
     return change
 
@@ -39,6 +39,10 @@ def queue(**spec):
 
 def forwarder(announcer="main", **spec):
     return {"announcerRef": {"name": announcer}, "url": "udp://a:1", **spec}
+
+
+def link(router="main"):
+    return {"routerRef": {"name": router}, "domain": "west", "addresses": ["west:7720"]}
 
 
 def managed(storage="2GiB"):
@@ -76,14 +80,13 @@ def managed(storage="2GiB"):
         ),
         ("Announcer", {"spillRef": {"name": "a"}}, {}, "spec.spillRef: Forbidden: cannot be changed or removed"),
         ("Forwarder", forwarder(), forwarder("b"), "spec.announcerRef: Forbidden: is immutable because its jobs"),
+        ("RouterLink", link(), link("b"), "spec.routerRef: Forbidden: is immutable"),
         ("Spill", managed(), {"url": "redis://a"}, "spec.managed: Forbidden: cannot be added or removed because the"),
         ("Spill", FROM_SECRET, managed(), "spec.managed: Forbidden: cannot be added or removed"),
     ],
 )
 def test_api_server_rejects_unsafe_spec_changes_with_the_reason(changed, kind, old, new, message):
-    with pytest.raises(KubectlError) as caught:
-        changed(kind, old, new)
-    assert message in str(caught.value)
+    assert message in changed(kind, old, new)
 
 
 @pytest.mark.parametrize(
@@ -110,7 +113,7 @@ def test_api_server_rejects_unsafe_spec_changes_with_the_reason(changed, kind, o
     ids=json.dumps,
 )
 def test_api_server_accepts_safe_spec_changes(changed, kind, old, new):
-    changed(kind, old, new)
+    assert changed(kind, old, new) == ""
 
 
 async def test_stored_malformed_address_blocks_neither_edits_nor_the_status(apiserver):
@@ -130,8 +133,8 @@ async def test_stored_malformed_address_blocks_neither_edits_nor_the_status(apis
     [version] = json.loads(kubectl("get", "crd", "forwarders.forebay.dev", "-o=json"))["spec"]["versions"]
     schema = version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["externalIp"]
     edit_rules("remove")
-    await eventually(lambda: accepts(externalIp="1::2::3"), within=120)
+    await eventually(lambda: accepts(externalIp="1::2::3"), every=0.5)
     edit_rules("add", value=schema["x-kubernetes-validations"])
-    await eventually(lambda: not accepts("--dry-run=server", externalIp="1::2::4"), within=120)
+    await eventually(lambda: not accepts("--dry-run=server", externalIp="1::2::4"), every=0.5)
     assert accepts(externalIp="1::2::3", url="udp://b:1")
     kubectl("patch", "forwarder/old", "--subresource=status", "--type=merge", '-p={"status":{"observedGeneration":2}}')

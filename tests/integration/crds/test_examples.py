@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from forebay.api.manifests import read_object
+from support.kube.client import KubeClient
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 DIRECTORIES = [
@@ -68,17 +69,19 @@ def applied(namespaces):
 
 
 @pytest.mark.parametrize(("directory", "manifest"), MANIFESTS)
-def test_api_server_applies_the_model_defaults_to_each_example(apiserver, namespaces, directory, manifest):
-    served = apiserver.admin.get(manifest["kind"].lower(), manifest["metadata"]["name"], "-n", namespaces[directory])
+async def test_api_server_applies_the_model_defaults_to_each_example(apiserver, namespaces, directory, manifest):
+    async with KubeClient(apiserver.admin) as client:
+        served = await client.get(manifest["kind"], namespaces[directory], manifest["metadata"]["name"])
     assert served["spec"] == filled(manifest)
     assert read_object(served).resource.spec == read_object(manifest).resource.spec
 
 
 @pytest.mark.parametrize("smallest", SMALLEST, ids=lambda each: each["kind"])
-def test_api_server_applies_the_model_defaults_to_a_minimal_manifest(apiserver, applied, smallest):
+async def test_api_server_applies_the_model_defaults_to_a_minimal_manifest(apiserver, applied, smallest):
     manifest = {"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "smallest"}, **smallest}
-    apiserver.admin.apply(manifest, namespace=applied)
-    assert apiserver.admin.get(manifest["kind"].lower(), "smallest", "-n", applied)["spec"] == filled(manifest)
+    async with KubeClient(apiserver.admin) as client:
+        served = await client.create(manifest["kind"], applied, manifest)
+    assert served["spec"] == filled(manifest)
 
 
 def test_kubectl_get_forebay_category_lists_all_kinds(apiserver, applied):
@@ -103,6 +106,7 @@ def test_kubectl_get_forebay_category_lists_all_kinds(apiserver, applied):
         ("fw", ["STATE", "ANSWERS"]),
         ("rt", ["THREADS", "LINKS"]),
         ("rl", ["STATE", "WAITING"]),
+        ("cn", ["PEERS", "UNDELIVERED"]),
     ],
 )
 def test_kubectl_get_by_short_name_prints_readiness_and_stats_columns(apiserver, applied, short, columns):

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from support.common.invalid_manifests import DIRECTORY, INVALID_MANIFESTS
+from support.common.yaml_text import load_yaml
 from support.kube.access import KubectlError
 
 
@@ -17,8 +18,8 @@ def refusal(apiserver, *arguments, **options):
 @pytest.mark.parametrize(
     ("name", "field", "remedy"), [(name, *words) for name, words in INVALID_MANIFESTS.items()], ids=INVALID_MANIFESTS
 )
-def test_invalid_manifest_is_rejected_with_the_field_and_a_suggested_fix(apiserver, name, field, remedy):
-    message = refusal(apiserver, "apply", "-f", DIRECTORY / f"{name}.yaml")
+def test_invalid_manifest_is_rejected_with_the_field_and_a_suggested_fix(server, name, field, remedy):
+    message = server.refusal(load_yaml((DIRECTORY / f"{name}.yaml").read_text()))
     assert f"{field}: " in message or f"{field}[1]: " in message
     assert remedy in message
 

@@ -7,7 +7,6 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from forebay.api.manifests import read_object
-from integration.crds.admission import admission
 from support.common.environment import examples
 from support.kube.operator_objects import POD_OPTIONS
 
@@ -525,12 +524,6 @@ CANNOT_RUN = [
     ("ConduitNode", "", [{"hostNetwork": True, "listeners": {"udp": {"port": 448}}}]),
     ("Spill", "", [{"managed": {}, "tls": {}}]),
 ]
-
-
-@pytest.fixture(scope="module")
-def server(apiserver):
-    with admission(apiserver.admin, apiserver.namespace("agreement")) as connection:
-        yield connection
 
 
 def cases(table):

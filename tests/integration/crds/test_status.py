@@ -49,6 +49,7 @@ STATUSES = [
         "40 1200",
     ),
     ("forwarder", {"state": "Disabled", "answers": 1200, "meanMilliseconds": 35}, "Disabled 1200"),
+    ("routerlink", {"state": "Up", "waiting": 3}, "Up 3"),
     (
         "compaction",
         {"lastRun": RUN, "earlierRuns": [RUN], "nextRun": "2026-11-29T02:00:00Z", "archive": ARCHIVE},
@@ -66,6 +67,7 @@ SPECS = {
     "storepolicy": {"storeRef": {"name": "main"}, "pattern": ""},
     "announcer": {},
     "forwarder": {"announcerRef": {"name": "main"}, "url": "udp://a:1"},
+    "routerlink": {"routerRef": {"name": "main"}, "domain": "west", "addresses": ["west:7720"]},
     "compaction": {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}},
 }
 
@@ -75,9 +77,9 @@ NAMES = {name.lower(): name for name in KINDS}
 @pytest.fixture(scope="module")
 def namespace(apiserver):
     namespace = apiserver.namespace("status")
-    for kind, spec in SPECS.items():
-        head = {"apiVersion": "forebay.dev/v1alpha1", "kind": NAMES[kind], "metadata": {"name": "it"}}
-        apiserver.admin.apply({**head, "spec": spec}, namespace=namespace)
+    head = {"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "it"}}
+    bodies = [{**head, "kind": NAMES[kind], "spec": spec} for kind, spec in SPECS.items()]
+    apiserver.admin.apply(*bodies, namespace=namespace)
     return namespace
 
 
