@@ -5,7 +5,7 @@ import json
 from e2e.cluster import Body, until
 from e2e.helper_pod import helper_pod
 from e2e.namespace import ClusterNamespace, condition
-from e2e.release import Release
+from e2e.release import SPARK_IMAGE, Release
 
 RUN_SECONDS = 600
 READER = "table-reader"
@@ -27,7 +27,7 @@ def reader_pod(release: Release, volume: Body, **container: object) -> Body:
     pod = helper_pod(release, READER)
     pod["spec"]["volumes"] = [{"name": "lake", **volume}]
     mounts = [{"name": "lake", "mountPath": "/lake"}]
-    pod["spec"]["containers"][0] |= {"image": release.spark_image, "volumeMounts": mounts, **container}
+    pod["spec"]["containers"][0] |= {"image": SPARK_IMAGE, "volumeMounts": mounts, **container}
     return pod
 
 
@@ -52,12 +52,12 @@ def until_archiving(namespace: ClusterNamespace, name: str, other_than: str = ""
 
 
 def evict_run(namespace: ClusterNamespace, name: str, run: str) -> Body:
-    """Evict the pods of a run, as draining their node does. Return its status once the next run is archiving."""
+    """Evict the pods of a run, as draining their node does. Return its status once the next run has started."""
     pods = namespace.cluster.items("pods", namespace.namespace, f"forebay.dev/run={run}")
     # The driver goes last, because it deletes its executors when it stops.
     for pod in sorted(pods, key=lambda pod: pod["metadata"]["labels"]["app.kubernetes.io/component"] == "driver"):
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod["metadata"]["name"]}}
         path = f"/api/v1/namespaces/{namespace.namespace}/pods/{pod['metadata']['name']}/eviction"
         namespace.cluster("create", "--raw", path, "-f", "-", stdin=json.dumps(eviction))
-    until_archiving(namespace, name, other_than=run)
+    until(lambda: namespace.get("compaction", name)["status"]["lastRun"]["name"] != run, RUN_SECONDS)
     return next(each for each in namespace.get("compaction", name)["status"]["earlierRuns"] if each["name"] == run)

@@ -13,7 +13,7 @@ from itertools import count
 from celery import Celery
 from kombu.exceptions import OperationalError
 
-BACKLOG = 200
+BACKLOG = 50
 """Number of tasks that wait in the broker, so that a failure always has something to lose."""
 DRAIN_SECONDS = 50
 
@@ -41,7 +41,7 @@ def send() -> list[int]:
     """Send tasks until standard input closes, and return the confirmed ones."""
     confirmed = []
     for number in count():
-        if select.select([sys.stdin], [], [], 0.01)[0]:
+        if select.select([sys.stdin], [], [], 0.05)[0]:
             break
         try:
             work.delay(number)

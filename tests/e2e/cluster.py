@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
 from e2e.api_reader import ApiReader
-from support.kube.access import KubectlError, program, run_kubectl
+from support.kube.access import KubectlError, as_stream, program, run_kubectl
 
 T = TypeVar("T")
 Body = dict[str, Any]
@@ -43,8 +43,7 @@ class Cluster:
         return [item for kind in kinds.split(",") for item in self.api.items(kind, namespace, labels)]
 
     def apply(self, *bodies: Body, namespace: str) -> str:
-        text = json.dumps({"apiVersion": "v1", "kind": "List", "items": bodies})
-        return self("apply", "-n", namespace, "-f", "-", stdin=text)
+        return self("apply", "-n", namespace, "-f", "-", stdin=as_stream(bodies))
 
     def exists(self, *arguments: object) -> bool:
         return bool(self("get", *arguments, "--ignore-not-found", "-o", "name").strip())
@@ -84,7 +83,7 @@ def is_local_or_private(host: str) -> bool:
     return address.is_loopback or address.is_private
 
 
-def until(check: Callable[[], T], within: float = 180.0, every: float = 0.5) -> T:
+def until(check: Callable[[], T], within: float = 180.0, every: float = 1.0) -> T:
     """Call `check` until it returns a true value, retrying on assertion and kubectl errors too."""
     began = time.monotonic()
     while True:

@@ -3,10 +3,11 @@
     export KUBECONFIG=... FOREBAY_IMAGE=localhost/forebay:test
     pytest tests/e2e
 
-That image and FOREBAY_SPARK_IMAGE have to be on the nodes, or where they can pull them. One release is installed for
-all tests; its definitions of resources are cluster-wide, so what an earlier run left is removed first.
+That image and FOREBAY_SPARK_IMAGE have to be on the nodes, or where they can pull them. Each test file has its own
+namespaces and its own release, so that files can run at the same time. They share only the CRDs, which stay installed.
 """
 
+import fcntl
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,33 +15,43 @@ from pathlib import Path
 import pytest
 
 from e2e.cluster import Cluster, GuardError
-from e2e.namespace import KINDS, ClusterNamespace
-from e2e.release import Release
+from e2e.namespace import KINDS
+from e2e.release import Release, active, installed
 from support.common.prerequisites import missing
 from support.kube.access import KubectlError, program
-from support.kube.operator_namespace import QUICKSTART
-from support.spark.spark_operator import spark_applications
+from support.kube.apiserver import install_crds
+from support.spark.spark_operator import install_spark_crd
 
-RELEASE, NEWS, SCRATCH = "forebay-e2e", "forebay-e2e-news", "forebay-e2e-scratch"
-RESTORED = "forebay-e2e-restored"
-UPGRADED = "forebay-e2e-upgraded"
-BUSY = "forebay-e2e-busy"
-BROKER = "forebay-e2e-broker"
-"""Each of these three has a release of its own, so that an upgrade restarts no other test's pods."""
 TEST_TIMEOUT_SECONDS = 1200
 """The timeout of each test, in seconds."""
-CLUSTER = pytest.StashKey[Cluster]()
+LONGEST_FILES = (
+    "test_store_mirrors",
+    "test_compaction",
+    "test_store_upgrade",
+    "test_continuous_archive",
+    "test_telemetry",
+    "test_quickstart",
+    "test_scheduled_backup",
+    "test_upgrade",
+)
+"""They start first, so that the workers finish together."""
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.option.loadscopereorder = False  # xdist would order the files by their number of tests
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Raise the timeout, because pods are slow to start and stop."""
+    """Order the files, and raise the timeout, because pods are slow to start and stop."""
+    ranks = {Path(__file__).with_stem(name): rank for rank, name in enumerate(LONGEST_FILES)}
+    items.sort(key=lambda item: ranks.get(item.path, len(ranks)))
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
             item.add_marker(pytest.mark.timeout(TEST_TIMEOUT_SECONDS))
 
 
 @pytest.fixture(scope="session")
-def cluster(pytestconfig: pytest.Config) -> Iterator[Cluster]:
+def cluster(tmp_path_factory: pytest.TempPathFactory, testrun_uid: str) -> Iterator[Cluster]:
     """Provide kubectl for the cluster, after checking that it is safe to modify."""
     kubeconfig = os.environ.get("KUBECONFIG", "")
     if not kubeconfig:
@@ -51,7 +62,7 @@ def cluster(pytestconfig: pytest.Config) -> Iterator[Cluster]:
     cluster = Cluster(Path(kubeconfig))
     try:
         cluster.guard()
-        pytestconfig.stash[CLUSTER] = cluster
+        install_crds_once(cluster, tmp_path_factory.getbasetemp().parent / f"crds-{testrun_uid}")
         yield cluster
     except GuardError as error:
         pytest.exit(str(error), returncode=2)
@@ -59,62 +70,32 @@ def cluster(pytestconfig: pytest.Config) -> Iterator[Cluster]:
         cluster.api.close()
 
 
-@pytest.fixture(scope="session")
-def release(cluster: Cluster) -> Iterator[Release]:
-    """The installed chart, which runs resources of three namespaces."""
-    image = os.environ.get("FOREBAY_IMAGE", "localhost/forebay:test")
-    release = Release(cluster, RELEASE, [NEWS, SCRATCH, RESTORED], image)
-    repository, _, tag = os.environ.get("FOREBAY_SPARK_IMAGE", "localhost/forebay-spark:test").rpartition(":")
-    release.values["spark"] = {"image": {"repository": repository, "tag": tag}}
-    release.remove()
-    release.create_namespaces()
-    release.install()
-    yield release
-    release.remove()
+def install_crds_once(cluster: Cluster, marker: Path) -> None:
+    """Install the CRDs in the first worker, while the others wait."""
+    with marker.open("a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        if not marker.read_text():
+            install_crds(cluster.kubeconfig)
+            install_spark_crd(cluster)
+            file.write("installed")
 
 
-@pytest.fixture(scope="session")
-def quickstart(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> ClusterNamespace:
-    """The quick start, Ready."""
-    namespace = ClusterNamespace(cluster, NEWS, tmp_path_factory.mktemp("news"))
-    namespace.apply_directory(QUICKSTART)
-    namespace.until_ready()
-    return namespace
-
-
-@pytest.fixture(scope="session")
-def spark_kind(release: Release, cluster: Cluster) -> Iterator[None]:
-    """SparkApplications, until no test looks at the operator's log any more."""
-    with spark_applications(cluster):
-        yield
-
-
-@pytest.fixture
-def scratch(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[ClusterNamespace]:
-    """Provide a namespace whose resources are deleted after the test."""
-    yield ClusterNamespace(cluster, SCRATCH, tmp_path)
-    if cluster.exists("namespace", SCRATCH):
-        cluster("delete", f"{KINDS},jobs,pvc", "--all", "-n", SCRATCH, "--wait=false")
+@pytest.fixture(scope="module")
+def release(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Release]:
+    """The chart, installed for the `NAMESPACES` of the test file."""
+    with installed(cluster, request.module.NAMESPACES) as release:
+        yield release
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item, call):
+def pytest_runtest_makereport():
     """Attach cluster diagnostics to the report of a failed test."""
     report = yield
-    cluster = item.config.stash.get(CLUSTER, None)
-    if report.failed and cluster:
-        report.sections += [
-            (name, collect_diagnostics(cluster, name))
-            for name in (RELEASE, NEWS, SCRATCH, RESTORED, UPGRADED, BUSY, BROKER)
-        ]
+    if report.failed:
+        for release in active:
+            for name in (release.name, *release.namespaces):
+                report.sections.append((name, collect_diagnostics(release.cluster, name)))
     return report
-
-
-@pytest.fixture(autouse=True)
-def no_operator_errors(release: Release) -> Iterator[None]:
-    """After any test: the operator had no unexpected error."""
-    yield
-    assert not release.logged_errors()
 
 
 def collect_diagnostics(cluster: Cluster, namespace: str) -> str:

@@ -10,7 +10,7 @@ from packaging.requirements import Requirement
 
 from e2e.cluster import Body
 from e2e.namespace import ClusterNamespace
-from e2e.release import Release
+from e2e.release import CPU_REQUEST, Release
 
 SLEEP = "import time; time.sleep(86400)"
 PACKAGES = "/tmp/packages"
@@ -21,12 +21,12 @@ UNPACK = (
 
 def helper_pod(release: Release, name: str, program: str | Path = SLEEP, *arguments: object) -> Body:
     """Build a pod with an `app` label that meets the restricted Pod Security Standard."""
-    image = release.values["image"]
     text = program.read_text() if isinstance(program, Path) else program
     container = {
         "name": "helper",
-        "image": f"{image['repository']}:{image['tag']}",
-        "imagePullPolicy": image["pullPolicy"],
+        "image": release.image,
+        "imagePullPolicy": "IfNotPresent",
+        "resources": CPU_REQUEST,  # otherwise it starves on a busy node
         "command": ["python3", "-c", text, *map(str, arguments)],
         "env": [{"name": "PYTHONPATH", "value": PACKAGES}],
         "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},

@@ -49,14 +49,22 @@ class ClusterNamespace:
 
     def until_ready(self, within: float = 240.0) -> None:
         """Wait until every resource is Ready, at its newest generation."""
-        until(self.all_ready, within)
+        kinds = {body["kind"] for body in self.cluster.items(KINDS, self.namespace)}
+        assert kinds
+        until(lambda: self._are_ready(",".join(kinds)), within)
 
-    def all_ready(self) -> bool:
-        bodies = self.cluster.items(KINDS, self.namespace)
-        for body in bodies:
+    def _are_ready(self, kinds: str) -> bool:
+        for body in self.cluster.items(kinds, self.namespace):
             ready = condition(body, "Ready")
             assert ready.get("status") == "True", f"{body['kind']} {body['metadata']['name']}: {ready}"
-        return bool(bodies)
+        return True
+
+    def replace_pod(self, name: str, *, force: bool = False) -> None:
+        """Delete a pod of a StatefulSet, and wait until its successor is ready."""
+        before = self.pods()[name]
+        options = ["--grace-period=0", "--force"] if force else []
+        self.cluster("delete", "pod", name, "-n", self.namespace, *options, "--wait=false")
+        until(lambda: self.pod_ready(name, other_than=before))
 
     def pods(self) -> dict[str, str]:
         """The uid of each pod by its name."""
@@ -116,10 +124,10 @@ class ClusterNamespace:
                 await channel.close()
 
     @contextmanager
-    def feeding(self, name: str, articles: int, pod: str, id_length: int = 0) -> Iterator["Feeding"]:
+    def feeding(self, name: str, pod: str, articles: int = 0, id_length: int = 0) -> Iterator["Feeding"]:
         """Offer articles to an Outfeed through its Service, from a process in another pod.
 
-        `id_length` is the minimum message-id length.
+        Without a number of articles, it continues until `finish`. `id_length` is the minimum message-id length.
         """
         executable = program("kubectl")
         assert executable
@@ -128,6 +136,7 @@ class ClusterNamespace:
         command = [executable, "--kubeconfig", self.cluster.kubeconfig, "exec", "-i", "-n", self.namespace, pod, "--"]
         with subprocess.Popen(
             [*map(str, command), "python3", "-c", FEEDER.read_text(), address, str(articles), str(id_length)],
+            stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -163,6 +172,8 @@ class Feeding:
 
     def finish(self) -> dict[str, str]:
         """Wait for all verdicts."""
+        assert self.process.stdin
+        self.process.stdin.close()
         while self._line():
             pass
         assert self.process.wait() == 0, self.log

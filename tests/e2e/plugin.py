@@ -1,9 +1,13 @@
 """Runs `kubectl forebay` against the cluster."""
 
 import os
+import sys
+from pathlib import Path
 
 from e2e.namespace import ClusterNamespace
 from support.common.commands import Result, run_command
+
+PLUGIN = Path(sys.executable).with_name("kubectl-forebay")
 
 
 async def plugin(namespace: ClusterNamespace, *words: object, status: int = 0) -> Result:

@@ -27,7 +27,7 @@ from forebay.client.router import (
     Thread,
 )
 
-PAUSE_SECONDS = 0.002
+PAUSE_SECONDS = 0.005
 """Between two numbers."""
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from forebay.client import Store, make_message
 
 QUEUE = "orders"
-PAUSE_SECONDS = float(os.environ.get("PAUSE_SECONDS", "0"))
+PAUSE_SECONDS = float(os.environ.get("PAUSE_SECONDS", "0.1"))
 
 
 def report(event: str, body: bytes) -> None:

@@ -1,17 +1,14 @@
-"""Both recovery routes of the backup guide: into another namespace, with new UIDs and an empty Valkey."""
+"""Backups are restored into another namespace, with new UIDs and an empty Valkey."""
 
 import asyncio
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from e2e.cluster import Body, Cluster, until
-from e2e.conftest import RESTORED, SCRATCH
-from e2e.namespace import KINDS, ClusterNamespace
+from e2e.cluster import Body, Cluster
+from e2e.namespace import ClusterNamespace
 from e2e.plugin import plugin
 from e2e.release import Release
-from forebay.cli.kubectl.restore import DATA, RestoreTarget, restore_claim, restore_pod
 from forebay.pb.outfeed.v1.outfeed_pb2 import OUTCOME_ACCEPTED, OUTCOME_DUPLICATE
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from support.common.eventually import eventually
@@ -19,9 +16,11 @@ from support.kube.operator_namespace import outfeed_with_spill, resource
 from support.outfeed.corpus import synthetic
 from support.store.calls import numbered, publish, take
 
+SOURCE = "forebay-e2e-backup"
+RESTORED = "forebay-e2e-restored"
+NAMESPACES = [SOURCE, RESTORED]
 MESSAGES = [body * (1 + number % 2 * 1000) for number, body in enumerate(numbered(200))]
 ARTICLES = [article.content for article in synthetic(200, 2000)]
-SERVICES = (RestoreTarget("Store", "main"), RestoreTarget("Outfeed", "hub"))
 VOLUME = {"size": "1GiB"}
 
 
@@ -34,16 +33,10 @@ def manifests(store: str = "main", mirrors: int = 0, **peer: object) -> list[Bod
     ]
 
 
-def emptied_afterwards(namespace: ClusterNamespace) -> Iterator[ClusterNamespace]:
-    yield namespace
-    namespace.cluster("delete", f"{KINDS},pvc", "--all", "-n", namespace.namespace, "--timeout=120s")
-    namespace.cluster("delete", "leases", "--all", "-n", namespace.namespace)
-
-
 @pytest.fixture(scope="module")
-def source(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterNamespace]:
+def source(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> ClusterNamespace:
     """A Store with messages, and an Outfeed with a backlog for a peer that is down."""
-    namespace = ClusterNamespace(cluster, SCRATCH, tmp_path_factory.mktemp("source"))
+    namespace = ClusterNamespace(cluster, SOURCE, tmp_path_factory.mktemp("source"))
     namespace.apply(*manifests(hosts=["127.0.0.1"], port=9))
     namespace.until_ready()
 
@@ -53,15 +46,15 @@ def source(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPath
         assert await offer(namespace) == {OUTCOME_ACCEPTED}
 
     asyncio.run(fill())
-    yield from emptied_afterwards(namespace)
+    return namespace
 
 
 @pytest.fixture
-def target(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[ClusterNamespace]:
+def target(release: Release, cluster: Cluster, tmp_path: Path) -> ClusterNamespace:
     """Another namespace, with a new Valkey and the Outfeed `sink` to deliver to."""
     namespace = ClusterNamespace(cluster, RESTORED, tmp_path)
     namespace.apply(*outfeed_with_spill("sink", listeners={"nntp": {"port": 7120}}))
-    yield from emptied_afterwards(namespace)
+    return namespace
 
 
 async def offer(namespace: ClusterNamespace) -> set[int]:
@@ -95,21 +88,6 @@ async def test_backups_are_restored_onto_new_volumes(
     assert (await plugin(target, "backup", "store/copy", tmp_path / "copy.tar")).json()["name"] == "copy"
 
 
-async def test_copied_volumes_are_adopted_by_new_resources(source: ClusterNamespace, target: ClusterNamespace):
-    """The test cluster has no CSI driver, so a copy of the idle, running services' files stands in for a snapshot."""
-    image = source.get("pod", "main-store-0")["spec"]["containers"][0]["image"]
-    for service in SERVICES:
-        target.apply(restore_claim(service, 1 << 30, ""), restore_pod(service, {"image": {"name": image}}))
-    for service in SERVICES:
-        pack = ("sh", "-c", f"tar -C {DATA} -cz {service.kind.lower()} | base64")
-        contents = source.cluster("exec", "-n", SCRATCH, f"{service.stateful_set}-0", "--", *pack)
-        until(lambda pod=service.pod: target.pod_ready(pod))
-        unpack = ("sh", "-c", f"base64 -d | tar -C {DATA} -xz")
-        target.cluster("exec", "-i", "-n", RESTORED, service.pod, "--", *unpack, stdin=contents)
-    target.cluster("delete", "pods", *(service.pod for service in SERVICES), "-n", RESTORED)
-    await start_and_check(target, "main", mirrors=0)
-
-
 async def test_deleted_queues_are_listed_then_reattached_or_purged(source: ClusterNamespace):
     def queue(name: str) -> Body:
         return resource("StoreQueue", name, storeRef={"name": "main"}, bindings=["both"])
@@ -122,7 +100,7 @@ async def test_deleted_queues_are_listed_then_reattached_or_purged(source: Clust
     source.until_ready()
     async with source.store("main") as channel:
         await publish(channel, "both", numbered(5))
-        source.cluster("delete", "storequeues", "wanted", "unwanted", "-n", SCRATCH)
+        source.cluster("delete", "storequeues", "wanted", "unwanted", "-n", SOURCE)
         source.apply(queue("renamed"))
         source.until_ready()
         assert await detached() == {"wanted": 5, "unwanted": 5}

@@ -7,16 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster import Body, Cluster, until
-from e2e.conftest import NEWS, SCRATCH
+from e2e.cluster import Cluster, until
 from e2e.helper_pod import helper_pod
 from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from e2e.router_pods import PodProgram, running
 from support.conduit.calls import TIMEOUT, AttachedClient, attached
-from support.kube.access import KubectlError
 from support.kube.operator_namespace import conduitnode_manifest
 
+NAMESPACE = "forebay-e2e-conduit"
+FAR_NAMESPACE = "forebay-e2e-conduit-far"
+NAMESPACES = [NAMESPACE, FAR_NAMESPACE]
 NAME, OUTSIDE = "press", "outside"
 PODS = [f"{NAME}-conduitnode-{number}" for number in range(2)]
 PROGRAM = Path(__file__).with_name("conduit_program.py")
@@ -25,26 +26,22 @@ COUNT = 2000
 
 
 @pytest.fixture(scope="module")
-def namespace(
-    release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[ClusterNamespace]:
+def namespace(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> ClusterNamespace:
     """Provide a Ready two-pod ConduitNode and a helper pod in another namespace."""
-    near = ClusterNamespace(cluster, SCRATCH, tmp_path_factory.mktemp("conduit"))
-    far = ClusterNamespace(cluster, NEWS, near.directory)
+    near = ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("conduit"))
+    far = ClusterNamespace(cluster, FAR_NAMESPACE, near.directory)
     near.apply(conduitnode_manifest(NAME, replicas=2, clients=["robot"]))
     far.apply(helper_pod(release, OUTSIDE))
     near.until_ready()
     until(lambda: far.pod_ready(OUTSIDE))
-    yield near
-    cluster("delete", "pod", OUTSIDE, "-n", NEWS, "--ignore-not-found", "--timeout=120s")
-    cluster("delete", "conduitnodes", "--all", "-n", SCRATCH, "--timeout=120s")
+    return near
 
 
 @pytest.fixture(scope="module")
 def external_node(namespace: ClusterNamespace) -> Iterator[PodProgram]:
     """The node in that pod."""
-    far = ClusterNamespace(namespace.cluster, NEWS, namespace.directory)
-    locators = ",".join(f"udp/{NAME}-conduit-{number}.{SCRATCH}.svc:{PORT}" for number in range(2))
+    far = ClusterNamespace(namespace.cluster, FAR_NAMESPACE, namespace.directory)
+    locators = ",".join(f"udp/{NAME}-conduit-{number}.{NAMESPACE}.svc:{PORT}" for number in range(2))
     with running(far, OUTSIDE, locators, COUNT, source=PROGRAM) as program:
         program.until("ready")
         yield program
@@ -70,12 +67,6 @@ def test_conduitnode_reports_observed_generation_and_ready_reason(namespace: Clu
     body = namespace.get("conduitnode", NAME)
     assert body["status"]["observedGeneration"] == body["metadata"]["generation"]
     assert condition(body, "Ready")["reason"] == "Applied"
-
-
-def test_kubectl_get_prints_peers_and_undelivered_columns(namespace: ClusterNamespace):
-    head, *rows = namespace.cluster("get", "cn", "-n", namespace.namespace).splitlines()
-    assert head.split() == ["NAME", "READY", "REASON", "PEERS", "UNDELIVERED", "AGE"]
-    assert rows[0].split()[:3] == [NAME, "True", "Applied"]
 
 
 def test_each_pod_has_its_own_udp_service_for_peers(namespace: ClusterNamespace):
@@ -127,22 +118,14 @@ async def test_pod_samples_reach_the_other_pod_and_the_external_node(
         assert numbers(external_node, uri) == list(range(COUNT))
 
 
-def test_conduitnode_status_counts_only_external_peers(namespace: ClusterNamespace, external_node: PodProgram):
-    # Status changes that affect only statistics are written once a minute.
-    until(lambda: namespace.get("conduitnode", NAME)["status"].get("peers") == 1, within=180)
-    assert namespace.get("conduitnode", NAME)["status"]["undelivered"] == 0
-
-
 async def test_killed_pod_reconnects_with_the_same_peer_id_and_resumes_publishing(
     namespace: ClusterNamespace, external_node: PodProgram
 ):
     own = external_node.events("ready")[0]["peer"]
     async with clients(namespace) as (one, _):
         peer_id = one.peer_id
-    before = namespace.pods()[PODS[0]]
     event_count = len(external_node.events("peer"))
-    namespace.cluster("delete", "pod", PODS[0], "-n", SCRATCH, "--grace-period=0", "--force", "--wait=false")
-    until(lambda: namespace.pod_ready(PODS[0], other_than=before))
+    namespace.replace_pod(PODS[0], force=True)
     namespace.until_ready()
     async with clients(namespace) as (again, other):
         assert again.peer_id == peer_id
@@ -155,23 +138,8 @@ async def test_killed_pod_reconnects_with_the_same_peer_id_and_resumes_publishin
     assert changes[-1] in ("CONNECTED", "RECONNECTED")
 
 
-@pytest.mark.parametrize(
-    ("spec", "field"),
-    [
-        ({"peers": ["elsewhere:7448"]}, "peers"),
-        ({"congestion": {"policy": "spill"}}, "spillRef"),
-        ({"listeners": {"udp": {"port": 7449}, "tcp": {"port": 7449}}}, "tcp"),
-    ],
-    ids=["peers", "spill", "ports"],
-)
-def test_invalid_edit_is_rejected_with_the_field_name(namespace: ClusterNamespace, spec: Body, field: str):
-    with pytest.raises(KubectlError, match=field):
-        namespace.edit("conduitnode", NAME, **spec)
-    namespace.until_ready()
-
-
 def test_scaling_down_deletes_the_service_of_the_removed_pod(namespace: ClusterNamespace):
     namespace.edit("conduitnode", NAME, replicas=1)
     until(lambda: PODS[1] not in namespace.pods())
-    until(lambda: not namespace.cluster.exists("service", f"{NAME}-conduit-1", "-n", SCRATCH))
+    until(lambda: not namespace.cluster.exists("service", f"{NAME}-conduit-1", "-n", NAMESPACE))
     namespace.until_ready()

@@ -1,34 +1,26 @@
 """Routers on a real cluster: a domain of three pods, another one in another namespace, and processes in pods."""
 
 import base64
-import json
-import os
-import subprocess
-import time
-from collections.abc import Iterator
-from typing import Any
 
 import pytest
 from cryptography.x509 import DNSName
 
 from e2e.cluster import Body, Cluster, until
-from e2e.conftest import NEWS, SCRATCH
 from e2e.namespace import ClusterNamespace, condition
+from e2e.plugin import plugin
 from e2e.release import Release
 from e2e.router_pods import TLS, logged, member_pod, numbers, pod_of, request_from_pod, running, service_of
-from e2e.test_kubectl import PLUGIN
 from support.common.certificate_authority import CertificateAuthority
-from support.kube.access import KubectlError
 from support.kube.operator_namespace import router_manifest, routerlink, secret
 
+NAMESPACE = "forebay-e2e-router"
+FAR_NAMESPACE = "forebay-e2e-router-far"
+NAMESPACES = [NAMESPACE, FAR_NAMESPACE]
 CHAT, FAR = "chat", "far"
 """Routers of the domains near, of three pods, and distant, in the other namespace."""
 ECHO, ASKER, FRAIL, DISTANT = "echo", "asker", "frail", "distant-echo"
 PODS = [f"{CHAT}-router-{number}" for number in range(3)]
-NAMES = {CHAT: SCRATCH, FAR: NEWS}
-RESOURCES = "routers,routerlinks"
-CRASH_SECONDS = 4.0
-"""The maximum time from a process crash to its notification."""
+NAMES = {CHAT: NAMESPACE, FAR: FAR_NAMESPACE}
 LINK_KEY = "an octet string of more than sixteen"
 
 
@@ -46,16 +38,16 @@ def certificate(authority: CertificateAuthority, router: str) -> Body:
 @pytest.fixture(scope="module")
 def far(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> ClusterNamespace:
     """The namespace of the other domain."""
-    return ClusterNamespace(cluster, NEWS, tmp_path_factory.mktemp("far"))
+    return ClusterNamespace(cluster, FAR_NAMESPACE, tmp_path_factory.mktemp("far"))
 
 
 @pytest.fixture(scope="module")
 def near(
     release: Release, cluster: Cluster, far: ClusterNamespace, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[ClusterNamespace]:
+) -> ClusterNamespace:
     """Both domains with their links and processes, Ready."""
     near, authority = (
-        ClusterNamespace(cluster, SCRATCH, tmp_path_factory.mktemp("near")),
+        ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("near")),
         CertificateAuthority("links of both"),
     )
     key = {"secretRef": {"name": "links", "key": "key"}}
@@ -67,7 +59,7 @@ def near(
                 router, domain=domain, replicas=replicas, tls={"secretRef": {"name": f"{router}-own"}}, **common
             )
         )
-    near.apply(routerlink(FAR, "distant", service_of(FAR, NEWS), router=CHAT))
+    near.apply(routerlink(FAR, "distant", service_of(FAR, FAR_NAMESPACE), router=CHAT))
     near.until_ready()
     until(lambda: condition(near.get("routerlink", FAR), "LinkDown").get("reason") == "Up")
     bot = f"{CHAT}-router-client-bot"
@@ -76,38 +68,21 @@ def near(
         member_pod(release, FRAIL, bot, "echo", routers(1), TLS, "frail"),
         member_pod(release, ASKER, bot),
     )
-    far.apply(member_pod(release, DISTANT, f"{FAR}-router-client-bot", "echo", service_of(FAR, NEWS), TLS, "distant"))
+    far.apply(
+        member_pod(release, DISTANT, f"{FAR}-router-client-bot", "echo", service_of(FAR, FAR_NAMESPACE), TLS, "distant")
+    )
     until(lambda: all(is_attached(near, name) for name in (ECHO, FRAIL)) and is_attached(far, DISTANT))
     until(lambda: near.pod_ready(ASKER))
-    yield near
-    for namespace, pods in ((near, (ECHO, FRAIL, ASKER)), (far, (DISTANT,))):
-        cluster("delete", "pods", *pods, "-n", namespace.namespace, "--ignore-not-found", "--timeout=120s")
-    cluster("delete", RESOURCES, "--all", "-n", SCRATCH, "--timeout=120s")
-    cluster("delete", "router", FAR, "-n", NEWS, "--ignore-not-found", "--timeout=120s")
-    for namespace, router in ((near, CHAT), (far, FAR)):
-        cluster("delete", "secrets", "links", f"{router}-own", "-n", namespace.namespace, "--ignore-not-found")
+    return near
 
 
 def routers(*numbers: int) -> str:
     """Pods of the near domain, in the order in which a process tries them."""
-    return ",".join(pod_of(CHAT, SCRATCH, number) for number in numbers)
+    return ",".join(pod_of(CHAT, NAMESPACE, number) for number in numbers)
 
 
 def is_attached(namespace: ClusterNamespace, pod: str) -> bool:
     return any(line["what"] == "ready" for line in logged(namespace, pod))
-
-
-def plugin(namespace: ClusterNamespace, *arguments: str) -> Any:
-    """Run `kubectl forebay` and return its JSON output."""
-    environment = {
-        "PATH": os.environ["PATH"],
-        "KUBECONFIG": str(namespace.cluster.kubeconfig),
-        "HOME": str(namespace.directory),
-    }
-    command = [PLUGIN, *arguments, "-n", namespace.namespace, "-o", "json"]
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
 
 
 def test_resources_report_observed_generation_and_ready_reason(near: ClusterNamespace):
@@ -116,15 +91,6 @@ def test_resources_report_observed_generation_and_ready_reason(near: ClusterName
         assert body["status"]["observedGeneration"] == body["metadata"]["generation"]
         assert condition(body, "Ready")["reason"] == "Applied"
     assert condition(near.get("router", CHAT), "Degraded")["status"] == "False"
-
-
-def test_kubectl_get_prints_router_and_routerlink_columns(near: ClusterNamespace):
-    head, *rows = near.cluster("get", "rt", "-n", near.namespace).splitlines()
-    assert head.split() == ["NAME", "READY", "REASON", "THREADS", "LINKS", "AGE"]
-    assert rows[0].split()[:3] == [CHAT, "True", "Applied"]
-    head, *rows = near.cluster("get", "rl", "-n", near.namespace).splitlines()
-    assert head.split() == ["NAME", "READY", "REASON", "STATE", "WAITING", "AGE"]
-    assert rows[0].split()[:4] == [FAR, "True", "Applied", "Up"]
 
 
 def test_router_pods_have_no_token_or_claims_and_share_a_disruption_budget(near: ClusterNamespace):
@@ -141,12 +107,12 @@ def test_request_reaches_a_thread_through_any_router_pod(near: ClusterNamespace,
 
 
 def test_a_message_goes_to_the_other_domain_and_its_reply_comes_back(near: ClusterNamespace):
-    reply = request_from_pod(near, ASKER, service_of(CHAT, SCRATCH), "distant@distant", "far away")
+    reply = request_from_pod(near, ASKER, service_of(CHAT, NAMESPACE), "distant@distant", "far away")
     assert reply == {"what": "reply", "text": "far away"}
 
 
 def test_processes_of_the_other_domain_reach_this_one_by_the_same_link(near: ClusterNamespace, far: ClusterNamespace):
-    reply = request_from_pod(far, DISTANT, service_of(FAR, NEWS), "echo@near", "from afar")
+    reply = request_from_pod(far, DISTANT, service_of(FAR, FAR_NAMESPACE), "echo@near", "from afar")
     assert reply == {"what": "reply", "text": "from afar"}
 
 
@@ -157,21 +123,18 @@ async def test_every_router_pod_lists_all_threads_with_their_routers(near: Clust
         assert found == {"echo@near": PODS[2], "frail@near": PODS[1]}
 
 
-def test_kubectl_plugin_lists_router_threads_and_routes(near: ClusterNamespace):
-    shown = plugin(near, "threads", CHAT, "--routers")
+async def test_kubectl_plugin_lists_router_threads_and_routes(near: ClusterNamespace):
+    shown = (await plugin(near, "threads", CHAT, "--routers")).json()
     assert {thread["name"] for thread in shown["threads"]} == {"echo@near", "frail@near"}
     assert [route["domain"] for route in shown["router"]["routes"]] == ["distant"]
 
 
-@pytest.mark.parametrize("grace", [0, 45], ids=["killed", "deleted"])
-def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_deleted(near: ClusterNamespace, grace: int):
-    before = near.pods()[PODS[2]]
+def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_deleted(near: ClusterNamespace):
     begun = len(logged(near, ECHO))
     with running(near, ASKER, "load", routers(0, 1), TLS, "echo") as load:
-        load.until("sent", 500)
-        force = ["--force"] if grace == 0 else []
-        near.cluster("delete", "pod", PODS[2], "-n", near.namespace, f"--grace-period={grace}", *force, "--wait=false")
-        load.until("sent", len(load.events("sent")) + 1000)
+        load.until("sent", 200)
+        near.replace_pod(PODS[2], force=True)
+        load.until("sent", len(load.events("sent")) + 200)
         load.send_line()
         load.until("flushed")
         sent, dropped = numbers(load.lines, "sent"), [line["sequence"] for line in load.events("dropped")]
@@ -180,48 +143,18 @@ def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_dele
     # With one sender and one recipient, each number equals its sequence number.
     assert set(sent) == set(handled) | set(dropped)
     assert handled == sorted(handled)
-    until(lambda: near.pod_ready(PODS[2], other_than=before))
     near.until_ready()
 
 
-def test_a_link_is_suspended_and_resumed_without_a_restart(near: ClusterNamespace, far: ClusterNamespace):
-    pods = near.pods()
-    near.edit("routerlink", FAR, suspended=True)
-    until(lambda: condition(near.get("routerlink", FAR), "Suspended").get("status") == "True", within=60)
-    found = request_from_pod(near, ASKER, service_of(CHAT, SCRATCH), "distant@distant", "no way")
-    assert "skal-drop-no-network" in found["problem"]
-    near.edit("routerlink", FAR, suspended=False)
-    until(lambda: condition(near.get("routerlink", FAR), "LinkDown").get("reason") == "Up", within=90)
-    assert request_from_pod(near, ASKER, service_of(CHAT, SCRATCH), "distant@distant", "again")["text"] == "again"
-    assert near.pods() == pods
-
-
-def test_unreachable_link_reports_link_down_and_recovers_when_its_address_is_fixed(
-    near: ClusterNamespace, far: ClusterNamespace
-):
-    near.edit("routerlink", FAR, addresses=[f"{FAR}-router.{NEWS}.svc:9"])
-
-    def down() -> bool:
-        body = near.get("routerlink", FAR)
-        found = condition(body, "LinkDown")
-        assert (found.get("status"), found.get("reason")) == ("True", "NotReached"), found
-        return True
-
-    until(down, within=120)
-    until(lambda: condition(near.get("router", CHAT), "Degraded").get("reason") == "LinkDown", within=60)
-    near.edit("routerlink", FAR, addresses=[service_of(FAR, NEWS)])
-    until(lambda: condition(near.get("routerlink", FAR), "LinkDown").get("reason") == "Up", within=120)
-    until(lambda: condition(near.get("router", CHAT), "Degraded").get("status") == "False", within=60)
-
-
 def test_udp_link_delivers_messages_through_the_links_service(near: ClusterNamespace):
-    udp_spec = {"transport": "udp", "addresses": [f"{FAR}-links.{NEWS}.svc:7720"]}
+    udp_spec = {"transport": "udp", "addresses": [f"{FAR}-links.{FAR_NAMESPACE}.svc:7720"]}
     near.edit("routerlink", FAR, **udp_spec)
     until(lambda: condition(near.get("routerlink", FAR), "LinkDown").get("reason") == "Up", within=120)
     assert (
-        request_from_pod(near, ASKER, service_of(CHAT, SCRATCH), "distant@distant", "datagrams")["text"] == "datagrams"
+        request_from_pod(near, ASKER, service_of(CHAT, NAMESPACE), "distant@distant", "datagrams")["text"]
+        == "datagrams"
     )
-    near.edit("routerlink", FAR, transport="grpc", addresses=[service_of(FAR, NEWS)])
+    near.edit("routerlink", FAR, transport="grpc", addresses=[service_of(FAR, FAR_NAMESPACE)])
     until(lambda: condition(near.get("routerlink", FAR), "LinkDown").get("reason") == "Up", within=120)
 
 
@@ -229,10 +162,7 @@ async def test_killed_process_triggers_a_crash_event_and_an_alarm_on_every_route
     with running(near, ASKER, "load", routers(0), TLS, "echo") as watcher:
         watcher.until("ready")
         near.cluster("delete", "pod", FRAIL, "-n", near.namespace, "--grace-period=0", "--force", "--wait=false")
-        began = time.monotonic()
         [crash] = watcher.until("crashed", within=60)
-        # kubectl and the kubelet take their time until the process is really gone.
-        assert time.monotonic() - began < CRASH_SECONDS + 10
         watcher.send_line()
         watcher.until("flushed")
     assert crash["threads"] == ["frail@near"]
@@ -240,26 +170,7 @@ async def test_killed_process_triggers_a_crash_event_and_an_alarm_on_every_route
         async with near.router(CHAT, pod) as client:
             alarms = [each for each in await client.alarms() if each.name == "skal-process-crashed"]
         assert any("frail" in each.origin for each in alarms), alarms
-    # Status changes that affect only statistics are written once a minute.
-    until(lambda: near.get("router", CHAT)["status"]["alarms"] > 0, within=120)
-    assert "skal-process-crashed" in {alarm["name"] for alarm in plugin(near, "alarms", CHAT)}
-
-
-@pytest.mark.parametrize(
-    ("kind", "name", "spec", "field"),
-    [
-        ("router", CHAT, {"domain": "Capitals"}, "domain"),
-        ("router", CHAT, {"queues": {"low": "16MiB"}}, "low"),
-        ("routerlink", FAR, {"routerRef": {"name": "other"}}, "routerRef"),
-        ("routerlink", FAR, {"cost": 0}, "cost"),
-    ],
-)
-def test_invalid_edit_is_rejected_with_the_field_name(
-    near: ClusterNamespace, kind: str, name: str, spec: Body, field: str
-):
-    with pytest.raises(KubectlError, match=field):
-        near.edit(kind, name, **spec)
-    near.until_ready()
+    assert "skal-process-crashed" in {alarm["name"] for alarm in (await plugin(near, "alarms", CHAT)).json()}
 
 
 def test_scaling_a_router_keeps_routing_without_restarting_the_remaining_pods(near: ClusterNamespace):

@@ -6,8 +6,7 @@ from pathlib import Path
 import pytest
 
 from e2e.cluster import Body, Cluster, until
-from e2e.conftest import RELEASE, RESTORED
-from e2e.namespace import KINDS, ClusterNamespace, condition
+from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from e2e.s3_pod import BUCKET, s3_pod
 from e2e.test_backup import ARTICLES, MESSAGES, manifests, offer
@@ -19,6 +18,8 @@ from support.kube.operator_namespace import resource
 from support.peers import seaweedfs
 from support.store.calls import publish, take
 
+NAMESPACE = "forebay-e2e-recovery"
+NAMESPACES = [NAMESPACE]
 READY_SECONDS = 400
 
 
@@ -26,14 +27,13 @@ READY_SECONDS = 400
 def bucket_secret(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[Body]:
     if reason := seaweedfs.lacking():
         missing(reason)
-    with s3_pod(release, ClusterNamespace(cluster, RELEASE, tmp_path)) as data:
+    with s3_pod(release, ClusterNamespace(cluster, release.name, tmp_path)) as data:
         yield {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "bucket"}, "stringData": data}
 
 
 @pytest.fixture
-def team(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[ClusterNamespace]:
-    yield ClusterNamespace(cluster, RESTORED, tmp_path)
-    cluster("delete", f"{KINDS},pvc", "--all", "-n", RESTORED, "--wait=false")
+def team(release: Release, cluster: Cluster, tmp_path: Path) -> ClusterNamespace:
+    return ClusterNamespace(cluster, NAMESPACE, tmp_path)
 
 
 def protect(service: Body) -> Body:
@@ -60,7 +60,7 @@ async def test_deleted_namespace_returns_from_its_bucket_with_one_apply(
     team.apply(*schedules)
     team.until_ready(READY_SECONDS)
 
-    team.cluster("delete", "namespace", RESTORED, "--timeout=300s", within=330)
+    team.cluster("delete", "namespace", NAMESPACE, "--timeout=300s", within=330)
     # The cluster administrator's part: an empty namespace with the operator's Role.
     release.create_namespaces()
     release.install()

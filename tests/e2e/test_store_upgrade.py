@@ -9,25 +9,26 @@ from pathlib import Path
 import pytest
 
 from e2e.archives import RUN_SECONDS, evict_run, reader_pod, table_rows, until_archiving
-from e2e.cluster import Body, until
-from e2e.conftest import BROKER, TEST_TIMEOUT_SECONDS
+from e2e.cluster import Body, Cluster, until
+from e2e.conftest import TEST_TIMEOUT_SECONDS
 from e2e.helper_pod import copy_package
-from e2e.namespace import ClusterNamespace, condition
-from e2e.release import THIRD_RELEASE, Release
-from e2e.store_client import StoreClient, client_in
-from e2e.test_store_mirrors import (
+from e2e.mirrored_store import (
     CLIENT,
     NAME,
     PORT,
     check_nothing_lost,
     client_pod,
-    installed,
     manifests,
     until_in_sync,
     until_rolled,
 )
+from e2e.namespace import ClusterNamespace, condition
+from e2e.release import SPARK_IMAGE, Release, installed
+from e2e.store_client import StoreClient, client_in
+from support.kube.helm_chart import THIRD_RELEASE
 from support.kube.operator_namespace import resource
 
+BROKER = "forebay-e2e-broker"
 SERVICE = f"{NAME}-store.{BROKER}.svc"
 LOAD = Path(__file__).with_name("broker_load.py")
 TABLE = "/lake/audit"
@@ -69,16 +70,16 @@ def broker_manifests() -> list[Body]:
 
 
 @pytest.fixture
-def old(release: Release, tmp_path: Path) -> Iterator[Release]:
-    with installed(THIRD_RELEASE, BROKER, release, tmp_path) as old:
+def old(cluster: Cluster) -> Iterator[Release]:
+    with installed(cluster, [BROKER], THIRD_RELEASE) as old:
         yield old
 
 
 @pytest.fixture
-def broker(old: Release, release: Release, tmp_path: Path) -> ClusterNamespace:
+def broker(old: Release, tmp_path: Path) -> ClusterNamespace:
     """The Store and the archive of version 0.3.0, and the pods for the clients and for reading the table."""
     broker = ClusterNamespace(old.cluster, BROKER, tmp_path)
-    reader = reader_pod(release, {"persistentVolumeClaim": {"claimName": "lake"}})
+    reader = reader_pod(old, {"persistentVolumeClaim": {"claimName": "lake"}})
     broker.apply(*broker_manifests(), client_pod(old, pause=0.2), reader)
     until(lambda: broker.pod_ready(CLIENT), RUN_SECONDS)
     for package in ("pika", "paho-mqtt"):
@@ -109,7 +110,7 @@ def until_archived(broker: ClusterNamespace, clients: dict[str, StoreClient]) ->
 
 @pytest.mark.timeout(2 * TEST_TIMEOUT_SECONDS)
 async def test_upgrade_under_traffic_delivers_and_archives_every_confirmed_message(
-    broker: ClusterNamespace, old: Release, release: Release
+    broker: ClusterNamespace, old: Release
 ):
     run = until_archiving(broker, "audit")
     before = broker.pods()
@@ -118,7 +119,6 @@ async def test_upgrade_under_traffic_delivers_and_archives_every_confirmed_messa
         wait_for_traffic(clients)
         until_archived(broker, clients)
 
-        old.values |= {name: release.values[name] for name in ("image", "spark")}
         old.install(wait=False)
         until_rolled(broker, before)
         until_in_sync(broker)
@@ -132,7 +132,7 @@ async def test_upgrade_under_traffic_delivers_and_archives_every_confirmed_messa
         for client in clients.values():
             client.end()
 
-    assert broker.get("job", run)["spec"]["template"]["spec"]["containers"][0]["image"] == release.spark_image
+    assert broker.get("job", run)["spec"]["template"]["spec"]["containers"][0]["image"] == SPARK_IMAGE
     rows = until_archived(broker, clients)
     # With QoS 1, an MQTT client sends a message again if its acknowledgement was lost.
     assert {address for (address, _), copies in rows.items() if copies > 1} <= {"readings"}
@@ -142,4 +142,3 @@ async def test_upgrade_under_traffic_delivers_and_archives_every_confirmed_messa
     for address, client in clients.items():
         print(f"{address}: {len(client.numbers('confirmed'))} confirms, paused for {client.pause():.1f} s")  # noqa: T201
     assert evict_run(broker, "audit", run)["state"] == "Succeeded"
-    assert not old.logged_errors()

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from e2e.cluster import Cluster, until
-from e2e.conftest import NEWS, SCRATCH
 from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from forebay.client import Store
@@ -16,28 +15,32 @@ from support.common.certificate_authority import mount
 from support.common.environment import CHECKOUT
 from support.kube.operator_namespace import resource
 
+OWNER = "forebay-e2e-owner"
+TEAM = "forebay-e2e-team"
+NAMESPACES = [OWNER, TEAM]
 PAGE = CHECKOUT / "docs" / "operations" / "teams.md"
-GRANT = {"namespace": NEWS, "names": ["shop.*"], "write": ["jobs"]}
+GRANT = {"namespace": TEAM, "names": ["shop.*"], "write": ["jobs"]}
 
 
 @pytest.fixture
-def owner(scratch: ClusterNamespace, release: Release, cluster: Cluster) -> Iterator[ClusterNamespace]:
-    image = "{repository}:{tag}".format(**release.values["image"])
-    manifests = PAGE.read_text().split("```")[1].removeprefix("yaml").replace("registry.example.com/worker", image)
-    cluster("create", "rolebinding", "owner", "--clusterrole=admin", "--user=owner", "-n", SCRATCH)
-    until(lambda: cluster("auth", "can-i", "create", "stores.forebay.dev", "--as=owner", "-n", SCRATCH))
-    cluster("apply", "--as=owner", "-n", SCRATCH, "-f", "-", stdin=manifests)
-    yield scratch
-    cluster("delete", "deployment/worker", "rolebinding/owner", "-n", SCRATCH)
+def owner(release: Release, cluster: Cluster, tmp_path: Path) -> Iterator[ClusterNamespace]:
+    release.install(userRoles=True)
+    manifests = (
+        PAGE.read_text().split("```")[1].removeprefix("yaml").replace("registry.example.com/worker", release.image)
+    )
+    cluster("create", "rolebinding", "owner", "--clusterrole=admin", "--user=owner", "-n", OWNER)
+    until(lambda: cluster("auth", "can-i", "create", "stores.forebay.dev", "--as=owner", "-n", OWNER))
+    cluster("apply", "--as=owner", "-n", OWNER, "-f", "-", stdin=manifests)
+    yield ClusterNamespace(cluster, OWNER, tmp_path)
+    release.uninstall()  # Its ClusterRoles would outlast the namespaces.
 
 
 @pytest.fixture
-def team(owner: ClusterNamespace, cluster: Cluster, tmp_path: Path) -> Iterator[ClusterNamespace]:
-    namespace, store = ClusterNamespace(cluster, NEWS, tmp_path), {"name": "tasks", "namespace": SCRATCH}
+def team(owner: ClusterNamespace, cluster: Cluster, tmp_path: Path) -> ClusterNamespace:
+    namespace, store = ClusterNamespace(cluster, TEAM, tmp_path), {"name": "tasks", "namespace": OWNER}
     user = resource("StoreUser", "web", storeRef=store, permissions=[{"write": ".*", "read": ".*"}])
     namespace.apply(user, resource("StoreQueue", "shop.orders", storeRef=store))
-    yield namespace
-    cluster("delete", "storeuser/web", "storequeue/shop.orders", "-n", NEWS)
+    return namespace
 
 
 async def test_worker_processes_the_jobs_of_a_team_while_it_has_a_grant(
@@ -51,17 +54,17 @@ async def test_worker_processes_the_jobs_of_a_team_while_it_has_a_grant(
     set_grants([GRANT], "Applied")
     owner.until_ready()
     files = {key: b64decode(value) for key, value in team.get("secret", "web-storeuser")["data"].items()}
-    with owner.cluster.forwarded("service/tasks-store", SCRATCH, "grpc") as port:
+    with owner.cluster.forwarded("service/tasks-store", OWNER, "grpc") as port:
         async with Store.connect(f"localhost:{port}", mount(team.directory / "web", files)) as store:
             await store.publish("jobs", b"invoice")
             await store.publish("shop.orders", b"kept")
-            until(lambda: "done: invoice" in owner.cluster("logs", "deployment/worker", "-n", SCRATCH))
-            owner.cluster("annotate", "store/tasks", "forebay.dev/paused=true", "-n", SCRATCH)
+            until(lambda: "done: invoice" in owner.cluster("logs", "deployment/worker", "-n", OWNER))
+            owner.cluster("annotate", "store/tasks", "forebay.dev/paused=true", "-n", OWNER)
             set_grants([], "NotGranted")
             with pytest.raises(PermissionDeniedError):
                 await store.get("shop.orders")
-            owner.cluster("delete", "secret/tasks-store-config", "-n", SCRATCH)
-            owner.cluster("annotate", "store/tasks", "forebay.dev/paused-", "-n", SCRATCH)
+            owner.cluster("delete", "secret/tasks-store-config", "-n", OWNER)
+            owner.cluster("annotate", "store/tasks", "forebay.dev/paused-", "-n", OWNER)
             until(lambda: "GrantRevoked" in condition(owner.get("store", "tasks"), "Degraded").get("message", ""))
             set_grants([GRANT], "Applied")
             assert [each.message.body for each in await store.get("shop.orders")] == [b"kept"]

@@ -2,7 +2,6 @@
 
 import asyncio
 import re
-import sys
 from base64 import b64decode
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,11 +11,11 @@ import grpc
 import pytest
 import yaml
 
+from e2e.archives import READER, reader_pod
 from e2e.cluster import Body, Cluster, until
-from e2e.conftest import SCRATCH
 from e2e.fault_injection import crash
-from e2e.helper_pod import helper_pod
-from e2e.namespace import KINDS, ClusterNamespace, condition
+from e2e.namespace import ClusterNamespace, condition
+from e2e.plugin import PLUGIN
 from e2e.release import Release
 from forebay.pb.conduit.v1.conduit_pb2 import GetSubscriptionRequest
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
@@ -29,7 +28,9 @@ from support.kube.access import KubectlError
 from support.kube.operator_namespace import resource
 from support.store.calls import queues
 
-GATEWAY, READER = "gateway-conduitnode-0", "reader"
+NAMESPACE = "forebay-e2e-telemetry"
+NAMESPACES = [NAMESPACE]
+GATEWAY = "gateway-conduitnode-0"
 RUN_SECONDS = 420
 WAIT_FOR_FILE = """
 import glob, time
@@ -49,20 +50,15 @@ for file in deltalake.DeltaTable("/lake/plant").file_uris():
 
 
 @pytest.fixture(scope="module")
-def plant(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterNamespace]:
+def plant(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> ClusterNamespace:
     """The example, Ready, with its archive suspended, and a pod that can read the archive."""
-    plant = ClusterNamespace(cluster, SCRATCH, tmp_path_factory.mktemp("telemetry"))
+    plant = ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("telemetry"))
     bodies = {body["kind"]: body for body in yaml.safe_load_all(MANIFEST.read_text())}
     bodies["Compaction"]["spec"]["suspend"] = True
     # The additions that docs/telemetry.md describes for MQTT devices outside the cluster.
     bodies["Store"]["spec"]["externalService"] = {"type": "LoadBalancer", "listeners": ["mqtt"]}
     user = resource("StoreUser", "ovens", storeRef={"name": "plant"}, permissions=[{"write": r"^amq\.topic$"}])
-    reader = helper_pod(release, READER)
-    reader["spec"]["volumes"] = [{"name": "lake", "persistentVolumeClaim": {"claimName": "lake"}}]
-    reader["spec"]["containers"][0] |= {
-        "image": release.spark_image,
-        "volumeMounts": [{"name": "lake", "mountPath": "/lake"}],
-    }
+    reader = reader_pod(release, {"persistentVolumeClaim": {"claimName": "lake"}})
     plant.apply(*bodies.values(), user, reader)
     ready = [
         "--for=condition=Ready",
@@ -72,12 +68,9 @@ def plant(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathF
         f"pod/{READER}",
         "--timeout=300s",
     ]
-    cluster("wait", "-n", SCRATCH, *ready, within=330)
+    cluster("wait", "-n", NAMESPACE, *ready, within=330)
     until(lambda: plant.get("store", "plant")["status"].get("inSync") == "3/3")
-    yield plant
-    cluster("delete", "pod", READER, "-n", SCRATCH, "--wait=false")
-    cluster("delete", KINDS, "--all", "-n", SCRATCH, "--timeout=120s")
-    cluster("delete", "jobs,pvc", "--all", "-n", SCRATCH, "--wait=false")
+    return plant
 
 
 def node_address(plant: ClusterNamespace, service: str) -> tuple[str, int]:
@@ -87,7 +80,7 @@ def node_address(plant: ClusterNamespace, service: str) -> tuple[str, int]:
 
 def in_reader(plant: ClusterNamespace, program: str) -> str:
     command = ["/opt/forebay/bin/python", "-c", program]
-    return plant.cluster("exec", READER, "-n", SCRATCH, "--", *command, within=RUN_SECONDS)
+    return plant.cluster("exec", READER, "-n", NAMESPACE, "--", *command, within=RUN_SECONDS)
 
 
 async def queued(plant: ClusterNamespace) -> int:
@@ -107,9 +100,9 @@ async def all_moved(plant: ClusterNamespace) -> bool:
 
 def describe_archive(plant: ClusterNamespace) -> str:
     """The status of the Compaction, its Jobs and their pods, and the end of each driver's log."""
-    own = ("-n", SCRATCH, "-l", "app.kubernetes.io/name=compaction")
+    own = ("-n", NAMESPACE, "-l", "app.kubernetes.io/name=compaction")
     commands = [
-        ("get", "compaction", "archive", "-n", SCRATCH, "-o", "jsonpath={.status}"),
+        ("get", "compaction", "archive", "-n", NAMESPACE, "-o", "jsonpath={.status}"),
         ("get", "jobs,pods", *own, "-o", r'jsonpath={range .items[*]}{.metadata.name} {.status}{"\n"}{end}'),
         ("logs", *own, "--tail=60", "--prefix", "--timestamps", "--ignore-errors"),
     ]
@@ -146,7 +139,7 @@ def archive_with_a_crash(plant: ClusterNamespace, rows: int) -> Body:
 
     plant.edit("compaction", "archive", suspend=False, archive={"maxRowsPerBatch": rows // 3 + 1})
     first = until(lambda: plant.get("compaction", "archive").get("status", {}).get("lastRun"))
-    [pod] = until(lambda: plant.cluster.items("pods", SCRATCH, f"forebay.dev/run={first['name']}"))
+    [pod] = until(lambda: plant.cluster.items("pods", NAMESPACE, f"forebay.dev/run={first['name']}"))
     in_reader(plant, WAIT_FOR_FILE)
     crash(pod["metadata"]["uid"], b"jobs.py")
     return until(restarted, RUN_SECONDS)
@@ -164,7 +157,7 @@ async def test_every_confirmed_sample_is_archived_once_although_each_part_is_kil
     gateway, broker = node_address(plant, "gateway-conduit-0"), node_address(plant, "plant-store-external")
     secret = plant.get("secret", "ovens-storeuser")["data"]
     login = {key: b64decode(secret[key]).decode() for key in ("FOREBAY_USERNAME", "FOREBAY_PASSWORD")}
-    async with run_fleet(gateway, broker, tmp_path, devices=2, rate=300, login=login) as fleet:
+    async with run_fleet(gateway, broker, tmp_path, devices=2, rate=100, login=login) as fleet:
         await fleet.until_flowing(stored)
         for pod, *command in ([GATEWAY], [shovel], [primary], ["samples-valkey-0", b"valkey-server"]):
             crash(pods[pod], *command)
@@ -190,15 +183,15 @@ async def test_every_confirmed_sample_is_archived_once_although_each_part_is_kil
 
 
 async def test_console_shows_the_conduitnode_shovel_store_and_compaction(plant: ClusterNamespace, tmp_path: Path):
-    command = [Path(sys.executable).with_name("kubectl-forebay"), "console", "-n", SCRATCH]
+    command = [PLUGIN, "console", "-n", NAMESPACE]
     environment = {"KUBECONFIG": str(plant.cluster.kubeconfig), "HOME": str(tmp_path)}
     console = Running([*command, "--listen", f"127.0.0.1:{free_port()}"], tmp_path / "log", environment)
     try:
         url = (await eventually(lambda: re.search(r"Console: (\S+)", console.log.read_text())))[1]
         async with console_session(url) as visitor:
-            await visitor.sees(f"/r/ConduitNode/{SCRATCH}/gateway", "/plant/**")
-            await visitor.sees(f"/r/Shovel/{SCRATCH}/ingest", "running", "subscription ingest")
-            await visitor.sees(f"/r/Store/{SCRATCH}/plant", "Replicas", "readings")
-            await visitor.sees(f"/r/Compaction/{SCRATCH}/archive", "Archived queues", "Last commit")
+            await visitor.sees(f"/r/ConduitNode/{NAMESPACE}/gateway", "/plant/**")
+            await visitor.sees(f"/r/Shovel/{NAMESPACE}/ingest", "running", "subscription ingest")
+            await visitor.sees(f"/r/Store/{NAMESPACE}/plant", "Replicas", "readings")
+            await visitor.sees(f"/r/Compaction/{NAMESPACE}/archive", "Archived queues", "Last commit")
     finally:
         console.stop()

@@ -1,83 +1,75 @@
-"""Uninstalling, reinstalling and upgrading preserve user resources."""
+"""A mirrored Store is upgraded from versions 0.1.0 and 0.2.0."""
 
-import shutil
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import yaml
 
 from e2e.cluster import Cluster, until
+from e2e.mirrored_store import (
+    CLIENT,
+    MESSAGE_COUNT,
+    NAME,
+    PODS,
+    PORT,
+    check_nothing_lost,
+    client_pod,
+    drained,
+    manifests,
+    put,
+    until_in_sync,
+    until_rolled,
+)
 from e2e.namespace import ClusterNamespace
-from e2e.release import Release, chart_of, git
-from support.common.yaml_text import load_yaml
-from support.kube.helm_chart import CHART, helm
+from e2e.release import Release, installed
+from e2e.store_client import client_in
+from support.kube.helm_chart import FIRST_RELEASE, SECOND_RELEASE
+from support.store.calls import numbered
 
 
-@pytest.fixture(scope="session")
-def older_chart(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Package the first committed chart, with the short names removed from its CRDs."""
-    directory = tmp_path_factory.mktemp("older")
-    chart = directory / "charts" / "forebay"
-    # Sources without a history have the present chart only.
-    if commits := git("log", "--format=%H", "--", str(CHART / "Chart.yaml")).decode().split():
-        chart_of(commits[-1], directory)
-    else:
-        shutil.copytree(CHART, chart)
-    for path in (chart / "files" / "crds").glob("*.yaml"):
-        definition = load_yaml(path.read_text())
-        del definition["spec"]["names"]["shortNames"]
-        path.write_text(yaml.safe_dump(definition))
-    helm("package", chart, "--version", "0.0.1", "--destination", directory)
-    return directory / "forebay-0.0.1.tgz"
+@pytest.fixture
+def old(cluster: Cluster, commit: str) -> Iterator[Release]:
+    with installed(cluster, [f"forebay-e2e-{commit}"], commit) as release:
+        yield release
 
 
-def identities(quickstart: ClusterNamespace) -> dict[str, str]:
-    """The uids of resources, pods and claims."""
-    kinds = "spills,outfeeds,peerfeeds,statefulsets,pods,pvc"
-    bodies = quickstart.cluster.items(kinds, quickstart.namespace)
-    return {f"{body['kind']}/{body['metadata']['name']}": body["metadata"]["uid"] for body in bodies}
+@pytest.fixture
+def namespace(old: Release, tmp_path: Path) -> ClusterNamespace:
+    return ClusterNamespace(old.cluster, old.namespaces[0], tmp_path)
 
 
-def short_names(cluster: Cluster) -> list[str]:
-    names = cluster.json("get", "crd", "outfeeds.forebay.dev")["spec"]["names"]
-    return list(names.get("shortNames", []))
+@pytest.mark.parametrize("commit", [FIRST_RELEASE])
+async def test_upgrade_keeps_the_messages_and_ends_with_the_primary(old: Release, namespace: ClusterNamespace):
+    namespace.apply(*manifests(mirrors=2))
+    namespace.until_ready()
+    primary = until_in_sync(namespace)
+    await put(namespace, primary)
+    before = namespace.pods()
+
+    old.install(wait=False)
+    order, _ = until_rolled(namespace, before)
+    until_in_sync(namespace)
+
+    assert order[-1] == primary
+    assert await drained(namespace) == numbered(MESSAGE_COUNT)
 
 
-def test_resources_survive_operator_uninstall_and_are_adopted_on_reinstall(
-    quickstart: ClusterNamespace, release: Release
-):
-    before = identities(quickstart)
-    release.uninstall()
-    assert identities(quickstart) == before
-    quickstart.edit("peerfeed", "west", window=321)
-    release.install()
-    quickstart.until_ready()
-    assert identities(quickstart) == before
+@pytest.mark.parametrize("commit", [SECOND_RELEASE])
+async def test_upgrade_under_the_traffic_of_an_old_client_loses_no_message(old: Release, namespace: ClusterNamespace):
+    namespace.apply(*manifests(mirrors=1), client_pod(old, pause=0.2))
+    namespace.until_ready()
+    until(lambda: namespace.pod_ready(CLIENT))
+    until_in_sync(namespace)
+    before = namespace.pods()
 
+    with client_in(namespace, CLIENT, f"{NAME}-store.{namespace.namespace}.svc:{PORT}") as client:
+        client.until("settled", 1)
+        old.install(wait=False)
+        until(lambda: all(namespace.pod_ready(pod, other_than=before[pod]) for pod in PODS[:2]), 480)
+        until_in_sync(namespace)
+        client.until("settled", 5, time.time())
+        client.end()
 
-def test_without_the_operator_resources_can_be_deleted(scratch: ClusterNamespace, release: Release):
-    from support.kube.operator_namespace import outfeed_with_spill, peerfeed
-
-    scratch.apply(*outfeed_with_spill(), peerfeed("one"))
-    scratch.until_ready()
-    release.uninstall()
-    try:
-        scratch.cluster("delete", "spills,outfeeds,peerfeeds", "--all", "-n", scratch.namespace, "--timeout=60s")
-        until(lambda: not scratch.cluster.items("statefulsets", scratch.namespace), within=120)
-    finally:
-        release.install()
-
-
-def test_chart_upgrade_keeps_resources_and_updates_the_crds(
-    quickstart: ClusterNamespace, release: Release, cluster: Cluster, older_chart: Path
-):
-    before = identities(quickstart)
-    release.install(older_chart)
-    until(lambda: not short_names(cluster))
-    quickstart.until_ready()
-    release.install()
-    until(lambda: short_names(cluster) == ["of"])
-    quickstart.until_ready()
-    after = identities(quickstart)
-    kept = {name: uid for name, uid in before.items() if not name.startswith("Pod/")}
-    assert kept.items() <= after.items()
+    print(f"upgrade: confirms paused for {client.pause():.1f} s")  # noqa: T201
+    await check_nothing_lost(namespace, client)

@@ -9,7 +9,6 @@ whole log is the error message if it fails. There is no webhook, TTL or UI port.
 import json
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
 from datetime import UTC, datetime
 from typing import Any, Self
 
@@ -35,13 +34,10 @@ RBAC_RULES = [
 ]
 
 
-@contextmanager
-def spark_applications(cluster: Cluster) -> Iterator[None]:
-    """Install the SparkApplication CRD for the block. After its removal, watches on it fail and report errors."""
-    cluster("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=json.dumps(spark_crd.definition()))
+def install_spark_crd(cluster: Cluster) -> None:
+    if not cluster.exists("crd", KIND):
+        cluster("create", "-f", "-", stdin=json.dumps(spark_crd.definition()))
     until(lambda: cluster.json("get", KIND, "-n", "default"))
-    yield
-    cluster("delete", "crd", KIND, "--ignore-not-found", "--timeout=60s")
 
 
 class SparkOperator:
