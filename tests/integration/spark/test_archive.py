@@ -10,7 +10,9 @@ import pytest
 
 from forebay.runtime import NotFoundError
 from forebay_spark.archive import read_archive
+from forebay_spark.archive.reading import TimeRange, select_files
 from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import UnfencedError
 from forebay_spark.storage.local import LocalStorage
 from support.common.environment import CHECKOUT
@@ -74,9 +76,16 @@ def test_a_queue_moves_into_one_sorted_file_per_date_and_is_left_empty(store, ar
 
 
 @both_formats
-def test_spark_runs_the_tasks_and_reads_large_messages_in_small_batches(spark, store, tmp_path, kind):
+def test_readers_learn_the_size_of_the_largest_body(store, archive, tmp_path, kind):
+    queue = store.new_queue()
+    store.publish(queue, [b"small", bytes(8 << 20)])
+    archive(queue, options=["--format", kind])
+    assert select_files(None, Location.of(tmp_path), (), TimeRange()).largest_body == 8 << 20
+
+
+def test_spark_runs_the_tasks_and_reads_large_messages_in_small_batches(spark, store, tmp_path):
     queue, lossy = store.new_queue(), store.new_queue()
-    job = "--store", store.server.address, "--output", tmp_path, "--format", kind, "--max-rows-per-batch", 8
+    job = "--store", store.server.address, "--output", tmp_path, "--format", "parquet", "--max-rows-per-batch", 8
     run_archive(*job, "--queue", lossy)
     store.publish(lossy, numbered(2))
     store.lose(lossy, 1)

@@ -105,7 +105,7 @@ def test_spill_compaction_matches_the_reference_model_for_every_owner(
     assert job_result.values["corrupt"] == sum(part.corrupt for result in results for part in result.values())
 
 
-@FEW_EXAMPLES
+@settings(FEW_EXAMPLES, max_examples=examples(2))
 @given(contents(least=30), st.none() | st.integers(EPOCH, EPOCH + 30), st.none() | st.integers(100, 2000))
 @example(SPREAD, EPOCH + 5, 1000)
 def test_compaction_of_an_owner_split_across_tasks_matches_the_reference_model(

@@ -62,5 +62,5 @@ async def test_compaction_during_draining_loses_duplicates_and_reorders_nothing(
     times = Counter(drained)
     assert set(times) == {data for start in range(0, 5 * ARTICLES, ARTICLES) for data in articles(start)}
     assert set(times.values()) <= {1, 2}
-    first = sorted(times, key=drained.index)
+    first = list(dict.fromkeys(drained))
     assert first == sorted(first, key=lambda data: data[:8])

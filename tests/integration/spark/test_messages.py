@@ -5,6 +5,7 @@ from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame
 
 from forebay.msgstore import RealDisk
+from forebay_spark.errors import OptionError
 from forebay_spark.sources.messages import FORMAT, TABLES, MessagesSource
 from support.outfeed.feed_logs import key
 from support.spark.data_directories import opened
@@ -61,9 +62,9 @@ def test_records_table_can_be_grouped_by_a_single_column(load, directory):
     assert row["state"] == "whole"
 
 
-def test_unknown_table_error_lists_the_valid_tables(load, directory):
-    with pytest.raises(PySparkException, match="must be one of records"):
-        load(directory, "bodies")
+def test_unknown_table_error_lists_the_valid_tables():
+    with pytest.raises(OptionError, match="must be one of records"):
+        MessagesSource({"table": "bodies"}).schema()
 
 
 def test_loading_a_directory_without_messages_is_an_error(load, tmp_path):

@@ -21,6 +21,7 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, open_storage
 from support.common.environment import CHECKOUT
 from support.spark.archive_files import row, write_part
+from support.spark.archives import run_archive
 from support.spark.jobs import run_job
 
 pytestmark = pytest.mark.slow
@@ -91,7 +92,7 @@ def test_mqtt_sender_reaches_an_existing_archive_and_its_replay(spark, store, re
     )
     for message in sent:
         store.call(methodcaller("publish_message", message))
-        run_job(spark, "archive", "--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
+        run_archive("--store", store.server.address, "--queue", source, "--output", tmp_path, *options, spark=spark)
 
     replay("--input", tmp_path, "--address", everything)
     replay("--input", tmp_path, "--address", some, "--where", f"{'device' if typed else 'mqtt_origin.device'} = 'oven'")
@@ -100,11 +101,11 @@ def test_mqtt_sender_reaches_an_existing_archive_and_its_replay(spark, store, re
     assert [each.mqtt for each in store.messages(some)] == [sent[1].mqtt]
 
 
-def test_rows_without_bodies_are_refused_before_anything_is_published(spark, store, replay, tmp_path):
+def test_rows_without_bodies_are_refused_before_anything_is_published(store, replay, tmp_path):
     source, queue = store.new_queue(), store.new_queue()
     store.publish(source, [b"kept", b'{"id": 1}'])
     options = ["--format", "delta", "--schema", "id BIGINT", "--drop-bodies"]
-    run_job(spark, "archive", "--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
+    run_archive("--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
     with pytest.raises(DroppedBodyError, match=f"position 1 of queue {source} .* --drop-bodies"):
         replay("--input", tmp_path, "--address", queue)
     assert store.bodies(queue) == []

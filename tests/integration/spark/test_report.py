@@ -1,11 +1,12 @@
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import NamedTuple
+from unittest.mock import patch
 
 import pytest
 
 from forebay_spark.errors import OptionError
-from forebay_spark.outcomes.parquet_store import OutcomeStore
-from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES
+from forebay_spark.jobs import feed_report
 from forebay_spark.report.summary import (
     BacklogPeak,
     GroupTotal,
@@ -13,10 +14,8 @@ from forebay_spark.report.summary import (
     PeerTotal,
     Refusal,
     ReportSummary,
-    last_days,
-    summarize,
 )
-from forebay_spark.runtime.locations import Location
+from forebay_spark.runtime.result import JobResult
 from support.spark.jobs import run_job
 from support.spark.outcome_logs import DAY, HOUR, START, outcome, sample, write
 
@@ -47,11 +46,25 @@ def compacted(spark, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return directory / "kept"
 
 
+class Report(NamedTuple):
+    page: Path
+    result: JobResult
+    summary: ReportSummary
+
+
 @pytest.fixture(scope="module")
-def summary(spark, compacted: Path) -> ReportSummary:
-    outcomes, backlogs = (OutcomeStore(spark, Location.of(compacted)).read(table) for table in (OUTCOMES, BACKLOGS))
-    first, last = last_days(outcomes, 7)
-    return summarize(outcomes, backlogs, first, last)
+def report(spark, compacted: Path, tmp_path_factory: pytest.TempPathFactory) -> Report:
+    """Run the job where an old page exists."""
+    page = tmp_path_factory.mktemp("page") / "report.html"
+    page.write_text("old")
+    with patch.object(feed_report, "render", wraps=feed_report.render) as render:
+        result = run_job(spark, "feed-report", "--outcomes", compacted, "--to", page)
+    return Report(page, result, *render.call_args.args)
+
+
+@pytest.fixture
+def summary(report: Report) -> ReportSummary:
+    return report.summary
 
 
 def test_report_period_ends_on_the_day_of_the_newest_outcome(summary):
@@ -81,14 +94,11 @@ def test_report_ranks_newsgroups_by_volume(summary):
     assert summary.groups == [GroupTotal("misc.test", 3, 550), GroupTotal("sci.physics", 1, 200)]
 
 
-def test_report_replaces_the_old_page_and_leaves_no_temporary_file(spark, compacted, tmp_path):
-    page = tmp_path / "report.html"
-    page.write_text("old")
-    result = run_job(spark, "feed-report", "--outcomes", compacted, "--to", page)
-    assert page.read_text().startswith("<!DOCTYPE html>")
-    assert [file.name for file in tmp_path.iterdir()] == ["report.html"]
-    assert result.values["outcomes"] == {"accepted": 4, "refused": 1, "rejected": 2}
-    assert result.values["bytesOut"] == page.stat().st_size
+def test_report_replaces_the_old_page_and_leaves_no_temporary_file(report):
+    assert report.page.read_text().startswith("<!DOCTYPE html>")
+    assert list(report.page.parent.iterdir()) == [report.page]
+    assert report.result.values["outcomes"] == {"accepted": 4, "refused": 1, "rejected": 2}
+    assert report.result.values["bytesOut"] == report.page.stat().st_size
 
 
 def test_report_on_an_empty_directory_says_there_are_no_outcomes(spark, tmp_path):

@@ -7,7 +7,7 @@ import duckdb
 import pytest
 
 from forebay_spark.archive import read_archive
-from support.common.environment import CHECKOUT, SEED
+from support.common.environment import CHECKOUT, SCALE, SEED
 from support.spark.archives import committed_files, delta_table, run_archive
 from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
 
@@ -27,10 +27,10 @@ def test_readers_agree_on_random_filters_before_and_after_a_merge(spark, store, 
         result = run_archive(*options, "--schema", SCHEMA, "--max-rows-per-batch", 12, "--file-size", file_size)
         assert (result.failures, result.values["bodyErrors"]) == ([], 0)
         assert abs(len(committed_files(tmp_path)) - files) <= 1  # midnight adds one
-        filters = random_filters(generator, 4)
+        filters = random_filters(generator, 2 * SCALE)
         assert list(wrong_answers(tmp_path, rows, filters)) == []
         frame = read_archive(spark, str(tmp_path))
-        for each in generator.sample(filters, 12):
+        for each in generator.sample(filters, 6 * SCALE):
             assert sorted(row.id for row in frame.where(each.sql).select("id").collect()) == each.select(rows), each
         delta_table(tmp_path).create_checkpoint()
 
@@ -42,7 +42,7 @@ def test_readers_agree_after_a_delete_and_the_next_run(table):
     table.archive("--schema", SCHEMA)
     table.delta.delete("id = 0")
     table.archive()
-    assert list(wrong_answers(table.path, rows[1:], random_filters(generator, 2))) == []
+    assert list(wrong_answers(table.path, rows[1:], random_filters(generator, SCALE))) == []
 
 
 def test_the_next_run_repairs_a_table_of_release_0_3(store, tmp_path):

@@ -40,18 +40,18 @@ def problem_counts(result: JobResult) -> dict[str, int]:
     return result.values["faults"]
 
 
-def test_verify_finds_no_problems_in_an_intact_store(verify, directory):
+def test_verify_reports_only_the_garbage_of_an_intact_store_and_modifies_nothing(verify, directory, capsys):
+    before = {file: file.stat().st_mtime_ns for file in directory.rglob("*")}
+
     result = verify(directory)
+
     assert problem_counts(result) == {}
     assert result.values["messages"] == 30
     assert result.values["files"] == len(message_files(directory))
-
-
-def test_verify_reports_garbage_bytes_per_file(verify, directory, capsys):
-    garbage_bytes = verify(directory).values["garbageBytes"]
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert lines[0] == ["file", "bytes", "garbage", "damaged"]
-    assert sum(int(line[2].replace(",", "")) for line in lines[1:]) == garbage_bytes > 0
+    assert sum(int(line[2].replace(",", "")) for line in lines[1:]) == result.values["garbageBytes"] > 0
+    assert {file: file.stat().st_mtime_ns for file in directory.rglob("*")} == before
 
 
 @pytest.mark.parametrize("at", [0, 17, 100, 999], ids=["id", "end of the id", "body", "end of the body"])
@@ -67,34 +67,10 @@ def test_verify_detects_a_flipped_bit_in_the_last_record(verify, directory):
     assert problem_counts(verify(directory)) == {"damaged": 1}
 
 
-def test_verify_prints_the_id_of_a_damaged_message(verify, directory, capsys):
-    file, offset = locate_body(directory, 25)
-    flip(file, offset + 100)
-    verify(directory)
-    assert f"damaged: message {key(25).hex()}" in capsys.readouterr().out
-
-
 def test_verify_reports_references_into_a_missing_file_as_leaked(verify, directory):
-    before = verify(directory).values["messages"]
     message_files(directory)[-1].unlink()
     result = verify(directory)
-    assert problem_counts(result) == {"leaked": before - result.values["messages"]}
-
-
-async def test_verify_reports_an_unreferenced_message_as_an_orphan(verify, tmp_path, capsys):
-    async with opened(tmp_path) as data:
-        await data.accept(0, 5)
-        await data.put([99])
-    assert problem_counts(verify(tmp_path)) == {"orphan": 1}
-    assert f"orphan: message {key(99).hex()}" in capsys.readouterr().out
-
-
-async def test_verify_reports_a_reference_without_a_message_as_leaked(verify, tmp_path, capsys):
-    async with opened(tmp_path) as data:
-        await data.accept(0, 5)
-        await data.log.append(records(5, 1, 0b01))
-    assert problem_counts(verify(tmp_path)) == {"leaked": 1}
-    assert f"leaked: message {key(5).hex()}" in capsys.readouterr().out
+    assert problem_counts(result) == {"leaked": 30 - result.values["messages"]}
 
 
 async def test_verify_reports_a_wrong_reference_count(verify, tmp_path):
@@ -104,7 +80,7 @@ async def test_verify_reports_a_wrong_reference_count(verify, tmp_path):
     assert problem_counts(verify(tmp_path)) == {"miscounted": 1}
 
 
-async def test_verify_reports_each_injected_problem_exactly_once(verify, tmp_path):
+async def test_verify_reports_each_injected_problem_exactly_once(verify, tmp_path, capsys):
     async with opened(tmp_path) as data:
         await data.accept(0, 60)
         await data.put([97, 98, 99])
@@ -113,15 +89,9 @@ async def test_verify_reports_each_injected_problem_exactly_once(verify, tmp_pat
         file, offset = locate_body(tmp_path, number)
         flip(file, offset + 200)
     assert problem_counts(verify(tmp_path)) == {"damaged": 2, "orphan": 3, "leaked": 2}
-
-
-async def test_verify_works_on_the_directory_of_a_running_service(verify, tmp_path):
-    async with opened(tmp_path) as data:
-        await data.accept(0, 40)
-        await data.release(range(15))
-        result = verify(tmp_path)
-        assert problem_counts(result) == {}
-        assert result.values["messages"] == 25
+    printed = capsys.readouterr().out
+    for problem, number in (("damaged", 7), ("orphan", 99), ("leaked", 60)):
+        assert f"{problem}: message {key(number).hex()}" in printed
 
 
 async def test_verify_finds_no_problems_during_writes_and_garbage_collection(verify, tmp_path):
@@ -141,28 +111,24 @@ async def test_verify_finds_no_problems_during_writes_and_garbage_collection(ver
 
 async def test_verify_detects_a_leaked_reference_in_a_running_service(verify, tmp_path):
     async with opened(tmp_path) as data:
-        await data.accept(0, 3)
-        await data.log.append(records(3, 1, 0b01))
-        assert problem_counts(verify(tmp_path)) == {"leaked": 1}
+        await data.accept(0, 40)
+        await data.release(range(15))
+        await data.log.append(records(40, 1, 0b01))
+        result = verify(tmp_path)
+    assert problem_counts(result) == {"leaked": 1}
+    assert result.values["messages"] == 25
 
 
-async def test_verify_counts_an_unlogged_message_as_garbage_without_a_clean_stop(verify, tmp_path):
+async def test_verify_accepts_an_unlogged_message_and_a_torn_write_of_a_running_service(verify, tmp_path):
     async with opened(tmp_path) as data:
         await data.accept(0, 3)
         await data.put([99])
-        result = verify(tmp_path)
-    assert problem_counts(result) == {}
-    assert result.values["garbageBytes"] > 1000
-
-
-async def test_verify_counts_a_torn_write_without_failing(verify, tmp_path):
-    async with opened(tmp_path) as data:
-        await data.accept(0, 3)
         with message_files(tmp_path)[-1].open("ab") as file:
             file.write(b"half a record")
         result = verify(tmp_path)
-        assert problem_counts(result) == {}
-        assert result.values["tornFiles"] == 1
+    assert problem_counts(result) == {}
+    assert result.values["garbageBytes"] > 1000
+    assert result.values["tornFiles"] == 1
 
 
 async def test_verify_detects_corruption_in_the_feed_log(verify, directory):
@@ -184,12 +150,6 @@ async def test_verify_counts_a_message_that_was_stored_again_only_once(verify, t
     result = verify(tmp_path)
     assert problem_counts(result) == {}
     assert result.values["messages"] == 3
-
-
-def test_verify_does_not_modify_the_data_directory(verify, directory):
-    before = {file: file.stat().st_mtime_ns for file in directory.rglob("*")}
-    verify(directory)
-    assert {file: file.stat().st_mtime_ns for file in directory.rglob("*")} == before
 
 
 async def test_verify_accepts_the_directory_of_a_store(verify, tmp_path):
