@@ -10,10 +10,9 @@ from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryFile
 
-from forebay_spark.runtime.session import JVM_OPTIONS
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.processes import Running
-from support.spark.jobs import QUICK_START
+from support.spark.jvm import JAVA_OPTIONS
 
 TIMEOUT = 240
 """Seconds that a command may take."""
@@ -42,7 +41,7 @@ class Shell:
             "PYTHON": sys.executable,
             "PYTHONFAULTHANDLER": "1",
             "PIP_COMPILE": "no",
-            "JAVA_TOOL_OPTIONS": f"{JVM_OPTIONS} {QUICK_START['spark.driver.defaultJavaOptions']}",
+            "JAVA_TOOL_OPTIONS": JAVA_OPTIONS,
         }
 
     def __call__(self, line: str, status: int = 0, timeout: float = TIMEOUT) -> subprocess.CompletedProcess:
@@ -76,10 +75,6 @@ class Shell:
         _, found, command = self(line, status).stderr.strip().rpartition(" extra: ")
         assert found, command
         return command
-
-    def install_pyspark(self, requirement: str = "pyspark") -> None:
-        """Install PySpark alone. To learn its dependencies, uv may download and build it again."""
-        self(f"uv pip install --no-deps {requirement}", timeout=LONG_TIMEOUT)
 
 
 def _finish(process: subprocess.Popen, timeout: float) -> bool:

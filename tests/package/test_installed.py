@@ -3,6 +3,8 @@
 These tests need a package index, and use the default ports of the examples.
 """
 
+import json
+
 import pytest
 
 from package.shell import LONG_TIMEOUT, Shell
@@ -67,16 +69,25 @@ def test_quick_start_with_compaction_runs_after_the_suggested_spark_install(inst
     assert "pyspark" in installed.remedy("python -m forebay_spark --help", 1)
     remedy = installed.remedy("forebay spark verify --data .forebay", 2)
     assert "pyspark" in remedy
-    installed.install_pyspark()
+    # Alone, because uv may download and build it again to learn its dependencies.
+    installed("uv pip install --no-deps pyspark", timeout=LONG_TIMEOUT)
     installed(remedy, timeout=LONG_TIMEOUT)
-    output = installed(f"{QUICKSTART_COMMAND} --compact", timeout=LONG_TIMEOUT).stdout
-    assert "Delivery complete" in output
-    assert "Compacted the backlogs" in output
+
+    report = json.loads(installed(f"{QUICKSTART_COMMAND} --compact -o json", timeout=LONG_TIMEOUT).stdout)
+
+    assert report["compaction"]["problem"] == ""
+    figures = report["compaction"]["figures"]
+    assert figures["entriesIn"] == figures["entriesOut"] > 50
+    assert figures["streamsIn"] > figures["streamsOut"] == 1
+    west = report["peers"][1]
+    assert west["offered"] == west["accepted"] > 50
 
 
 def test_pip_installs_from_a_git_url_and_adds_an_extra(tmp_path):
     shell = Shell(tmp_path)
-    shell('uv venv --seed --python "$PYTHON" venv && pip install --quiet "git+file://$CHECKOUT"', timeout=LONG_TIMEOUT)
+    # uv links the dependencies from its cache. pip only checks them, instead of downloading and unpacking them again.
+    shell('uv venv --seed --python "$PYTHON" venv && uv pip install --requirements "$CHECKOUT/pyproject.toml"')
+    shell('pip install --quiet "git+file://$CHECKOUT"', timeout=LONG_TIMEOUT)
     shell("forebay init outfeed demo")
     assert "Delivery complete" in shell(QUICKSTART_COMMAND).stdout
     shell(shell.remedy("forebay conduit bridge --peer udp/127.0.0.1:7448", 2))

@@ -15,6 +15,8 @@ from support.store.server import StoreServer
 
 pytestmark = pytest.mark.timeout(1800)
 VERSION = os.environ.get("PYSPARK_VERSION", "4.0.0")
+UNCOMPRESSED = "--config-settings-package=pyspark:--build-option=--compression=stored"
+"""PySpark is published without a wheel, and building one would compress 400 MB of jars again."""
 PROGRAM = CHECKOUT / "tests" / "support" / "programs" / "applications" / "spark_versions.py"
 
 
@@ -26,8 +28,9 @@ def test_the_executors_distribution_has_the_same_version_and_license():
 def test_an_existing_pyspark_is_kept_and_works_with_light_executors(tmp_path, wheel, client_wheel):
     shell = Shell(tmp_path)
     shell('uv venv --python "$PYTHON" venv && uv venv --python "$PYTHON" executor')
-    shell.install_pyspark(f"pyspark=={VERSION}")
-    shell(f'uv pip install "{wheel}[spark]"', timeout=LONG_TIMEOUT)
+    # Alone, because uv may download and build it again to learn its dependencies.
+    shell(f"uv pip install --no-deps {UNCOMPRESSED} pyspark=={VERSION}", timeout=LONG_TIMEOUT)
+    shell(f'uv pip install {UNCOMPRESSED} "{wheel}[spark]"', timeout=LONG_TIMEOUT)
     shell(f'uv pip install --python executor {client_wheel} "$CHECKOUT/spark"')
     shell("ln -s $PWD/venv/lib/*/site-packages/pyspark $PWD/venv/lib/*/site-packages/py4j executor/lib/*/site-packages")
     (tmp_path / "store").mkdir()

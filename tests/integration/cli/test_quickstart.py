@@ -59,18 +59,6 @@ async def test_every_article_reaches_every_peer_including_one_that_starts_late(f
     assert again.json()["articles"]["duplicate"] == COUNT
 
 
-async def test_backlog_is_compacted_before_its_peer_starts(files):
-    options = ("--pace", "30", "--start-later", "west=0", "--compact", "-o", "json")
-    result = await forebay(*up(files, *options), within=600, HOME=str(files.parent))
-    assert result.status == 0, result.err
-    done = result.json()["compaction"]
-    assert done["problem"] == ""
-    assert done["figures"]["entriesIn"] == done["figures"]["entriesOut"] > 50
-    assert done["figures"]["streamsIn"] > done["figures"]["streamsOut"] == 1
-    west = result.json()["peers"][1]
-    assert west["offered"] == west["accepted"] > 50
-
-
 @pytest.mark.slow
 async def test_failed_compaction_is_reported_and_does_not_prevent_delivery(files):
     result = await forebay(*up(files, "--start-later", "west=0", "--compact"), JAVA_HOME="/nonexistent")

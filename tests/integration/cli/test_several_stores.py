@@ -1,19 +1,25 @@
-"""examples/several-stores with `forebay up` and the real archive job."""
+"""examples/several-stores with `forebay up` and the real archive job, but no JVM: the tutorials start one."""
 
 import pytest
 import yaml
 
 from forebay.client import Store, make_message
-from support.common.environment import CHECKOUT, FOREBAY
+from support.common.commands import start_command
+from support.common.environment import CHECKOUT, TESTS
 from support.common.eventually import eventually
 from support.common.ports import free_port
-from support.common.processes import Running
 from support.spark.archives import table_rows
 
 pytestmark = pytest.mark.slow
 
 MANIFEST = CHECKOUT / "examples" / "several-stores" / "stores.yaml"
 ORDERS = [("east", 1), ("east", 2), ("west", 3)]
+WITHOUT_JVM = """
+import sys
+from forebay.cli.hosting import archives
+
+archives.COMMAND = (sys.executable, "-m", "support.programs.without_jvm")
+"""
 
 
 def write_with_free_ports(file):
@@ -33,7 +39,10 @@ async def test_orders_of_both_stores_reach_one_table_with_their_origin(tmp_path)
     file = tmp_path / "stores.yaml"
     table = tmp_path / "data" / "volumes" / "lake" / "orders"
     addresses = write_with_free_ports(file)
-    up = Running([FOREBAY, "up", "-f", file, "--data", tmp_path / "data", "--no-console"], tmp_path / "log")
+    output = tmp_path / "output"
+    output.touch()
+    command = ["forebay", "up", "-f", file, "--data", tmp_path / "data", "--no-console"]
+    up = await start_command(command, {"PYTHONPATH": str(TESTS)}, tmp_path / "log", WITHOUT_JVM, output)
 
     def is_archived():
         assert any(table.glob("queue=*")), up.tail()
@@ -41,7 +50,7 @@ async def test_orders_of_both_stores_reach_one_table_with_their_origin(tmp_path)
         return True
 
     try:
-        await eventually(lambda: "Services (data in" in up.log.read_text() or not up.running)
+        await eventually(lambda: "Services (data in" in output.read_text() or not up.running)
         assert up.running, up.tail()
         for name, number in ORDERS:
             async with Store.connect(addresses[name]) as store, store.publisher() as publisher:

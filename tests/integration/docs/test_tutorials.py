@@ -7,10 +7,12 @@ import subprocess
 import pytest
 
 from forebay_spark.runtime.java import java_home
-from forebay_spark.runtime.session import JVM_OPTIONS
+from forebay_spark.runtime.s3_libraries import spark_jars
+from forebay_spark.runtime.session import _home_without_archives
 from support.common.environment import CACHE, FOREBAY
 from support.common.manual import DOCS, shell_script
 from support.common.prerequisites import missing
+from support.spark.jvm import JAVA_OPTIONS
 
 PAGES = sorted(
     str(path.relative_to(DOCS).with_suffix("")) for path in DOCS.rglob("*.md") if "\n## Tutorial\n" in path.read_text()
@@ -60,7 +62,10 @@ def test_tutorial_commands_of_each_docs_page_succeed(page, tmp_path):
         f"ip link set lo up\n{script}",
     ]
     environment = {"PATH": f"{FOREBAY.parent}:/usr/bin:/bin:/usr/sbin:{CACHE}/clients/bin", "HOME": str(tmp_path)}
-    environment["JAVA_TOOL_OPTIONS"] = JVM_OPTIONS  # a short Spark job does not repay the optimizing compiler
+    environment["JAVA_TOOL_OPTIONS"] = JAVA_OPTIONS
+    if "SparkSession" in script:
+        # As Forebay's jobs do. Otherwise each of Spark's Python processes compiles PySpark from a zip file.
+        environment["SPARK_HOME"] = str(_home_without_archives(spark_jars().parent))
     if home := java_home(environment):
         environment["JAVA_HOME"] = home
     result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)

@@ -14,7 +14,7 @@ from support.common.prerequisites import missing
 from support.peers import seaweedfs
 from support.peers.s3_proxy import serving
 from support.peers.valkey import Valkey, run_valkey
-from support.spark.jobs import QUICK_START
+from support.spark.jvm import SPARK_PROPERTIES, write_python_wrapper
 from support.spark.queues import BlockingStore, blocking_store
 from support.spark.tables import QueueTable
 from support.store.server import StoreServer
@@ -27,11 +27,12 @@ def has_s3_libraries() -> bool:
 
 
 @pytest.fixture(scope="package")
-def spark(request: pytest.FixtureRequest) -> Iterator[SparkSession]:
+def spark(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
     """A local session on two cores, whose shuffles are small. It has the S3 libraries if a test needs them."""
     s3 = has_s3_libraries() and any("s3_server" in test.fixturenames for test in request.session.items)
-    with spark_session("tests", CORES, conf=QUICK_START, s3=s3) as session:
+    with spark_session("tests", CORES, conf=SPARK_PROPERTIES, s3=s3) as session:
         session.conf.set("spark.sql.shuffle.partitions", 2)
+        session.sparkContext.pythonExec = str(write_python_wrapper(tmp_path_factory.mktemp("spark")))
         yield session
 
 

@@ -68,7 +68,7 @@ def test_the_delayed_commit_of_a_killed_run_is_refused(store, s3_server, bucket,
     store.publish(queue, numbered(4))
     job = "--store", store.server.address, "--queue", queue, "--output", lake, "--format", kind
     with delaying_proxy(s3_server.endpoint, is_commit) as proxy:
-        first = start("archive", *job, "--max-rows-per-batch", 2, AWS_ENDPOINT_URL=proxy.endpoint)
+        first = start("without_jvm", "archive", *job, "--max-rows-per-batch", 2, AWS_ENDPOINT_URL=proxy.endpoint)
         store.run(while_running(first, proxy.has_whole_request))
         first.kill()
         # As if its lease had expired.
@@ -91,7 +91,8 @@ def test_two_live_writers_archive_each_message_once_through_an_outage_and_a_kill
 
     queue, published = store.new_queue(), []
     job = "--store", store.server.address, "--queue", queue, "--output", bucket, "--format", "delta"
-    one, other = (start("archive", *job, "--interval", "1s", "--max-rows-per-batch", rows) for rows in (BATCH, 70))
+    one = start("without_jvm", "archive", *job, "--interval", "1s", "--max-rows-per-batch", BATCH)
+    other = start("without_jvm", "archive", *job, "--interval", "1s", "--max-rows-per-batch", 70)
     for _ in range(SECONDS):
         publish_and_wait(one, BATCH)
         if all("at a time" in each.log.read_text() for each in (one, other)):  # each has displaced the other
@@ -148,9 +149,8 @@ async def test_each_message_is_archived_once_despite_killed_executor_primary_and
     assert "mount the same volume" in driver.log.read_text(), driver.tail()
 
     await publish_and_wait()
-    executors = executors_of(driver.process.pid)
-    assert len(executors) == 2
-    kill_tree(executors[0].pid)
+    [executor] = executors_of(driver.process.pid)
+    kill_tree(executor.pid)
 
     await publish_and_wait()
     primary = pods.holder

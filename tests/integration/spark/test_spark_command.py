@@ -1,4 +1,4 @@
-"""`forebay spark compact` as a subprocess."""
+"""The command `forebay spark`, and how its jobs report failures."""
 
 import json
 import os
@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 from forebay.spill.keys import Kind
+from forebay_spark.__main__ import main
+from support.spark.jvm import JAVA_OPTIONS
 from support.spill.contents import UID, entries, fill, token
 from support.spill.strategies import EPOCH
 
@@ -17,21 +19,25 @@ pytestmark = pytest.mark.slow
 PROGRAM = "from forebay.cli.spark.commands import group; group()"
 
 
-def error_of(directory: Path, **environment: str) -> str:
-    """Run a job that must fail without a traceback, and return its last line of standard error."""
-    arguments = ["feed-report", "--outcomes", directory, "--to", directory / "report.html", "--cores", "1"]
-    command = [sys.executable, "-m", "forebay_spark", *arguments]
-    result = subprocess.run(command, capture_output=True, text=True, check=False, env={**os.environ, **environment})
-    assert result.returncode == 1
-    assert "Traceback" not in result.stderr
-    return result.stderr.splitlines()[-1]
+def run_python(*arguments, **variables: str) -> subprocess.CompletedProcess:
+    command = [sys.executable, *arguments]
+    return subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, check=False)
 
 
-def test_spark_failure_is_reported_in_one_line_without_a_traceback(tmp_path) -> None:
+def report_job(directory: Path) -> list[str]:
+    return ["feed-report", f"--outcomes={directory}", f"--to={directory}/report.html", "--cores=1"]
+
+
+def test_spark_failure_is_reported_in_one_line_without_a_traceback(spark, tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.setattr("forebay_spark.runtime.session._start_session", lambda *_, **__: spark)
+    monkeypatch.setattr(spark, "stop", lambda: None)
     rows = tmp_path / "outcomes" / "day=2026-01-31" / "peer=hub" / "rows.parquet"
     rows.parent.mkdir(parents=True)
     rows.write_bytes(b"no Parquet")
-    assert error_of(tmp_path).startswith("Error: ")
+    assert main(report_job(tmp_path)) == 1
+    errors = capsys.readouterr().err
+    assert "Traceback" not in errors
+    assert errors.splitlines()[-1].startswith("Error: ")
 
 
 def test_jvm_startup_failure_is_reported_in_one_line(tmp_path) -> None:
@@ -39,7 +45,10 @@ def test_jvm_startup_failure_is_reported_in_one_line(tmp_path) -> None:
     java.parent.mkdir()
     java.write_text("#!/bin/sh\nexit 1\n")
     java.chmod(0o755)
-    assert "Java gateway process exited" in error_of(tmp_path, JAVA_HOME=str(tmp_path))
+    result = run_python("-m", "forebay_spark", *report_job(tmp_path), JAVA_HOME=str(tmp_path))
+    assert result.returncode == 1
+    assert "Traceback" not in result.stderr
+    assert "Java gateway process exited" in result.stderr.splitlines()[-1]
 
 
 def test_compact_command_deduplicates_a_backlog_and_prints_stats(client, valkey, tmp_path) -> None:
@@ -47,7 +56,7 @@ def test_compact_command_deduplicates_a_backlog_and_prints_stats(client, valkey,
     fill(client, "peer", {Kind.BACKLOG: [twice]})
     (tmp_path / "url").write_text(valkey.url)
     arguments = ["compact", "--uid", UID, "--url-file", tmp_path / "url", "--cores", "1", "--output", "json"]
-    result = subprocess.run([sys.executable, "-c", PROGRAM, *arguments], capture_output=True, text=True, check=False)
+    result = run_python("-c", PROGRAM, *arguments, JAVA_TOOL_OPTIONS=JAVA_OPTIONS)
     assert result.returncode == 0, result.stderr
     stats = json.loads(result.stdout)
     assert (stats["owners"], stats["entriesIn"], stats["entriesOut"]) == (1, 2, 1)

@@ -1,4 +1,4 @@
-"""Two executor processes that share no disk with each other or with the driver."""
+"""An executor process that shares no disk with the driver, or with the executor that replaces it."""
 
 import os
 import shlex
@@ -10,9 +10,8 @@ import psutil
 import pyspark
 
 from forebay_spark.runtime.java import java_home
-from forebay_spark.runtime.session import JVM_OPTIONS
 from support.common.prerequisites import missing
-from support.spark.jobs import QUICK_START
+from support.spark.jvm import SPARK_PROPERTIES
 
 JAVA = """\
 #!/bin/sh
@@ -23,7 +22,7 @@ exec unshare --mount sh -c 'mount -t tmpfs none "$0" && exec "$@"' {disk} {java}
 class LocalCluster:
     """Settings for a driver whose executors each see an empty file system of their own at `disk`."""
 
-    master = "local-cluster[2,1,1024]"
+    master = "local-cluster[1,1,1024]"
 
     def __init__(self, directory: Path) -> None:
         if os.geteuid():
@@ -41,11 +40,9 @@ class LocalCluster:
         java.chmod(0o755)
         self.environment = {"SPARK_HOME": str(home), "SPARK_LOCAL_DIRS": str(self.disk), "SPARK_LOCAL_IP": "127.0.0.1"}
         self.conf = {
-            **QUICK_START,
+            **SPARK_PROPERTIES,
             "spark.executorEnv.JAVA_HOME": str(java.parents[1]),
-            "spark.executor.extraJavaOptions": JVM_OPTIONS,
             "spark.hadoop.hadoop.tmp.dir": str(self.disk),
-            "spark.scheduler.minRegisteredResourcesRatio": "1",
         }
 
 

@@ -8,4 +8,4 @@ from forebay_spark import __main__ as program
 
 if __name__ == "__main__":
     with patch.object(program, "spark_session", return_value=nullcontext()):
-        sys.exit(program.main(["archive", *sys.argv[1:]]))
+        sys.exit(program.main(sys.argv[1:]))
