@@ -24,8 +24,11 @@ LANGUAGES = {
 ENVIRONMENT = os.environ | {
     "PATH": f"{FOREBAY.parent}:{os.environ['PATH']}:{CACHE}/clients/bin",
     "GOPROXY": "off",
-    # Unoptimized code compiles faster, and -trimpath lets the build cache serve any directory.
-    "GOFLAGS": "-trimpath '-gcflags=all=-N -l'",
+    # Go compiles gRPC and its standard library first: omit optimization, debug data and tracing, and run GC less.
+    # -trimpath lets the build cache serve any directory.
+    "GOFLAGS": "-trimpath '-gcflags=all=-N -l -dwarf=false' -ldflags=-s -tags=grpcnotrace",
+    "GOGC": "400",
+    "GOMAXPROCS": "1",
     "CGO_ENABLED": "0",
 }
 
