@@ -65,7 +65,9 @@ def _main(words: list[str], environment: Mapping[str, str], stdin: bytes, out: P
     # A pipe, as in a shell.
     reader, writer = os.pipe()
     Thread(target=_feed, args=(writer, stdin), daemon=True).start()
-    sys.stdin = os.fdopen(reader)
+    os.dup2(reader, 0)
+    os.close(reader)
+    sys.stdin = os.fdopen(0, closefd=False)
     sys.argv = words
     resolve_name(ENTRY_POINTS[words[0]])()
 
