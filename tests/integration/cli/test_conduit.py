@@ -10,8 +10,9 @@ import pytest
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
 from forebay.runtime import UnavailableError
-from integration.cli.command import CHECKOUT, FOREBAY, forebay, started
+from integration.cli.command import CHECKOUT, forebay, started
 from integration.conduit.service.waiting import wait_for_recovery
+from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.conduit.server import ConduitServer
