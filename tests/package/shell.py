@@ -32,7 +32,7 @@ class Shell:
         (directory / "tools").mkdir()
         (directory / "tools" / "uv").symlink_to(FOREBAY.with_name("uv"))
         self.environment = {
-            name: value for name, value in os.environ.items() if not name.startswith(("GRPC_", "PYTHON"))
+            name: value for name, value in os.environ.items() if not name.startswith(("GRPC_", "PYTHON", "PYTEST_"))
         }
         self.environment |= {
             "PATH": f"{directory}/venv/bin:{directory}/tools:/usr/bin:/bin",
