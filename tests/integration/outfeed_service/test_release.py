@@ -1,8 +1,11 @@
 """Article bodies are released once no peer needs them, and not earlier."""
 
+import pytest
+
 from support.outfeed.corpus import synthetic
 
 
+@pytest.mark.quick
 async def test_bodies_are_released_when_every_peer_has_them(outfeed, recording_peer):
     peers = [await recording_peer(), await recording_peer()]
     for name, peer in zip(("east", "west"), peers, strict=True):

@@ -64,6 +64,7 @@ async def test_client_certificate_from_the_trusted_ca_is_accepted(as_client):
         assert await client.call(b"hello") == b"hello"
 
 
+@pytest.mark.quick
 async def test_client_certificate_from_another_ca_is_rejected(host, tmp_path):
     other_ca = CertificateAuthority("stranger")
     directory = other_ca.write(tmp_path / "client", "client", x509.DNSName("news.example"))
@@ -104,6 +105,7 @@ async def test_common_name_is_the_principal_only_without_alternative_names(as_cl
         assert isinstance(await failure(client.call(b"hello")), PermissionDeniedError)
 
 
+@pytest.mark.quick
 async def test_unmatched_principal_is_denied_with_advice_to_add_a_rule(as_client, service):
     service.rules = (AccessRule(principal="*.news.example"),)
     async with as_client(x509.DNSName("stranger.example")) as client:

@@ -58,6 +58,7 @@ async def test_mqtt_sender_and_properties_are_forwarded_but_not_retained(deploym
     assert moved.mqtt == MqttOrigin(client_id="oven", user="guest", qos=1, properties=b"&\0\1a\0\1b", forwarded=True)
 
 
+@pytest.mark.quick
 async def test_bodies_and_properties_arrive_unchanged(deployment, source, capsys):
     target = await deployment.store("target", {"out": {"bindings": ["in.*"]}})
     await publish(source, BODIES, "in.eu", headers={"k": "ü\n"}, priority=2, ttl=3600)

@@ -37,6 +37,7 @@ async def assert_denied(call):
         await call
 
 
+@pytest.mark.quick
 async def test_user_reaches_only_its_own_queues(ends, channel):
     stub, payroll = StoreServiceStub(channel), pb.GetRequest(queue="payroll")
     assert [queue.name for queue in (await stub.ListQueues(pb.ListQueuesRequest())).queues] == ["orders"]

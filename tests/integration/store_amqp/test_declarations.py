@@ -40,6 +40,7 @@ def catalog_version(server):
     return json.loads((server.data / "catalog.json").read_text())["version"]
 
 
+@pytest.mark.quick
 async def test_durable_declarations_survive_a_crash_and_a_configuration_change(server, connect):
     channel = connect(server)
     channel.exchange_declare("events", "topic", durable=True)

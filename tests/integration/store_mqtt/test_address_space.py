@@ -1,6 +1,7 @@
 """Messages between MQTT, gRPC and AMQP."""
 
 import pika
+import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from integration.store_access.clients import connect
@@ -24,6 +25,7 @@ async def test_queue_receives_a_device_message_with_its_properties_and_origin(se
     await wait_for_drops(server, "unrouted", 1)
 
 
+@pytest.mark.quick
 async def test_offline_device_receives_commands_from_grpc_and_amqp(server, paho, raw):
     server.enable_amqp()
     await server.applied()

@@ -25,6 +25,7 @@ async def contents(client, queue="orders"):
     return [delivery.message.body async for delivery in client.browse(queue)]
 
 
+@pytest.mark.quick
 async def test_confirmed_messages_survive_sigkill(server, client):
     for number in range(20):
         await client.publish("orders.eu", b"%d" % number)
