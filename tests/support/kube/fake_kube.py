@@ -1,6 +1,6 @@
 """An in-memory API server for reconciler tests that models resource versions, generations and conflicts."""
 
-import copy
+import json
 from collections import Counter
 from datetime import UTC, datetime
 from typing import Any
@@ -42,7 +42,7 @@ class FakeKube:
     async def find(self, kind: Kind, namespace: str, name: str) -> Body | None:
         self._request("get", kind)
         found = self.objects.get((kind.kind, namespace, name))
-        return copy.deepcopy(found)
+        return transmitted(found)
 
     async def list_all(self, kind: Kind, namespace: str, labels: str = "", fields: str = "") -> list[Body]:
         self._request("list", kind)
@@ -50,7 +50,7 @@ class FakeKube:
             raise NotFoundError(f"list {kind.plural}", 404, "the server could not find the requested resource")
         wanted = dict(each.split("=") for each in labels.split(",") if each)
         return [
-            copy.deepcopy(body)
+            transmitted(body)
             for (found, object_namespace, _), body in self.objects.items()
             if found == kind.kind and object_namespace == namespace
             if wanted.items() <= body["metadata"].get("labels", {}).items()
@@ -61,7 +61,7 @@ class FakeKube:
         self._request("create", kind_of(body))
         if key_of(body) in self.objects:
             raise ConflictError(f"create {key_of(body)}", 409, "already exists")
-        return self._store("create", copy.deepcopy(body))
+        return self._store("create", transmitted(body))
 
     async def apply(self, body: Body) -> Body:
         self._request("patch", kind_of(body))
@@ -91,7 +91,7 @@ class FakeKube:
         """Apply an object, or create it."""
         found = self.objects.get(key_of(body))
         if found is None:
-            return self._store(verb, copy.deepcopy(body))
+            return self._store(verb, transmitted(body))
         self._compare(found, body)
         return self._changed(merged(found, body), verb)
 
@@ -118,7 +118,7 @@ class FakeKube:
     def _changed(self, body: Body, verb: str) -> Body:
         before = self.objects[key_of(body)]
         if content(before) == content(body):
-            return copy.deepcopy(before)
+            return transmitted(before)
         self.version += 1
         same_spec = {**before, "status": None, "metadata": None} == {**body, "status": None, "metadata": None}
         generation = before["metadata"]["generation"] + (not same_spec)
@@ -132,8 +132,8 @@ class FakeKube:
     def _save(self, verb: str, body: Body) -> Body:
         self.objects[key_of(body)] = body
         self.writes.append(f"{verb} {'/'.join(key_of(body))}")
-        self.watch(copy.deepcopy(body), False)
-        return copy.deepcopy(body)
+        self.watch(transmitted(body), False)
+        return transmitted(body)
 
     def _request(self, verb: str, kind: Kind, subresource: str = "") -> None:
         self.requests[verb, f"{kind.plural}/{subresource}".rstrip("/")] += 1
@@ -145,6 +145,11 @@ class FakeKube:
 
 def ignore_event(body: Body, deleted: bool) -> None:
     """Ignore a watch event."""
+
+
+def transmitted(body: Any) -> Any:
+    """Return the copy that a real API server would get, or send."""
+    return json.loads(json.dumps(body))
 
 
 def key_of(body: Body) -> tuple[str, str, str]:
@@ -160,7 +165,7 @@ def content(body: Body) -> Body:
 def merged(found: Any, patch: Any) -> Any:
     """Apply a merge patch (RFC 7396)."""
     if not isinstance(patch, dict):
-        return copy.deepcopy(patch)
+        return transmitted(patch)
     result = dict(found) if isinstance(found, dict) else {}
     for name, value in patch.items():
         if value is None:
