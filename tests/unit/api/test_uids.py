@@ -6,6 +6,8 @@ import pytest
 
 from forebay.api import Manifests, UidsError, with_uids
 from forebay.api.manifests import read_object
+from forebay.api.uids import UIDS_FILE, write_uids
+from support.common.sync_recorder import recorded_syncs
 from unit.api.samples import OUTFEED, PEERFEED, SPILL, changed
 
 
@@ -79,3 +81,11 @@ def test_corrupt_uid_file_is_an_error(tmp_path, text):
     (tmp_path / "uids").write_bytes(text.encode("latin-1"))
     with pytest.raises(UidsError, match="uids: is not a JSON object of strings; restore the file, or delete it"):
         with_uids(manifests(SPILL), tmp_path)
+
+
+def test_uids_are_replaced_atomically_and_survive_a_power_loss(tmp_path):
+    path = tmp_path / UIDS_FILE
+    with recorded_syncs(tmp_path) as syncs:
+        write_uids(path, {"Store/default/main": "uid"})
+        assert syncs.durable() == syncs.current()
+        assert syncs.versions(UIDS_FILE) == {None, path.read_bytes()}

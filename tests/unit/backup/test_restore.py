@@ -11,6 +11,9 @@ from forebay.backup.archive import ArchiveWriter, BackupInfo
 from forebay.backup.errors import ArchiveError, BackupError, TargetExistsError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import STAGING, restore
+from forebay.cli.backup.save import save_archive
+from forebay.cli.options import Output
+from support.common.sync_recorder import recorded_syncs
 
 INFO = BackupInfo(
     kind="Store", namespace="shop", name="main", created=datetime(2026, 1, 1, tzinfo=UTC), release="1", storage_size=1
@@ -114,3 +117,24 @@ def test_a_concurrent_restore_is_refused_without_disturbing_the_first(tmp_path):
 
     restore(ArchiveReader(BytesIO(data), restore_another), tmp_path / "main")
     assert (tmp_path / "main/a/b").read_bytes() == b"message"
+
+
+def test_power_loss_leaves_no_restore_or_a_complete_one(tmp_path):
+    def restored(tree):
+        return {name: content for name, content in tree.items() if name.startswith("main")}
+
+    with recorded_syncs(tmp_path) as syncs:
+        restore(ArchiveReader(BytesIO(archive())), tmp_path / "main")
+        complete = restored(syncs.current())
+        assert restored(syncs.durable()) == complete
+        assert all(restored(tree) in ({}, complete) for tree in syncs.interrupted)
+
+
+async def test_saved_archive_appears_whole_and_survives_a_power_loss(tmp_path):
+    async def copy(sink):
+        sink.write(archive())
+
+    with recorded_syncs(tmp_path) as syncs:
+        await save_archive("Backed up", copy, tmp_path / "main.tar", Output.JSON)
+        assert syncs.durable() == {"main.tar": archive()}
+        assert syncs.versions("main.tar") == {None, archive()}

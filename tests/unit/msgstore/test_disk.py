@@ -5,6 +5,7 @@ import pytest
 
 from forebay.msgstore import disk as disk_module
 from forebay.msgstore.disk import RealDisk, replace
+from support.common.sync_recorder import recorded_syncs
 
 
 @pytest.fixture
@@ -245,3 +246,13 @@ def test_free_bytes_is_positive_on_a_real_disk(disk):
 def test_created_files_are_accessible_only_to_their_owner(disk, tmp_path):
     disk.create("f").close()
     assert (tmp_path / "deep" / "root" / "f").stat().st_mode & 0o077 == 0
+
+
+def test_replaced_file_in_new_directories_is_whole_and_survives_a_power_loss(tmp_path):
+    with recorded_syncs(tmp_path) as syncs:
+        disk = RealDisk(tmp_path)
+        disk.make_folder("a/b")
+        for content in (b"old", b"new"):
+            replace(disk, "a/b/file", content)
+            assert syncs.durable() == {"a": None, "a/b": None, "a/b/file": content}
+        assert syncs.versions("a/b/file") == {None, b"old", b"new"}

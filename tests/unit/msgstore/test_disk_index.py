@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from unittest.mock import Mock, call
 
 import lmdb
 import pytest
@@ -142,3 +143,11 @@ def test_memory_does_not_grow_with_the_number_of_messages(directory, scale):
         [sys.executable, "-c", MEMORY_GROWTH_PROGRAM, directory, str(count)], capture_output=True, check=True
     )
     assert int(done.stdout) < 8 * 1024
+
+
+def test_saving_syncs_the_index_after_its_last_write(open_index):
+    """LMDB writes without syncing here, and a simulated disk cannot stand in for its files."""
+    index, _ = open_index(None)
+    environment = index._tree._environment = Mock(wraps=index._tree._environment)
+    index.keep(MARK, {})
+    assert environment.method_calls[-1] == call.sync(force=True)

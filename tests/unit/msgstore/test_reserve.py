@@ -11,6 +11,7 @@ from forebay.msgstore.queue_index.journal import Removals, Urgent
 from forebay.msgstore.reserve import Reserve
 from support.common.ballast import fill, full_reserve
 from support.common.power_loss import PowerLossDisk
+from support.common.sync_recorder import recorded_syncs
 from support.store.queue_indexes import entries, seqs
 
 
@@ -76,3 +77,11 @@ def test_new_entries_are_written_once_the_reserve_is_rebuilt(disk):
     index.sync()
     assert (spare.size, spare.in_use) == (spare.target, False)
     assert seqs(QueueIndex(disk.after_power_loss(), "q")) == [0, 1, 2, 3, 4]
+
+
+def test_released_space_is_synced_so_that_the_file_system_can_reuse_it(tmp_path):
+    ballast = reserve.BallastFile(tmp_path)
+    ballast.resize(8192)
+    with recorded_syncs(tmp_path) as syncs:
+        ballast.resize(4096)
+        assert syncs.durable() == {reserve.NAME: bytes(4096)}

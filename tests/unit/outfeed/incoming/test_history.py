@@ -18,6 +18,7 @@ from forebay.outfeed.incoming.history import DayFilter, History
 from forebay.outfeed.incoming.id_table import IdTable
 from forebay.outfeed.token import message_key
 from support.common.environment import examples
+from support.common.sync_recorder import recorded_syncs
 
 TEN_DAYS = timedelta(days=10)
 NOW = 20_000 * DAY_MS + 1234
@@ -261,3 +262,24 @@ class HistoryMachine(RuleBasedStateMachine):
 
 TestHistoryMatchesModel = HistoryMachine.TestCase
 TestHistoryMatchesModel.settings = settings(max_examples=examples(15), stateful_step_count=12)
+
+
+def test_flushed_keys_survive_a_power_loss(directory):
+    history = History.open(directory, TEN_DAYS)
+    with recorded_syncs(directory) as syncs:
+        for name in ("new table", "same table"):
+            history.add_batch(keys(3, name), NOW)
+            history.flush()
+            assert syncs.durable() == syncs.current()
+    history.close()
+
+
+def test_history_is_marked_clean_on_disk_only_while_it_is_closed(directory):
+    history = History.open(directory, TEN_DAYS)
+    history.rebuild([])
+    with recorded_syncs(directory) as syncs:
+        history.close()
+        assert syncs.durable() == syncs.current() != {}
+        history = History.open(directory, TEN_DAYS)
+        assert syncs.durable() == {}
+        history.close()

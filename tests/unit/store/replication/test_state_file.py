@@ -7,7 +7,9 @@ import pytest
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.errors import SettingsError
 from forebay.store.replication.mirror import state_file
+from forebay.store.replication.mirror.volume import leave_cluster
 from support.common.environment import DATA
+from support.common.sync_recorder import recorded_syncs
 
 STATE = pb.ReplicaState(
     cluster="5d1c9c1e-7d0b-4c55-9a53-0d6f4f1f8a10",
@@ -49,3 +51,24 @@ def test_state_file_with_a_newer_version_is_rejected(tmp_path, monkeypatch):
         state_file.write(tmp_path, STATE)
     with pytest.raises(SettingsError, match="has format version 2, and this release reads 1: upgrade Forebay"):
         state_file.read(tmp_path)
+
+
+def test_written_state_survives_a_power_loss(tmp_path):
+    with recorded_syncs(tmp_path) as syncs:
+        for state in (pb.ReplicaState(epoch=1), STATE):
+            state_file.write(tmp_path, state)
+            assert syncs.durable() == syncs.current()
+        # Each slot has its own sync, so that a power loss can tear only one.
+        assert len(syncs.versions(state_file.NAME) - {None}) == 3
+
+
+async def test_power_loss_while_a_copy_is_swapped_in_keeps_the_copy_and_the_retained_data(tmp_path):
+    for name, content in {"data/file": b"old", "incoming/data/file": b"new"}.items():
+        (tmp_path / name).parent.mkdir(parents=True)
+        (tmp_path / name).write_bytes(content)
+    state_file.write(tmp_path, pb.ReplicaState(swap_to="retained/first"))
+    with recorded_syncs(tmp_path) as syncs:
+        await leave_cluster(tmp_path)
+        durable = syncs.durable()
+        assert (durable.get("data/file"), durable.get("retained/first/data/file")) == (b"new", b"old")
+        assert all({b"old", b"new"} <= set(tree.values()) for tree in syncs.interrupted)
