@@ -6,12 +6,20 @@ from contextlib import suppress
 import pytest
 
 from forebay.msgstore import MessageStore, MessageStoreError, Put
+from forebay.msgstore.bodies import slab_index
 from support.common.eventually import eventually
 from support.common.message_stores import SMALL, abandon, body, collected, ids, message_id, opened, put, puts
 from support.common.power_loss import PowerLossDisk
 
 SEEDS = (None, 1, 2, 3)
 """Seeds for unsynced data: None discards it, and the others leave it in a random state."""
+
+
+@pytest.fixture(autouse=True)
+def small_index(monkeypatch):
+    """Make the many restarts cheap."""
+    monkeypatch.setattr(slab_index, "SHARDS", 4)
+    monkeypatch.setattr(slab_index, "_SHARD_MASK", 3)
 
 
 class Owner:
@@ -77,6 +85,27 @@ def check(disk, owner):
             store.close()
 
 
+@pytest.mark.quick
+@pytest.mark.parametrize("earlier", [0, 1], ids=["new file", "started file"])
+@pytest.mark.parametrize("files", [0.5, 1.5, 3.5])
+async def test_batch_survives_a_power_loss_right_after_its_put_in_every_file_that_it_spans(disk, earlier, files):
+    owner = Owner(disk)
+    with opened(disk) as store:
+        await owner.put(store, puts(range(earlier)))
+        await owner.put(store, puts(range(10, 10 + int(4 * files)), SMALL.file_size // 4))
+        survivor = disk.after_power_loss()
+    check(survivor, owner)
+
+
+@pytest.mark.quick
+async def test_messages_that_garbage_collection_has_moved_survive_a_power_loss(disk):
+    owner = Owner(disk)
+    with opened(disk) as store:
+        await collect(owner, store)
+        survivor = disk.after_power_loss()
+    check(survivor, owner)
+
+
 @pytest.mark.parametrize("scenario", [put_only, put_and_remove, collect])
 @pytest.mark.slow
 async def test_confirmed_messages_survive_power_loss_at_every_disk_operation(scenario):
@@ -114,6 +143,7 @@ async def test_confirmed_messages_survive_power_loss_at_every_recovery_step():
         check(disk.after_power_loss(random.Random(crash_at)), owner)
 
 
+@pytest.mark.quick
 async def test_clean_shutdown_snapshot_survives_power_loss():
     disk = PowerLossDisk()
     owner = await run(disk, collect)
@@ -122,6 +152,7 @@ async def test_clean_shutdown_snapshot_survives_power_loss():
         assert store.read(list(owner.owned)) == list(owner.owned.values())
 
 
+@pytest.mark.quick
 async def test_consumed_snapshot_does_not_reappear_after_power_loss():
     """It would still match the files, but have stale reference counts."""
     disk = PowerLossDisk()
@@ -135,6 +166,7 @@ async def test_consumed_snapshot_does_not_reappear_after_power_loss():
         assert not store.report.clean
 
 
+@pytest.mark.quick
 async def test_recovery_syncs_records_that_were_only_in_the_page_cache():
     """A killed process leaves a written, unsynced record; the next start may confirm its id without writing it."""
     disk = PowerLossDisk()

@@ -71,6 +71,11 @@ class PowerLossDisk:
             disk._directories = set(self._directories)
             return disk
 
+    def after_kill(self) -> "PowerLossDisk":
+        """Treat the interruption as the end of the process instead: unsynced data stays, and is still unsynced."""
+        self.crashed, self.crash_at = False, None
+        return self
+
     def contents(self, name: str) -> bytearray:
         """Return a file's current content, which a test can corrupt in place."""
         return self._inode(name).data

@@ -1,9 +1,11 @@
 import random
+from contextlib import suppress
+from itertools import count
 
 import pytest
 from google_crc32c import value
 
-from forebay.msgstore import DiskFullError, FormatError, QueueIndex, StoreFailedError
+from forebay.msgstore import DiskFullError, FormatError, MessageStoreError, QueueIndex, StoreFailedError
 from forebay.msgstore.queue_index.index import JOURNAL_LIMIT
 from forebay.msgstore.queue_index.segment import ENTRIES
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
@@ -420,3 +422,20 @@ def test_random_queue_index_operations_match_a_dictionary_model(disk):
         assert index.read(range(next_seq)) == [model[seq] for seq in sorted(model)]
         assert len(index) == len(model)
     index.close()
+
+
+def test_entries_that_a_restart_has_recovered_after_a_kill_survive_a_power_loss():
+    for crash_at in count(1):
+        disk = PowerLossDisk(crash_at=crash_at)
+        with suppress(MessageStoreError, OSError):
+            index = QueueIndex(disk, "q")
+            index.publish(entries(range(3)))
+            index.checkpoint()
+        if not disk.crashed:
+            break
+        index = QueueIndex(disk.after_kill(), "q")
+        index.publish(entries(range(index.next_seq, index.next_seq + 1)))
+        index.sync()
+        expected = seqs(index)
+        assert seqs(QueueIndex(disk.after_power_loss(), "q")) == expected, crash_at
+    assert crash_at > 8

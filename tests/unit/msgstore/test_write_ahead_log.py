@@ -10,7 +10,7 @@ from itertools import count
 import pytest
 
 from forebay.api.v1alpha1 import IndexStorage
-from forebay.msgstore import FormatError, MessageStoreError, Put, QueueEntry
+from forebay.msgstore import FormatError, MessageStoreError, Put, QueueEntry, RealDisk
 from forebay.msgstore.bodies import slab_index
 from forebay.msgstore.queue_index import segment
 from forebay.msgstore.record import FILE_HEAD_SIZE, FileHead, decode_file_head, encode_file_head
@@ -21,6 +21,7 @@ from forebay.store.storage import Storage
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
+from support.common.sync_recorder import recorded_syncs
 
 NAMES = ("queues/a", "queues/b")
 
@@ -195,6 +196,81 @@ async def test_random_commits_survive_a_power_loss(seed):
     await check_recovery(disk, allowed)
 
 
+async def move_message(queues, *, sync):
+    """Acknowledge in one queue and publish to the other in one commit. Return the states before and after it."""
+    index = queues.indexes["queues/a"]
+    index.publish([QueueEntry(0, bytes(16), 6, body=b"body 0")])
+    queues.expected["queues/a"][0] = b"body 0", 0
+    queues.commit()
+    before = deepcopy(queues.expected)
+    queues.acknowledge("queues/a", 0)
+    queues.publish("queues/b")
+    queues.commit(sync=sync)
+    return [before, queues.expected]
+
+
+@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("save", ["save_logged", "checkpoint", "close"])
+async def test_saved_index_is_never_ahead_of_the_rest_of_an_unsynced_commit(save, name):
+    async with opened(PowerLossDisk()) as queues:
+        allowed = await move_message(queues, sync=False)
+        getattr(queues.indexes[name], save)()
+        disk = queues.storage.disk.after_power_loss()
+    await check_recovery(disk, allowed)
+
+
+@pytest.mark.parametrize("appended", [False, True])
+@pytest.mark.parametrize("call", ["sync", "checkpoint", "close"])
+async def test_changes_of_an_index_are_durable_after_a_sync_checkpoint_or_close(call, appended):
+    async with opened(PowerLossDisk()) as queues:
+        queues.publish("queues/a")
+        if appended:
+            queues.commit(sync=False)
+        getattr(queues.indexes["queues/a"], call)()
+        disk = queues.storage.disk.after_power_loss()
+    await check_recovery(disk, [queues.expected])
+
+
+async def test_body_is_deleted_with_its_log_file_only_once_its_acknowledgements_are_durable():
+    async with opened(PowerLossDisk()) as queues:
+        queues.publish(*NAMES)
+        queues.commit()
+        before = deepcopy(queues.expected)
+        queues.storage.wal.rotate()
+        for name, index in queues.indexes.items():
+            index.save_logged()
+            queues.acknowledge(name, 0)
+        queues.commit(sync=False)
+        await queues.storage.trimmer.trim(rotate=False)
+        disk = queues.storage.disk.after_power_loss()
+    await check_recovery(disk, [before, queues.expected])
+
+
+async def test_unsynced_commit_that_a_restart_has_recovered_survives_a_power_loss():
+    disk = PowerLossDisk()
+    with suppress(MessageStoreError, OSError):
+        async with opened(disk) as queues:
+            await move_message(queues, sync=False)
+            disk.crashed = True
+    async with opened(disk.after_kill()) as restarted:
+        assert await restarted.found() == queues.expected
+        survivor = disk.after_power_loss()
+    await check_recovery(survivor, [queues.expected])
+
+
+async def test_deletions_are_durable_in_order_if_each_directory_needs_its_own_sync(tmp_path):
+    with recorded_syncs(tmp_path) as syncs:
+        async with opened(RealDisk(tmp_path)) as queues:
+            await move_message(queues, sync=True)
+            queues.indexes.pop("queues/a").erase()
+            await queues.storage.trimmer.trim()
+            assert not {log_name(1), "queues/a"} & syncs.durable().keys()
+        assert GUARD not in syncs.durable()
+        for synced, present in syncs.before_syncs:
+            assert GUARD in present or not {log_name(1), log_name(2)} & synced.keys()
+            assert MANIFEST in present or GUARD not in synced
+
+
 async def killed_after(*bodies, rotate_after=None):
     async with opened(PowerLossDisk()) as queues:
         for body in bodies:
@@ -240,10 +316,16 @@ async def test_loss_in_a_former_file_is_reported(fault):
         assert queues.storage.persistent.stats.damaged == 1
 
 
+def make_unreadable(disk, name):
+    """Give an index a file of a newer release, and return that file."""
+    newer = disk.create(f"{name}/0000000009.segment")
+    newer.append([encode_file_head(FileHead(9, bytes(8)), b"FOREBAYS", version=9)])
+    return newer
+
+
 async def test_log_keeps_the_changes_of_an_unreadable_index_until_it_opens():
     disk = await killed_after(b"first")
-    newer = disk.create("queues/b/0000000009.segment")
-    newer.append([encode_file_head(FileHead(9, bytes(8)), b"FOREBAYS", version=9)])
+    newer = make_unreadable(disk, "queues/b")
     async with opened(disk, NAMES[:1]) as queues:
         await queues.storage.trimmer.trim()
         assert len(disk.names("wal")) == 2
@@ -252,6 +334,27 @@ async def test_log_keeps_the_changes_of_an_unreadable_index_until_it_opens():
         await queues.storage.trimmer.trim()
         assert len(disk.names("wal")) == 1
         assert [await queues.bodies(name) for name in NAMES] == [[b"first"]] * 2
+
+
+@pytest.mark.parametrize("trims", [1, 2])
+async def test_trimming_keeps_later_bodies_while_an_older_file_waits_for_an_index(trims):
+    disk = await killed_after(b"first")
+    newer = make_unreadable(disk, "queues/b")
+    async with opened(disk, NAMES[:1]) as queues:
+        await queues.storage.trimmer.trim()
+        queues.numbers = count(2)
+        for name in ("queues/c", "queues/d"):
+            queues.indexes[name], queues.expected[name] = queues.open(name), {}
+        bodies = [b"later %d" % number for number in range(trims)]
+        for body in bodies:
+            queues.publish("queues/c", "queues/d", body=body)
+            queues.commit()
+            await queues.storage.trimmer.trim()
+            assert [file.number for file in queues.storage.wal.files[:-1]] == [1]
+        disk = queues.storage.disk.after_power_loss()
+    disk.unlink(newer.name)
+    async with opened(disk, (*NAMES, "queues/c")) as queues:
+        assert [await queues.bodies(name) for name in queues.indexes] == [[b"first"], [b"first"], bodies]
 
 
 async def test_recreated_index_gets_no_change_of_its_predecessor():

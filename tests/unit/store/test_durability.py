@@ -1,15 +1,23 @@
-"""What a confirm promises: kind of queue, persistence, body size and number of targets, across a power loss."""
+"""What a confirm promises: kind of queue, persistence, body size, targets and fsync mode, across a power loss."""
 
+from dataclasses import replace
 from random import Random
 
 import pytest
 from pika.spec import Basic, Confirm
 
+from forebay.api.v1alpha1 import StoreSpec
+from forebay.msgstore import QueueIndex
 from forebay.msgstore.bodies import slab_index
 from forebay.msgstore.queue_index.records import EMBED_BELOW
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.backing import registry
+from forebay.store.backing.proxy import QueueProxy
+from forebay.store.backing.registry import BUILT_IN, opener
+from support.common.fake_clock import FakeClock, settle
+from support.common.power_loss import PowerLossDisk
 from support.store.amqp_peer import AmqpPeer
-from support.store.hub import CONFIRMED, queue
+from support.store.hub import CONFIRMED, HubHarness, queue
 
 SIZES = 0, 10, EMBED_BELOW - 100, EMBED_BELOW - 1, EMBED_BELOW, 300_000
 """The threshold applies to the body together with its properties, which take less than 100 bytes."""
@@ -22,6 +30,8 @@ TARGETS = [
     ["quorum", "quorum"],
     list(KEEPS_TRANSIENT),
 ]
+INTERVAL = 0.125
+"""Shorter than the period of any other background work, which could sync too."""
 
 
 async def create(core, name, kind):
@@ -71,3 +81,44 @@ async def test_power_loss_right_after_a_confirm_keeps_exactly_the_durable_messag
     # A batch, as gRPC sends it, mixes the sizes in one commit.
     assert await core.publish("all", *BODIES, transient=transient) == [CONFIRMED] * len(BODIES)
     await lose_power(BODIES * 2)
+
+
+class PlugInQueue(QueueProxy):
+    """Keeps its own index files instead of using the write-ahead log."""
+
+    @classmethod
+    async def open(cls, environment):
+        return cls(await opener(BUILT_IN)(replace(environment, open_index=QueueIndex)))
+
+
+async def pass_interval(core):
+    """Let the fsync interval end, and wait until the next one has begun."""
+    await settle()
+    core.clock.advance(INTERVAL)
+    await core.until(lambda: any(deadline == core.clock.now + INTERVAL for deadline, *_ in core.clock.sleepers))
+
+
+@pytest.mark.parametrize("max_priority", [0, 1])
+@pytest.mark.parametrize("implementations", [[BUILT_IN], ["plug-in"], [BUILT_IN, "plug-in"]], ids="+".join)
+@pytest.mark.parametrize("mode", ["always", "interval", "none"])
+async def test_power_loss_keeps_confirmed_messages_from_the_time_that_the_fsync_mode_promises(
+    monkeypatch, mode, implementations, max_priority
+):
+    """That time is the confirm, the end of the interval, or a clean stop."""
+    monkeypatch.setattr(registry, "opener", lambda name: opener(name) if name == BUILT_IN else PlugInQueue.open)
+    core = HubHarness(PowerLossDisk(), FakeClock())
+    core.store = StoreSpec.model_validate({"fsync": {"mode": mode, "interval": f"{INTERVAL * 1000:.0f}ms"}})
+    await core.open(
+        *(queue(name, bindings=("all",), implementation=name, max_priority=max_priority) for name in implementations)
+    )
+    bodies = [BODIES[1], BODIES[-2]]
+    for count, body in enumerate(bodies, 1):
+        assert await core.publish("all", body) == [CONFIRMED]
+        if mode == "interval":
+            await pass_interval(core)
+        elif mode == "none":
+            await core.close()
+        await core.restart(clean=False)
+        for name in implementations:
+            assert await core.contents(name) == bodies[:count]
+    await core.close()

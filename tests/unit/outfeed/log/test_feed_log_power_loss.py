@@ -6,12 +6,14 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from forebay.feed_log.log_segment import SEGMENT_ENTRIES
+from forebay.feed_log.log_segment import SEGMENT_ENTRIES, segment_name
+from forebay.msgstore import RealDisk
 from forebay.msgstore.errors import MessageStoreError
 from forebay.outfeed.log import ownership_journal
 from forebay.outfeed.log.feed_log import FeedLog
 from support.common.power_loss import PowerLossDisk
-from support.outfeed.feed_logs import SETTINGS, close_log, key, record, records, replayed, tokens
+from support.common.sync_recorder import recorded_syncs
+from support.outfeed.feed_logs import SETTINGS, close_log, key, open_feed_log, record, records, replayed, tokens
 
 SECOND = SEGMENT_ENTRIES
 """Seq of the first article after the restart."""
@@ -121,6 +123,17 @@ async def count_operations() -> int:
     return disk.operations
 
 
+@pytest.mark.parametrize("room", [0, 3], ids=["at the boundary", "across the boundary"])
+async def test_batch_that_begins_a_segment_survives_a_power_loss_right_after_its_append(room):
+    disk = PowerLossDisk()
+    async with open_feed_log(disk) as log:
+        await log.append([record(0, peers=0)] * (SEGMENT_ENTRIES - room))
+        first = await log.append(records(1, 6))
+        survivor = disk.after_power_loss()
+    async with open_feed_log(survivor) as log:
+        assert replayed(log, start=first) == tokens(first, 6, 1)
+
+
 @pytest.mark.parametrize("seed", [None, 1, 2, 3])
 @pytest.mark.slow
 async def test_confirmed_records_survive_a_power_loss_at_every_operation(seed):
@@ -174,3 +187,63 @@ async def test_removing_a_peer_survives_a_power_loss_at_every_operation():
         assert not owed & durably_released
         assert log.count_owed(1) == 0 or "b" in log.peers
         await close_log(log)
+
+
+async def test_log_counts_as_closed_after_a_power_loss_only_if_it_was():
+    disk = PowerLossDisk()
+    async with open_feed_log(disk):
+        pass
+    disk = disk.after_power_loss()
+    async with open_feed_log(disk) as log:
+        assert log.was_clean
+        disk = disk.after_power_loss()
+    async with open_feed_log(disk) as log:
+        assert not log.was_clean
+
+
+@pytest.mark.parametrize("released", [79, 80], ids=["compacted", "deleted"])
+async def test_segment_does_not_return_after_a_power_loss_once_maintenance_has_freed_it(tmp_path, released):
+    """A later journal omits the removed records, so they would be owed again."""
+    with recorded_syncs(tmp_path) as syncs:
+        async with open_feed_log(RealDisk(tmp_path)) as log:
+            await log.append(records(0, 80))
+            log.release(0, tokens(0, released))
+        async with open_feed_log(RealDisk(tmp_path)) as log:
+            await log.append(records(80, 1))
+            size, log.history_mark = log.size_bytes, log.head - 1
+            await log.maintain()
+            assert log.size_bytes < size
+            segments = [
+                {name: tree[name] for name in tree if name.startswith("log/")}
+                for tree in (syncs.durable(), syncs.current())
+            ]
+            assert segments[0] == segments[1]
+
+
+async def test_torn_tail_that_recovery_has_cut_off_does_not_return_as_damage():
+    disk = PowerLossDisk()
+    async with open_feed_log(disk) as log:
+        await log.append(records(0, 3))
+        disk = disk.after_power_loss()
+    del disk.contents(segment_name(0))[-5:]
+    disk.settle()
+    async with open_feed_log(disk) as log:
+        await log.append(records(3, 1))
+        disk = disk.after_power_loss()
+    async with open_feed_log(disk) as log:
+        assert (len(replayed(log)), log.damage) == (3, [])
+
+
+async def test_release_that_was_flushed_to_a_replaced_journal_survives_a_power_loss():
+    disk = PowerLossDisk()
+    async with open_feed_log(disk) as log:
+        await log.append(records(0, 20))
+        released = 0
+        while "0000000001.journal" not in disk.names("ownership"):
+            await log.maintain()
+            log.release(0, tokens(released, 1))
+            await log.flush()
+            released += 1
+        disk = disk.after_power_loss()
+    async with open_feed_log(disk) as log:
+        assert replayed(log) == tokens(released, 20 - released)

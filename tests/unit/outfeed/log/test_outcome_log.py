@@ -171,3 +171,9 @@ def test_outcome_file_removed_just_before_its_deletion_is_ignored():
     files.write(b"{}\n")
     files.close()
     assert files.deleted == 0
+
+
+def test_lines_that_a_restart_has_published_after_a_kill_survive_a_power_loss(disk):
+    outcome_files(disk, FakeClock()).write(b'{"a": 1}\n')
+    outcome_files(disk, FakeClock())
+    assert lines(disk.after_power_loss()) == [{"a": 1}]

@@ -101,6 +101,23 @@ async def test_losing_the_lone_primary_loses_no_confirmed_message(world):
     await world.check_messages()
 
 
+def test_confirmed_messages_survive_the_loss_of_the_primary_and_a_power_loss_of_the_mirror():
+    async def run(world):
+        world.spec["minInSyncReplicas"] = 2
+        await world.start()
+        (mirror,), primary = world.mirrors(), world.primary.node
+        for _ in range(2):  # The first step also creates files, which are synced anyway.
+            assert await world.publish("both")
+        primary.wipe()
+        mirror.kill(power_loss=True)
+        for node in (primary, mirror):
+            node.start()
+        await world.until(world.all_in_sync)
+        await world.check_messages()
+
+    simulate(run, mirrors=1)
+
+
 async def interrupt_step(world, operation):
     """Kill the only mirror at a disk operation of a publish to two queues, and return it with that publish."""
     world.spec["minInSyncReplicas"] = 2
