@@ -1,6 +1,7 @@
 """Recovers the feed log at startup: reads the segments and the journal, and skips corrupt records."""
 
 from array import array
+from contextlib import closing
 from dataclasses import dataclass
 
 from forebay.feed_log.frames import Gap, content_start, scan, torn_tail
@@ -43,6 +44,8 @@ def recover(disk: Disk) -> Recovered:
     was_clean = _consume_clean_marker(disk)
     _prepare(disk, LOG_DIRECTORY)
     _prepare(disk, JOURNAL_DIRECTORY)
+    if not was_clean:
+        _sync_leftovers(disk)
     files = LogFiles(disk)
     ownership = Ownership()
     numbers = sorted(number for name in disk.names(LOG_DIRECTORY) if (number := segment_number(name)) is not None)
@@ -82,6 +85,16 @@ def _prepare(disk: Disk, directory: str) -> None:
     for name in disk.names(directory):
         if name.endswith(".new"):
             disk.unlink(f"{directory}/{name}")
+
+
+def _sync_leftovers(disk: Disk) -> None:
+    """Sync what a killed process may have left in the page cache, because duplicates are refused on its account."""
+    for directory, number_of in ((LOG_DIRECTORY, segment_number), (JOURNAL_DIRECTORY, journal_number)):
+        for name in disk.names(directory):
+            if number_of(name) is not None:
+                with closing(disk.open(f"{directory}/{name}")) as file:
+                    file.datasync()
+        disk.sync_folder(directory)
 
 
 def _load(disk: Disk, files: LogFiles, number: int, *, may_be_torn: bool) -> list[Entry]:

@@ -3,6 +3,7 @@
 import random
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import count
 
 import pytest
 
@@ -187,6 +188,27 @@ async def test_removing_a_peer_survives_a_power_loss_at_every_operation():
         assert not owed & durably_released
         assert log.count_owed(1) == 0 or "b" in log.peers
         await close_log(log)
+
+
+async def test_what_a_restart_has_recovered_after_a_kill_survives_a_power_loss():
+    """The restarted service refuses these articles as duplicates, and deletes the bodies that nobody is owed."""
+    for crash_at in count(1):
+        disk = PowerLossDisk()
+        with suppress(OSError, MessageStoreError):
+            async with open_feed_log(disk) as log:
+                disk.crash_at = disk.operations + crash_at
+                await log.append(records(0, 3))
+                await log.append(records(3, 3))
+                log.release(0, tokens(0, 2))
+                await log.flush()
+        if not disk.crashed:
+            break
+        async with open_feed_log(disk.after_kill()) as log:
+            recovered = replayed(log)
+            survivor = disk.after_power_loss()
+        async with open_feed_log(survivor) as log:
+            assert (replayed(log), log.damage) == (recovered, []), crash_at
+    assert crash_at > 8
 
 
 async def test_log_counts_as_closed_after_a_power_loss_only_if_it_was():
