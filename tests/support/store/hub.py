@@ -23,6 +23,7 @@ from support.common.eventually import eventually
 if TYPE_CHECKING:
     from forebay.msgstore.reserve import Reserve
     from forebay.store.alarms import Alarms
+    from forebay.store.minimum_replicas import MinimumReplicas
     from forebay.store.replication.primary.followers import Followers
 
 SECONDS = 120.0
@@ -146,6 +147,7 @@ class HubHarness:
         self.is_open = False
         self.alarms: Alarms | None = None
         self.followers: Followers | None = None
+        self.minimum: MinimumReplicas | None = None
         self.process = ProcessMemory()
         self.reserve: Callable[[Disk], Reserve | None] = lambda disk: None
         self.specs: list[QueueSpec] = []
@@ -157,6 +159,8 @@ class HubHarness:
         self.hub = await QueueHub.open(
             storage, self.store, specs, self.tasks, self.clock, self.alarms, self.followers, self.process
         )
+        if self.minimum:
+            self.hub.require_replicas(self.minimum)
         self.is_open = True
         return self.hub
 

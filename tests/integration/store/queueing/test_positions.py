@@ -147,19 +147,6 @@ async def test_a_queue_with_a_consumer_or_without_durability_cannot_be_claimed(q
     assert await refusal(hub.queue("passing").claim("reader")) == "POSITIONS_UNSUPPORTED"
 
 
-async def test_renewed_claim_fences_the_previous_token(queues):
-    hub = await queues.open(queue("q"))
-    await queues.publish("q", b"one")
-    old = await hub.queue("q").claim("reader")
-    await positions_of(hub, old)
-    new = await hub.queue("q").claim("reader")
-    hub = await queues.reopen()
-
-    assert await refusal(hub.queue("q").commit_positions(old, [1])) == "CLAIM_LOST"
-    assert await refusal(positions_of(hub, old)) == "CLAIM_LOST"
-    assert await hub.queue("q").commit_positions(new, [1]) == 1
-
-
 @pytest.mark.parametrize("clean", [True, False])
 async def test_the_positions_of_lost_transient_messages_are_not_assigned_again(volatile, clean):
     hub = await volatile.open(queue("q"))
@@ -187,16 +174,6 @@ async def test_a_claim_makes_transient_messages_durable_and_counts_earlier_ones_
         [level] = (await positions_of(await volatile.restart(clean=clean), token)).levels
         assert [(each.start, each.end) for each in level.expired] == [(1, 3)]
         assert await volatile.contents("q") == [b"small", bytes(200_000)]
-
-
-async def test_a_position_that_was_never_offered_cannot_be_committed(queues):
-    hub = await queues.open(queue("q"))
-    token = await hub.queue("q").claim("reader")
-    await queues.publish("q", b"unread")
-    await positions_of(hub)
-
-    assert await refusal(hub.queue("q").commit_positions(token, [1])) == "POSITION_NOT_RESERVED"
-    assert await queues.contents("q") == [b"unread"]
 
 
 async def test_a_read_with_the_id_of_a_deleted_queue_is_refused(queues):

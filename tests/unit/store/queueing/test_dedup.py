@@ -32,9 +32,10 @@ def test_only_stored_numbers_are_duplicates_after_random_refusals_and_crashes(mo
             first = stream = max(0, first + rng.randint(-20, 10))
         new = sorted(set(range(5)) - numbers.known(b"p", first, range(5)))
         taken = [at for at in new if rng.random() < 0.6]
-        if refused := set(new) - set(taken):
-            numbers.refuse(b"p", first + max(refused))
-        numbers.take(b"p", first, taken, stream)
+        refused = [first + at for at in new if at not in taken]
+        numbers.take(b"p", first, taken, stream, refused)
+        if refused:
+            numbers.refuse(b"p", refused[-1])
         if rng.random() < 0.2:
             taken = taken[: rng.randint(0, len(taken))]
             numbers = restarted(marks, [(b"p", first + at) for at in taken])
