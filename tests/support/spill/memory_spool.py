@@ -217,6 +217,11 @@ class MemorySpool:
         return self.streams.state()
 
     @property
+    def unread(self) -> int:
+        state = self.state
+        return state.backlog.entries + state.resend.entries - self._window.uncheckpointed
+
+    @property
     def held(self) -> bool:
         return self.streams.lease is self._lease
 
@@ -542,6 +547,12 @@ class MemorySpill:
         await asyncio.sleep(0)
         self.redis.reach()
         return sorted(self.redis.owners)
+
+    async def ready(self) -> None:
+        self.redis.reach()
+
+    def on_lease_lost(self, listener: Callable[[], None]) -> None:
+        """This fake does not watch leases."""
 
     def on_state(self, listener: Callable[[StateEvent], None]) -> None:
         self._listeners.append(listener)

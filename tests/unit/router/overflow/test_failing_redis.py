@@ -1,0 +1,145 @@
+"""A queued parcel leaves memory only when Redis has it, and a slow thread's parcel leaves Redis only when confirmed."""
+
+import asyncio
+from contextlib import asynccontextmanager
+
+import pytest
+
+from forebay.router.backlog import Backlog, Fate, ThreadId
+from forebay.router.outlet import Outlet
+from forebay.router.overflow import backlog_worker
+from forebay.router.overflow.overflow_pump import OverflowPump
+from forebay.runtime.host import cancel_and_wait
+from forebay.spill import Kind
+from support.common.fake_clock import FakeClock, settle
+from support.spill.memory_spool import MemoryRedis, MemorySpill
+from unit.router.switches import LIMITS, parcel
+
+NUMBERS = [1, 2, 3]
+FAILURES = {
+    "unreachable": ("unavailable", True),
+    "reply lost": ("mute", 1),
+    **{f"full after {room}": ("room", room) for room in range(len(NUMBERS))},
+}
+
+
+@pytest.fixture
+def redis(monkeypatch):
+    monkeypatch.setattr(backlog_worker, "RETRY_DELAY", 0)
+    return MemoryRedis(FakeClock())
+
+
+async def run_retries(redis):
+    await redis.clock.run(2)
+
+
+def take(outlet):
+    return [each for freight in iter(outlet.take, None) for each in freight.parcels]
+
+
+async def forward(redis, backlog):
+    """Connect the thread, and return what it gets before it has to confirm."""
+    backlog.process = Outlet("p", LIMITS)
+    backlog.wake()
+    await run_retries(redis)
+    backlog.forward(backlog.process)
+    return take(backlog.process)
+
+
+async def consume(redis, backlog):
+    """Return the numbers of all parcels of a backlog, and confirm them."""
+    received = []
+    while parcels := await forward(redis, backlog):
+        received += [each.first for each in parcels]
+        backlog.confirm(parcels[-1].held_ticket)
+    return received
+
+
+@asynccontextmanager
+async def served_backlog(redis):
+    """Yield a new router's backlog of a disconnected thread. The router is killed at the end."""
+    backlog = Backlog(ThreadId("b@x", 1), LIMITS, is_adopted=True)
+    running = asyncio.create_task(backlog_worker.BacklogWorker(backlog, MemorySpill(redis).spool("held")).run())
+    await settle()
+    try:
+        yield backlog
+    finally:
+        await cancel_and_wait(running)
+
+
+@asynccontextmanager
+async def slow_thread(redis):
+    async with served_backlog(redis) as backlog:
+        yield backlog.put, lambda: consume(redis, backlog)
+
+
+@asynccontextmanager
+async def full_outlet(redis):
+    pump, outlet = OverflowPump(MemorySpill(redis), "r", redis.clock), Outlet("p", LIMITS)
+    outlet.parcel(parcel(messages=bytes(LIMITS.high)))
+    queue = pump.create_queue(outlet)
+    await queue.transfer()
+
+    async def drain():
+        take(outlet)
+        await run_retries(redis)
+        return [each.first for each in take(outlet)]
+
+    running = asyncio.create_task(pump.run())
+    try:
+        yield queue.put, drain
+    finally:
+        await cancel_and_wait(running)
+
+
+def fill(put):
+    assert all(put(parcel(first=number)) for number in NUMBERS)
+
+
+@pytest.mark.parametrize("failure", FAILURES)
+@pytest.mark.parametrize("writer", [slow_thread, full_outlet])
+async def test_queued_parcels_are_delivered_in_order_after_a_failed_write(redis, writer, failure):
+    async with writer(redis) as (put, drain):
+        setattr(redis, *FAILURES[failure])
+        fill(put)
+        await run_retries(redis)
+        redis.unavailable, redis.room = False, None
+        await run_retries(redis)
+        # A write with an unknown outcome is repeated, and the recipient discards the duplicates.
+        assert await drain() == NUMBERS * (2 if failure == "reply lost" else 1)
+
+
+@pytest.mark.parametrize("confirmed", [1, 2])
+@pytest.mark.parametrize("interruption", ["thread reconnects", "router is killed"])
+async def test_unconfirmed_broadcasts_are_delivered_again(redis, interruption, confirmed):
+    async with served_backlog(redis) as backlog:
+        fill(backlog.put)
+        await run_retries(redis)
+        backlog.confirm((await forward(redis, backlog))[confirmed - 1].held_ticket)
+        await run_retries(redis)
+        if interruption == "thread reconnects":
+            backlog.disconnect()
+            assert await consume(redis, backlog) == NUMBERS[confirmed:]
+            return
+    async with served_backlog(redis) as adopted:
+        assert await consume(redis, adopted) == NUMBERS[confirmed:]
+
+
+@pytest.mark.parametrize("room", [None, 2])
+async def test_stopping_router_leaves_the_next_one_all_broadcasts_that_fit_into_redis(redis, room):
+    redis.room = room
+    async with served_backlog(redis) as backlog:
+        fill(backlog.put)
+        backlog.fate = Fate.HANDED_OVER
+        await run_retries(redis)
+    async with served_backlog(redis) as adopted:
+        assert await consume(redis, adopted) == NUMBERS[:room]
+
+
+async def test_starting_router_purges_only_the_overflow_of_its_earlier_incarnations(redis):
+    spill, others = MemorySpill(redis), ["@held/1/b@x", "r2/old/1/p"]
+    for owner in (*others, "r/old/1/p"):
+        await spill.spool(owner).load()
+        await spill.spool(owner).append(Kind.BACKLOG, [b"parcel"])
+    await OverflowPump(spill, "r", redis.clock).purge_stale()
+    assert await spill.owners() == others
