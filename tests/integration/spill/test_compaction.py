@@ -14,8 +14,6 @@ from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, ru
 from support.spill.acl import documented_user
 from support.spill.compacting import KINDS, Compaction, CrashingClient, KilledError, Selection, compact, stage
 
-pytestmark = pytest.mark.slow
-
 BACKLOG = [[b"b", b"c"], [b"a", b"b"], [b"c", b"d"], [b"open"]]
 DEFERRED = [[b"y", b"x"], [b"x"], [b"open too"]]
 BEFORE = {Kind.BACKLOG: [b"b", b"c", b"a", b"b", b"c", b"d", b"open"], Kind.DEFERRED: [b"y", b"x", b"x", b"open too"]}
@@ -60,6 +58,7 @@ async def stored_entries(url: str) -> dict[Kind, list[bytes]]:
         return {kind: found[kind] for kind in KINDS}
 
 
+@pytest.mark.quick
 async def test_commit_replaces_closed_segments_ahead_of_the_open_segment(filled, compactor, valkey):
     commit = compact(compactor, "peer")
     assert commit.done
@@ -187,6 +186,7 @@ async def test_compacted_segments_can_be_compacted_again(filled, compactor, valk
 # Concurrent operations
 
 
+@pytest.mark.quick
 async def test_commit_aborts_if_a_backlog_input_was_promoted(filled, compactor):
     compaction = stage(compactor, "peer")
     assert (await filled.promote(0)).done
@@ -205,6 +205,7 @@ async def test_commit_aborts_if_a_deferred_input_was_promoted(spool, compactor):
     assert not compactor.commit(*compaction).done
 
 
+@pytest.mark.quick
 async def test_commit_aborts_if_a_size_limit_trimmed_an_input(filled, compactor):
     compaction = stage(compactor, "peer")
     filled.settings = SpoolSettings(limit_bytes=TOTAL_BYTES - 1)
@@ -280,6 +281,7 @@ async def test_only_the_first_of_two_concurrent_compactions_commits(filled, comp
     assert not await valkey.command("KEYS", "*:C:*")
 
 
+@pytest.mark.quick
 async def test_commit_aborts_if_a_staged_output_expired(filled, compactor, valkey):
     compaction = stage(compactor, "peer")
     compactor.abandon(compaction.outputs[:1])

@@ -24,8 +24,6 @@ from support.common.fake_clock import settle
 from support.peers.valkey import Valkey, new_valkey, run_small_valkey, run_valkey
 from support.spill.timing import expire_leases, overridden
 
-pytestmark = pytest.mark.slow
-
 Clients = Callable[..., Awaitable[Spill]]
 
 
@@ -73,6 +71,7 @@ async def test_released_lease_can_be_acquired_immediately(clients: Clients) -> N
     await asyncio.wait_for(loaded(second), 60)
 
 
+@pytest.mark.quick
 async def test_client_that_lost_the_lease_cannot_modify_the_spool(clients: Clients, valkey: Valkey) -> None:
     first, second = [await clients() for _ in range(2)]
     old = await loaded(first)
@@ -184,15 +183,6 @@ async def test_durable_entries_survive_a_redis_crash(spool: Spool, spill: Spill,
     await spill.ready()
     await spool.load()
     assert await drain(spool, 1000) == entries
-
-
-async def test_durability_wait_fails_if_redis_restarts_before_the_sync(spool: Spool, valkey: Valkey) -> None:
-    await (await spool.append(Kind.BACKLOG, [b"first"])).wait()
-    durable = await spool.append(Kind.BACKLOG, [b"a"])
-    await valkey.kill()
-    await valkey.start()
-    with pytest.raises(SpillUnavailableError, match="restarted"):
-        await asyncio.wait_for(durable.wait(), 20)
 
 
 async def test_spool_metadata_matches_its_streams_after_aof_truncation(

@@ -58,6 +58,7 @@ async def test_purge_waits_for_the_leases_of_a_killed_service_to_expire(valkey):
     assert await valkey.command("DBSIZE") == 0
 
 
+@pytest.mark.quick
 async def test_purge_of_a_running_service_fails_and_deletes_nothing(valkey):
     async with connect(valkey.url) as running:
         first, second = await fill(running, "a", "b")
