@@ -90,6 +90,7 @@ async def test_samples_accumulate_without_a_consumer_and_leave_when_acknowledged
     assert (status.stored, status.samples, status.payload_bytes, status.acknowledged) == (1001, 0, 0, positions[-1])
 
 
+@pytest.mark.quick
 async def test_unacknowledged_samples_keep_their_positions_across_consumers_and_restarts(client, publisher, press):
     await publisher.publish(numbered(10))
     async with client.consume("archive") as consumer:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from forebay.conduit.spilling.publisher_spill_queue import PublisherSpillQueue
-from forebay.spill.errors import SpillUnavailableError
+from forebay.spill.errors import SpillFullError, SpillUnavailableError
 
 
 class Entry:
@@ -28,6 +28,7 @@ class FakeSpool:
         self.calls = []
         self.unavailable = False
         self.number = 0
+        self.capacity = None
 
     @property
     def stored_entries(self):
@@ -51,7 +52,9 @@ class FakeSpool:
 
     async def append(self, kind, batch):
         self._check("append")
-        for data in batch:
+        for appended, data in enumerate(batch):
+            if len(self.stored_entries) == self.capacity:
+                raise SpillFullError("Redis is full", appended)
             self.number += 1
             self.backlog.append(Entry(self.number, data))
 
@@ -266,6 +269,21 @@ async def test_writer_waits_for_storage_and_capacity_while_redis_is_unavailable(
     assert spill_queue.waiting == 3
 
 
+@pytest.mark.parametrize("capacity", range(3))
+async def test_writer_waits_for_the_samples_that_a_full_redis_refused(spill_queue, spool, capacity):
+    spool.capacity = capacity
+    spill_queue.put(numbered(3))
+    stored = asyncio.ensure_future(spill_queue.until_stored())
+    with pytest.raises(SpillFullError):
+        await spill_queue.transfer()
+    await asyncio.sleep(0)
+    assert not stored.done()
+    spool.capacity = None
+    await spill_queue.transfer()
+    await stored
+    assert [entry.data for entry in spool.stored_entries] == numbered(3)
+
+
 async def test_memory_buffer_is_full_until_transferred_to_redis(spill_queue):
     assert spill_queue.has_room
     spill_queue.put([bytes(1000)])
@@ -279,6 +297,14 @@ async def test_close_stores_remaining_samples_and_releases_the_spool(spill_queue
     await spill_queue.close()
     assert [entry.data for entry in spool.stored_entries] == numbered(3)
     assert spool.calls[-1] == "release"
+
+
+async def test_close_keeps_sent_entries_that_are_not_acknowledged(spill_queue, spool, window):
+    spill_queue.put(numbered(3))
+    await spill_queue.transfer()
+    await transfer_with_capacity(spill_queue, window, 100)
+    await spill_queue.close()
+    assert [entry.data for entry in spool.stored_entries] == numbered(3)
 
 
 async def test_close_purges_an_empty_spool(spill_queue, spool, window):
