@@ -1,0 +1,193 @@
+"""Each destination reports as confirmed only what it has stored, and each source acknowledges only what it is told."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from forebay.api.v1alpha1.shovel import RouterDestination
+from forebay.client import ArticleTooLargeError, router
+from forebay.client.conduitservice import SamplesLostError
+from forebay.pb.outfeed.v1 import outfeed_pb2
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.shovel import store_destination
+from forebay.shovel.conduit import SampleWriter, SubscriptionReader
+from forebay.shovel.endpoints import Envelope, Expiry, Stream
+from forebay.shovel.outfeed import ArticleWriter
+from forebay.shovel.router import ThreadWriter
+from forebay.shovel.sender import without
+from forebay.shovel.store_destination import StoreWriter
+from forebay.shovel.store_source import QueueReader
+from support.common.fake_clock import FakeClock
+
+NUMBERS = 5, 6, 1, 2, 0
+"""They fall twice, as after redeliveries, so a Store gets them in three requests."""
+BODIES = [b"%d" % number for number in NUMBERS]
+
+
+class FakeService:
+    """Meets the message whose body is `subject` with a refusal, and stores the others if it can."""
+
+    def __init__(self, refusal, subject):
+        self.refusal, self.subject = refusal, subject
+        self.stored = []
+
+
+class FakeStore(FakeService):
+    def writer(self):
+        address = None if self.refusal == "own address unrouted" else "orders"
+        return StoreWriter(self, address, "mover", FakeClock(), in_order=True)
+
+    async def publish_batch(self, contents, origin, on_blocked):
+        bodies = [pb.Message.FromString(each).body for each in contents]
+        if self.refusal == "blocked" and self.subject in bodies:
+            on_blocked("the disk is full")
+            await asyncio.Event().wait()
+        self.stored += [body for body in bodies if body != self.subject]
+        outcome = pb.OUTCOME_UNROUTED if "unrouted" in self.refusal else pb.OUTCOME_REFUSED
+        refused = {"outcome": outcome, "too_large": self.refusal == "too large"}
+        return [
+            pb.Confirm(first=at, count=1, **(refused if body == self.subject else {"outcome": pb.OUTCOME_CONFIRMED}))
+            for at, body in enumerate(bodies)
+        ]
+
+
+class FakeOutfeed(FakeService):
+    def writer(self):
+        return ArticleWriter(self)
+
+    async def offer(self, articles, settings):
+        for at, article in enumerate(articles):
+            if article != self.subject:
+                self.stored.append(article)
+            elif self.refusal == "too large":
+                raise ArticleTooLargeError(at, 2, 1)
+            else:
+                yield SimpleNamespace(first=at, count=1, outcome=outfeed_pb2.OUTCOME_REJECTED, reason="no Message-ID")
+
+
+class FakeConduitPublisher(FakeService):
+    unmatched = 0
+
+    def writer(self):
+        return SampleWriter(self)
+
+    async def matched(self):
+        return self.refusal != "no subscriber"
+
+    async def publish(self, samples):
+        at = samples.index(self.subject) if self.subject in samples else len(samples)
+        if self.refusal == "too large" and at < len(samples):
+            return SimpleNamespace(accepted=0, reason="SAMPLE_TOO_LARGE", problem="too large")
+        self._in_flight, self._rest = samples[:at], samples[at:]
+        if self.refusal == "subscriber left":
+            self.unmatched += len(self._rest)
+        return SimpleNamespace(accepted=at if self.refusal == "window full" else len(samples), reason="", problem="")
+
+    async def drained(self):
+        self.stored += vars(self).pop("_in_flight", [])
+        if self.refusal == "session lost":
+            raise SamplesLostError(len(self._rest), "the session ended")
+
+
+class FakeThread(FakeService):
+    def writer(self):
+        return ThreadWriter(SimpleNamespace(attached=True), self, RouterDestination(name="main", thread="b"))
+
+    def send_confirmed(self, recipient, name, body, fields, balanced):
+        if body == self.subject and self.refusal == "too large":
+            raise router.MessageTooLargeError(2, 1)
+        return asyncio.ensure_future(self._handle(body))
+
+    async def _handle(self, body):
+        if body != self.subject:
+            self.stored.append(body)
+        elif self.refusal == "outcome unknown":
+            raise router.NoReplyError("the recipient has crashed")
+        else:
+            raise router.DroppedError(SimpleNamespace(name=f"skal-drop-{self.refusal}", extra=""))
+
+
+TEMPORARY = {
+    FakeStore: ["full", "unrouted", "blocked"],
+    FakeConduitPublisher: ["no subscriber", "window full", "subscriber left", "session lost"],
+    FakeThread: ["no-recipient", "outcome unknown"],
+}
+PERMANENT = {
+    FakeStore: ["too large", "own address unrouted"],
+    FakeOutfeed: ["rejected", "too large"],
+    FakeConduitPublisher: ["too large"],
+    FakeThread: ["rejected", "too large"],
+}
+
+
+def cases(refusals):
+    return [(service, refusal) for service, each in refusals.items() for refusal in each]
+
+
+def bodies(envelopes):
+    return [each.message.body for each in envelopes]
+
+
+@pytest.mark.parametrize(("fake", "refusal"), cases(TEMPORARY) + cases(PERMANENT))
+async def test_destination_confirms_only_stored_messages_wherever_a_refusal_falls(fake, refusal, monkeypatch):
+    monkeypatch.setattr(store_destination, "BLOCKED_SECONDS", 0)
+    # Only messages that can expire are withdrawn from a Store that blocks them.
+    expiry = Expiry(at=1e9, deadline=None) if refusal == "blocked" else None
+    batch = [
+        Envelope(pb.Message(body=body).SerializeToString(), "a", Stream("s", ordered=False), number, 0, expiry=expiry)
+        for number, body in zip(NUMBERS, BODIES, strict=True)
+    ]
+    for subject in BODIES:
+        service = fake(refusal, subject)
+        outcome = await service.writer().send(batch, lambda _: None)
+        undeliverable = [envelope for envelope, _ in outcome.undeliverable]
+        assert set(bodies(without(batch, outcome.retry + undeliverable))) <= set(service.stored)
+        assert set(bodies(undeliverable)) <= ({subject} if refusal in PERMANENT[fake] else set())
+
+
+@pytest.mark.parametrize("count", [1, 2, 3])
+async def test_subscription_source_acknowledges_no_further_than_the_given_samples(count):
+    delivery = SimpleNamespace(incarnation="i", uri="/a", peer_id=b"p", position=7, samples=BODIES[:3])
+    acknowledged = []
+
+    async def read():
+        return [delivery]
+
+    async def ack(delivery, count=None):
+        acknowledged.extend(delivery.samples[:count])
+
+    reader = SubscriptionReader(None, SimpleNamespace(read=read, ack=ack), "archive")
+    await reader.ack((await reader.read())[:count])
+    assert acknowledged == BODIES[:count]
+
+
+class FakeConsumeCall:
+    """Delivers one response, and records the disposition of each delivery by its number."""
+
+    def __init__(self, count):
+        self.settled = {}
+        self._responses = asyncio.Queue()
+        deliveries = [pb.Delivery(number=number, position=number) for number in range(1, count + 1)]
+        self._responses.put_nowait(pb.ConsumeResponse(deliveries=deliveries))
+        self.read = self._responses.get
+
+    async def write(self, request):
+        for each in request.settlements:
+            self.settled |= dict.fromkeys(range(each.first, each.first + each.count), each.disposition)
+
+    async def done_writing(self):
+        self._responses.put_nowait(None)
+
+    def cancel(self):
+        pass
+
+
+async def test_queue_source_acknowledges_only_the_given_messages_and_requeues_expired_ones():
+    call = FakeConsumeCall(5)
+    reader = QueueReader(SimpleNamespace(open_consume=lambda: call), pb.GetQueueResponse(), "mover", FakeClock())
+    first, _, third, fourth, fifth = await reader.read()
+    await reader.ack([first, third, fourth])
+    reader.expire([fifth])
+    await reader.close()
+    assert call.settled == dict.fromkeys([1, 3, 4], pb.DISPOSITION_ACK) | {5: pb.DISPOSITION_REQUEUE}
