@@ -1,7 +1,6 @@
-"""A failure at any step of a batch, up to and including its commit, leaves its messages in the queue."""
+"""A message leaves its queue, and a small file the archive, only after the file that replaces it is committed."""
 
 import asyncio
-from types import SimpleNamespace
 
 import pytest
 
@@ -9,35 +8,16 @@ from forebay.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive import rounds
 from forebay_spark.archive.delta_archive import DeltaLedger
+from forebay_spark.archive.delta_rewrites import Replacement
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.parquet_archive import ParquetLedger
 from support.spark.archives import committed_bodies, run_archive
+from support.spark.fake_route import FakeRoute
 from support.store.calls import numbered
 from support.store.socketless import SocketlessStore
 
 BODIES = numbered(4)
 LEDGERS = {"parquet": ParquetLedger, "delta": DeltaLedger}
-
-
-class FakeRoute:
-    """A client's route and stub in one. It passes calls from the job's threads to the Store's handlers."""
-
-    def __init__(self, store):
-        self._store = store
-        self._loop = asyncio.get_running_loop()
-        self.ReadRangeSerialized = self.ReadRange
-
-    def __getattr__(self, rpc):
-        def call(request, **_):
-            return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self._store.handle(rpc, request), self._loop))
-
-        return call
-
-    def endpoint(self):
-        return SimpleNamespace(stub=self)
-
-    async def close(self):
-        pass
 
 
 @pytest.fixture
@@ -50,6 +30,11 @@ async def store(tmp_path_factory, monkeypatch):
     async with store.running():
         await store.publish(*(pb.Message(address="orders", body=body) for body in BODIES))
         yield store
+
+
+async def archive(output, kind, *options):
+    arguments = "--store", "127.0.0.1:1", "--queue", "orders", "--output", output, "--format", kind
+    return await asyncio.to_thread(run_archive, *arguments, *options)
 
 
 def fail(*_, **__):
@@ -86,13 +71,39 @@ def fault(step, ledger, output):
 @pytest.mark.parametrize("step", ["read", "write", "verify", "commit", "reply to the commit"])
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_failed_step_leaves_the_queue_whole_and_the_next_run_archives_it_once(store, tmp_path, kind, step):
-    arguments = "--store", "127.0.0.1:1", "--queue", "orders", "--output", tmp_path, "--format", kind
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(*fault(step, LEDGERS[kind], tmp_path))
-        (failure,) = (await asyncio.to_thread(run_archive, *arguments)).failures
+        (failure,) = (await archive(tmp_path, kind)).failures
     assert (".parquet" if step == "verify" else "injected failure") in failure
     assert await store.bodies("orders") == BODIES
 
-    assert not (await asyncio.to_thread(run_archive, *arguments)).failures
+    assert not (await archive(tmp_path, kind)).failures
     assert committed_bodies(tmp_path) == BODIES
     assert await store.bodies("orders") == []
+
+
+@pytest.mark.parametrize("kind", LEDGERS)
+async def test_message_that_arrives_during_a_batch_stays_in_the_queue(store, tmp_path, monkeypatch, kind):
+    loop = asyncio.get_running_loop()
+
+    def publish():
+        asyncio.run_coroutine_threadsafe(store.publish(pb.Message(address="orders", body=b"late")), loop).result()
+
+    monkeypatch.setattr(Destination, "run_rows", then(Destination.run_rows, publish))
+    assert not (await archive(tmp_path, kind)).failures
+    assert (committed_bodies(tmp_path), await store.bodies("orders")) == (BODIES, [b"late"])
+
+
+@pytest.mark.parametrize("kind", LEDGERS)
+async def test_merge_that_fails_to_commit_leaves_its_inputs(store, tmp_path, monkeypatch, kind):
+    merge = ParquetLedger.compact
+
+    def merge_without_commit(ledger, count):
+        monkeypatch.setattr(ledger, "_record", fail)
+        merge(ledger, count)
+
+    monkeypatch.setattr(ParquetLedger, "compact", merge_without_commit)
+    monkeypatch.setattr(Replacement, "prepare", fail)
+    (failure,) = (await archive(tmp_path, kind, "--max-rows-per-batch", 2)).failures
+    assert "injected failure" in failure
+    assert committed_bodies(tmp_path) == BODIES

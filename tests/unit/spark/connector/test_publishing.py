@@ -1,0 +1,126 @@
+"""A task succeeds only if the Store has all of its rows, and only the retry of a task is deduplicated."""
+
+from collections import Counter
+from contextlib import asynccontextmanager
+from functools import partial
+from types import SimpleNamespace
+
+import pyarrow as pa
+import pytest
+from pyspark import TaskContext
+from pyspark.sql.types import BinaryType, StructType
+
+from forebay.client import Store
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import ResourceExhaustedError
+from forebay_spark.connector.connection import StoreEndpoint
+from forebay_spark.connector.writers import BatchWriter, StreamWriter
+from forebay_spark.replay.tasks import Replay
+
+OPTIONS = {"store": "127.0.0.1:1", "address": "orders"}
+SCHEMA = StructType().add("body", BinaryType())
+BODIES = [b"a", b"b", b"c"]
+
+
+class FakeStore:
+    """A client and its Store in one. It skips the numbers that it already has from a publisher of the same name."""
+
+    def __init__(self):
+        self.bodies = []
+        self.refused = None
+        self._last_numbers = Counter()
+
+    @asynccontextmanager
+    async def publisher(self, name, settings):
+        yield SimpleNamespace(send_serialized=partial(self._store, name))
+
+    async def _store(self, name, contents):
+        bodies = [pb.Message.FromString(each).body for each in contents]
+        if self.refused in bodies:
+            raise ResourceExhaustedError("the queue is full")
+        self.bodies += bodies[self._last_numbers[name] :]
+        self._last_numbers[name] = max(self._last_numbers[name], len(bodies))
+
+    async def close(self):
+        pass
+
+
+@pytest.fixture
+def store(monkeypatch):
+    store = FakeStore()
+    monkeypatch.setattr(Store, "connect", lambda *_: store)
+    monkeypatch.setattr("forebay_spark.connector.connection.StoreConnection.check", lambda _: None)
+    return store
+
+
+def run_task(writer, bodies, partition, properties):
+    """Write each body as an Arrow batch of its own."""
+    context = SimpleNamespace(partitionId=lambda: partition, getLocalProperty=properties.get)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(TaskContext, "get", lambda: context)
+        writer.write(pa.record_batch({"body": [body]}) for body in bodies)
+
+
+def write(bodies=BODIES, partition=0, write_id="first"):
+    options = OPTIONS | ({"writeId": write_id} if write_id else {})
+    run_task(BatchWriter(options, SCHEMA, overwrite=False), bodies, partition, {})
+
+
+def stream(bodies=BODIES, partition=0, query="first", batch="1"):
+    properties = {"sql.streaming.queryId": query, "streaming.sql.batchId": batch}
+    run_task(StreamWriter(OPTIONS, SCHEMA), bodies, partition, properties)
+
+
+def replay(bodies=BODIES, run_id="first", queue="orders", first=1):
+    count = len(bodies)
+    source = {"store": ["main"] * count, "incarnation": ["1"] * count, "timestamp": [0] * count}
+    rows = pa.table({"body": bodies, "position": range(first, first + count), **source})
+    return list(Replay(StoreEndpoint(OPTIONS["store"]), run_id, "orders")._publish([(queue, [rows])]))
+
+
+@pytest.mark.parametrize(
+    ("task", "difference"),
+    [
+        (write, {"partition": 1}),
+        (write, {"write_id": "second"}),
+        (partial(write, write_id=None), {}),
+        (stream, {"partition": 1}),
+        (stream, {"query": "second"}),
+        (stream, {"batch": "2"}),
+        (partial(stream, query=None), {}),
+        (replay, {"run_id": "second"}),
+        (replay, {"queue": "returns"}),
+        (replay, {"first": 4}),
+    ],
+)
+def test_equal_rows_of_different_tasks_are_all_stored(store, task, difference):
+    task()
+    task(**difference)
+    assert store.bodies == BODIES * 2
+
+
+@pytest.mark.parametrize("task", [write, stream])
+def test_equal_batches_of_one_task_are_all_stored(store, task):
+    task([b"a", b"a"])
+    assert store.bodies == [b"a", b"a"]
+
+
+@pytest.mark.parametrize("task", [write, stream, replay])
+def test_retry_of_a_task_is_deduplicated_only_if_its_rows_are_the_same(store, task):
+    for bodies in (BODIES, BODIES, [b"other"] * len(BODIES)):
+        task(bodies)
+    assert store.bodies == BODIES + [b"other"] * len(BODIES)
+
+
+@pytest.mark.parametrize("refused", BODIES)
+@pytest.mark.parametrize("task", [write, stream])
+def test_write_fails_if_the_store_refuses_any_batch(store, task, refused):
+    store.refused = refused
+    with pytest.raises(ResourceExhaustedError):
+        task()
+
+
+def test_replay_reports_a_refused_batch_and_does_not_count_it(store):
+    store.refused = BODIES[-1]
+    (outcome,) = replay()
+    assert (outcome.rows, outcome.problem) == (0, "the queue is full")
