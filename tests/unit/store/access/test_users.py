@@ -1,16 +1,19 @@
 """Users as they are read from a configuration, their permissions and their logins."""
 
+import hashlib
+from base64 import b64encode
 from unittest.mock import Mock
 
 import pytest
 
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import UnauthenticatedError
+from forebay.runtime.errors import FieldError, UnauthenticatedError
 from forebay.runtime.network.address import Address
 from forebay.runtime.security.secret import Secret
 from forebay.store.access.authenticator import FREE_GUESSES, GUESS_SECONDS, Authenticator
 from forebay.store.access.principal import Permission
 from forebay.store.access.users import Users
+from support.common.certificate_authority import CertificateAuthority
 
 SOURCE = {"secretRef": {"name": "login", "key": "value"}}
 PASSWORD = {"passwordFrom": SOURCE}
@@ -22,11 +25,11 @@ def manifest(kind, name, spec):
     return {"apiVersion": "forebay.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec}
 
 
-def read(value="right\n", **specs):
+def read(value="right\n", check_certificate=lambda name: None, **specs):
     users = [manifest("StoreUser", name, {"storeRef": {"name": "main"}} | spec) for name, spec in specs.items()]
     stores = [manifest("Store", name, {}) for name in ("main", "other")]
     document = ConfigDocument(1, (*stores, *users), {"default/login": {"value": Secret(value)}})
-    return Users().updated(document, ("default", "main"), lambda name: None)
+    return Users().updated(document, ("default", "main"), check_certificate)
 
 
 class Logins(Authenticator):
@@ -61,6 +64,71 @@ def test_unusable_secret_disables_the_certificate_too(secret):
 def test_users_that_share_a_name_are_both_refused(field):
     users = read(a=PASSWORD | {field: "same"}, b=PASSWORD | {field: "same"}, c=PASSWORD)
     assert (list(users.violations), list(users.by_name)) == (["a", "b"], ["c"])
+
+
+def test_user_with_a_certificate_name_that_the_store_forbids_is_refused():
+    check = Mock(side_effect=FieldError("spec.certificateName", "is forbidden"))
+    users = read(check_certificate=check, app={"certificateName": "kubectl"})
+    assert (users.by_name, users.by_certificate) == ({}, {"kubectl": None})
+
+
+def test_authority_belongs_to_one_fleet():
+    fleet = {"devices": {"caFrom": SOURCE}}
+    users = read(CertificateAuthority().pem.decode(), a=fleet, b=fleet)
+    assert ([each.name for each in users.by_authority.values()], list(users.violations)) == (["a"], ["b"])
+
+
+def test_password_file_takes_no_login_from_a_user_or_another_fleet():
+    fleet = {"devices": {"passwordsFrom": [SOURCE]}}
+    file = "\n".join(f"{name}:$6${'A' * 16}${'A' * 24}" for name in ("app", "meter"))
+    users = read(file, a=fleet, b=fleet, app=PASSWORD)
+    assert {device: user.name for device, user in users.by_device.items()} == {"meter": "a"}
+    assert [users.by_name[name].has_device("meter") for name in "ab"] == [True, False]
+    assert [Logins(users).has_password(name) for name in ("app", "meter", "a", "nobody")] == [True, True, False, False]
+
+
+def test_empty_password_is_refused_even_if_it_matches_the_hash():
+    hashed = b64encode(b"salt" + hashlib.sha256(b"salt").digest()).decode()
+    assert Logins(read(hashed, app={"passwordHashFrom": SOURCE})).attempt("") == "LOGIN_FAILED"
+
+
+def test_tags_and_topic_filters_apply_only_in_the_users_virtual_hosts():
+    spec = {"tags": ["administrator"], "permissions": [{"mqtt": [{"subscribe": ["#"]}]}]}
+    user = read(app=PASSWORD | spec).by_name["app"]
+    client = user.for_client("client")
+
+    def rights(host):
+        return {user.may_administer(host), user.may_monitor(host), user.may_enter(host), client.may_enter(host)}
+
+    assert (rights("/"), rights("shop")) == ({True}, {False})
+    assert [user.may(each, "amq.topic") for each in (Permission.READ, Permission.CONFIGURE)] == [True, False]
+    user.revoke()
+    assert not user.may(Permission.READ, "amq.topic")
+
+
+@pytest.mark.parametrize(
+    ("key", "expected"),
+    [
+        ("out.a", {"publish"}),
+        ("in.a", {"bind", "receive"}),
+        ("in.secret", set()),
+        ("out.secret", set()),
+        ("theirs", set()),
+        ("unlisted", set()),
+    ],
+)
+def test_topic_filters_decide_each_use_of_a_routing_key(key, expected):
+    rules = [
+        {"publish": ["out/#"], "subscribe": ["in/#"], "deny": ["+/secret"]},
+        {"usernames": ["other"], "publish": ["theirs"], "subscribe": ["theirs"]},
+    ]
+    user = read(app=PASSWORD | {"permissions": [{"mqtt": rules}]}).by_name["app"]
+    uses = {
+        "publish": user.may_use_topic(Permission.WRITE, "amq.topic", key),
+        "bind": user.may_use_topic(Permission.READ, "amq.topic", key),
+        "receive": user.may_receive("amq.topic", key),
+    }
+    assert {use for use, allowed in uses.items() if allowed} == expected
 
 
 def test_patterns_match_anywhere_in_their_own_host_and_never_backtrack():
