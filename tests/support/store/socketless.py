@@ -103,11 +103,11 @@ class SocketlessStore:
         sources = {key: {"secretRef": {"name": name, "key": key}} for key in keys}
         self.add("StoreUser", name, permissions=list(permissions), **sources, **spec)
 
-    async def apply(self):
+    async def apply(self, *, valid=True):
         children = (manifest(*key, spec) for key, spec in self.resources.items())
         manifests = manifest("Store", "main", self.spec), *children
         results = await self.service.apply(ConfigDocument(next(self._numbers), manifests, dict(self._secrets)))
-        assert not any(each.violations for each in results), results
+        assert any(each.violations for each in results) != valid, results
 
     @asynccontextmanager
     async def running(self):

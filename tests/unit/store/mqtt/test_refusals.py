@@ -84,3 +84,10 @@ async def test_resends_to_a_full_queue_do_not_multiply_in_others(core, head, ove
     await core.hub.queue("small").purge()
     await (await connect(core, clean=True)).publish(head | DUP, b"x")
     assert (await core.contents("orders"), await core.contents("small")) == ([b"first", b"x"], [b"x"])
+
+
+async def test_client_cannot_publish_presence_events(core):
+    configure(core, publish_presence=True, drop_refused_messages=True)
+    peer = await connect(core)
+    await peer.publish(QOS_1, b"forged", "$presence/other")
+    assert peer.client.refusals == ["ACCESS_DENIED"]

@@ -6,7 +6,7 @@ import pytest
 from pika.spec import BasicProperties, Queue
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import NotFoundError
+from forebay.runtime.errors import InvalidArgumentError, NotFoundError
 from forebay.store.copy_keys import record_copies
 from support.store.socketless import EVERYTHING
 from unit.store.grpc.streams import Requests
@@ -171,3 +171,21 @@ async def test_only_its_own_user_deletes_an_mqtt_session(shared):
     with pytest.raises(NotFoundError):
         await shared.call("DeleteSession", "colleague", client_id="owner-device", user="owner")
     assert (await shared.call("DeleteSession", "owner", client_id="owner-device")).sessions == 1
+
+
+async def test_closing_connections_spares_those_that_are_not_named(shared):
+    clients = [await Mqtt(shared).login(user) for user in ("owner", "colleague", "powerless")]
+    await shared.call("CloseConnections", user="owner")
+    await shared.call("CloseConnections", connection=(await shared.call("ListConnections")).connections[-1].id)
+    with pytest.raises(InvalidArgumentError):
+        await shared.call("CloseConnections")
+    assert [each.transport.is_closing() for each in clients] == [True, False, True]
+
+
+async def test_only_an_impersonator_states_the_mqtt_sender_of_a_message(shared):
+    shared.user("bridge", EVERYTHING, tags=["impersonator"])
+    await shared.apply()
+    for user in ("owner", "bridge"):
+        await shared.publish(pb.Message(address="old", mqtt={"forwarded": True, "user": "colleague"}), user=user)
+    _, *deliveries = (await shared.call("Browse", queue="jobs")).deliveries
+    assert [each.message.mqtt.user for each in deliveries] == ["", "colleague"]

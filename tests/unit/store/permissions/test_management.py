@@ -87,6 +87,7 @@ async def test_reads_show_an_object_only_to_users_with_access_to_it(store):
     store.user("foreign", EVERYTHING | {"virtualHost": "shop"}, tags=["administrator"])
     store.user("neighbor", EVERYTHING)
     store.user("powerless", {})
+    store.user("writer", {"write": ".*"})
     store.user("reader", {"read": ".*"})
     store.user("monitor", {}, tags=["monitoring"])
     store.user("admin", {}, tags=["administrator"])
@@ -100,6 +101,8 @@ async def test_reads_show_an_object_only_to_users_with_access_to_it(store):
             for path in paths:
                 shown = [user for user in ("foreign", *USERS) if await sees(user, path, name, text)]
                 assert shown == list(USERS[USERS.index(first) :]), path
+        assert await sees("writer", "queues", "", "jobs")
+        assert not await sees("writer", "consumers", "", "jobs")
 
 
 def test_every_route_has_a_row():

@@ -1,11 +1,15 @@
 """The permissions that each MQTT operation needs."""
 
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.mqtt import packets
 from forebay.store.mqtt.fields import string
 from support.common.eventually import eventually
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2
 from unit.store.permissions import table
 from unit.store.permissions.clients import Mqtt, RefusedError
+from unit.store.permissions.grants import ALL, add_user, all_but
 from unit.store.permissions.table import PUBLISH_TOPIC, Row
 
 
@@ -65,3 +69,36 @@ ROWS = [
 @table.each_row(ROWS)
 async def test_packet_needs_exactly_its_permissions(store, row):
     await table.check(store, row)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "revoked"),
+    [
+        *(("new", grant) for grant in (None, *SUBSCRIBE)),
+        *(("$share/group/new", grant) for grant in (None, *SUBSCRIBE, *GROUP)),
+    ],
+)
+async def test_resumed_subscription_delivers_only_with_all_of_its_permissions(store, pattern, revoked):
+    add_user(store, "app", ALL)
+    async with store.running():
+        await subscribe(pattern)(store, "app")
+        add_user(store, "app", all_but(revoked or "monitoring"))
+        await store.apply()
+        await store.publish(pb.Message(address="new", body=b"body"))
+        client = await Mqtt(store).login("app")
+        if revoked:
+            await client.assert_idle()
+            await store.flush()
+            await client.assert_idle()
+        else:
+            assert await client.payloads(1) == [b"body"]
+
+
+async def test_shared_subscription_must_lie_within_the_topic_filters(store):
+    store.user("app", {"mqtt": [{"subscribe": ["in/#"], "deny": ["in/secret"]}]})
+    async with store.running():
+        for pattern in ("#", "$share/group/in/a"):
+            await subscribe(pattern)(store, "app")
+        for pattern in ("other", "in/+", "#"):
+            with pytest.raises(RefusedError, match="SUBACK 128"):
+                await subscribe(f"$share/group/{pattern}")(store, "app")

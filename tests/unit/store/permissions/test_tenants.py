@@ -11,7 +11,9 @@ from support.common.eventually import eventually
 from support.store.hub import CONFIRMED, REFUSED
 from support.store.socketless import EVERYTHING, MAX_STREAMS, PASSWORD
 from unit.store.grpc.streams import Requests
+from unit.store.permissions import table
 from unit.store.permissions.clients import Amqp, RefusedError
+from unit.store.permissions.grants import add_user, all_but
 
 SHOP = EVERYTHING | {"virtualHost": "shop"}
 
@@ -149,3 +151,34 @@ async def test_binding_routes_only_while_its_user_is_allowed_to_create_it(store)
         store.user("shop", SHOP)
         await store.apply()
         assert await routes()
+
+
+@pytest.mark.parametrize(
+    ("binding", "needs"), [(table.TO_QUEUE, table.BIND_QUEUE), (table.TO_EXCHANGE, table.BIND_EXCHANGE)]
+)
+async def test_binding_is_suspended_without_any_one_of_its_permissions(store, binding, needs):
+    add_user(store, "app", needs)
+    async with store.running():
+        await table.populate(store)
+        await store.call("Bind", "app", binding=binding | table.NEW_KEY)
+        for grants in (*map(all_but, needs), needs):
+            add_user(store, "app", grants)
+            await store.apply()
+            assert ("BindingsSuspended" in reasons(store)) == (grants != needs)
+        add_user(store, "app", ())
+        store.spec = {"mirrors": -1}
+        await store.apply(valid=False)
+        assert "BindingsSuspended" in reasons(store)
+
+
+async def test_binding_of_a_team_is_suspended_outside_its_grant(store):
+    grant = {"namespace": "red", "names": ["jobs"], "read": ["events"]}
+    store.spec = {"grants": [grant], "virtualHosts": [{"name": "shop"}]}
+    store.user("app.red.forebay-team", EVERYTHING, username="red.app")
+    async with store.running():
+        await table.populate(store)
+        await store.call("Bind", "red.app", binding=table.TO_QUEUE | table.NEW_KEY)
+        for change in ({"names": ["other"]}, {"read": []}, {"virtualHost": "shop"}, {"namespace": "blue"}, {}):
+            store.spec["grants"] = [grant | change]
+            await store.apply()
+            assert ("BindingsSuspended" in reasons(store)) == bool(change), change
