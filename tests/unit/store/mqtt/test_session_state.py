@@ -1,5 +1,7 @@
 """The outbox, QoS 2 receipts, retained messages and wills of MQTT 3.1.1 clients, and their recovery."""
 
+import asyncio
+
 import pytest
 
 from forebay.api.v1alpha1 import MqttSettings
@@ -136,3 +138,25 @@ async def test_consecutive_messages_on_one_topic_are_stored_whatever_their_size(
     peer.send(QOS_1, TOPIC + b"\0\0")
     await core.until(peer.transport.is_closing)
     assert await core.contents("orders") == payloads
+
+
+@pytest.mark.parametrize(("qos", "answer"), [(1, packets.PUBREC), (2, packets.PUBACK), (2, packets.PUBCOMP)])
+async def test_answer_of_the_wrong_kind_does_not_acknowledge_a_delivery(core, qos, answer):
+    device = await subscriber(core, qos)
+    await (await connect(core, "sender")).publish(QOS_2, b"job")
+    _, body = await device.receive()
+    device.send(answer, body[len(TOPIC) :][:2])
+    await device.assert_idle()
+    assert await (await connect(core)).payloads(1) == [b"job"]
+
+
+async def test_assigned_message_survives_a_connection_that_ends_before_it_is_sent(core):
+    device, sender = await subscriber(core, 2), await connect(core, "sender")
+    device.transport.protocol.pause_writing()
+    await sender.publish(QOS_2, b"job")
+    await sender.assert_idle()
+    device.transport.protocol.resume_writing()
+    await asyncio.sleep(0)  # It is assigned now, and waits for the commit of its packet identifier.
+    device.transport.close()
+    assert await (await connect(core)).payloads(1) == [b"job"]
+    assert not +core.mqtt.context.drops
