@@ -53,6 +53,7 @@ async def test_messages_come_in_order_and_are_acknowledged(store, scripted):
     assert scripted.settled == [("ACK", body) for body in bodies(100)]
 
 
+@pytest.mark.quick
 async def test_closing_a_consumer_sends_settlements_and_requeues_the_rest(store, scripted):
     scripted.queue.extend(bodies(5))
     async with store.consume("orders", prefetch=5, settings=QUICK) as orders:
@@ -106,6 +107,7 @@ async def test_no_ack_consumer_renews_credit_and_cannot_settle_deliveries(store,
     assert scripted.settled == []
 
 
+@pytest.mark.quick
 async def test_settling_a_delivery_twice_raises_an_error(store, scripted):
     scripted.queue.extend(bodies(1))
     async with store.consume("orders", settings=QUICK) as orders:
@@ -124,6 +126,7 @@ async def test_requeued_message_is_redelivered(store, scripted):
         assert again.body == b"0"
 
 
+@pytest.mark.quick
 async def test_flush_waits_until_settlements_are_durable(store, scripted):
     scripted.queue.extend(bodies(1))
     scripted.durable.clear()
@@ -196,6 +199,7 @@ async def test_flush_returns_false_if_the_connection_was_lost_earlier(store, scr
         assert not await orders.flush()
 
 
+@pytest.mark.quick
 async def test_flush_returns_false_if_the_connection_is_lost_while_waiting(store, scripted):
     scripted.queue.extend(bodies(1))
     scripted.durable.clear()

@@ -68,6 +68,7 @@ async def test_concurrent_publishes_are_batched_into_few_requests(store, scripte
 @pytest.mark.parametrize(
     ("address", "reason"), [("nowhere", "no queue is bound to its address"), ("full", "the queue full has 3 of 3")]
 )
+@pytest.mark.quick
 async def test_publishing_an_unrouted_or_refused_message_raises_not_stored(store, address, reason):
     with pytest.raises(NotStoredError, match=reason):
         await store.publish(address, b"x")
@@ -85,12 +86,14 @@ async def test_publisher_sends_messages_in_order_and_in_batches(store, scripted)
     assert [first for first, _ in batches] == list(range(1, 96, 10))
 
 
+@pytest.mark.quick
 async def test_exiting_the_publisher_context_waits_for_all_confirms(store, scripted):
     async with store.publisher(settings=QUICK) as publisher:
         await publisher.send(messages(30))
     assert publisher.tally == PublishTally(confirmed=30)
 
 
+@pytest.mark.quick
 async def test_exiting_the_publisher_context_raises_for_unstored_messages(store):
     with pytest.raises(NotStoredError, match=r"message 1 was not stored \(and 2 more like it\)"):
         async with store.publisher(settings=QUICK) as publisher:
@@ -117,6 +120,7 @@ async def test_send_blocks_while_the_publish_window_is_full(store, scripted):
     assert scripted.stored == bodies(500)
 
 
+@pytest.mark.quick
 async def test_unconfirmed_messages_are_resent_with_the_same_name_and_numbers(store, scripted):
     scripted.faults = [(2, False, UnavailableError("gone")), (3, True, UnavailableError("gone again"))]
     async with store.publisher(settings=QUICK) as publisher:
@@ -235,6 +239,7 @@ async def test_blocked_state_is_cleared_when_the_publisher_reconnects(scripted):
         assert publisher.blocked == ""
 
 
+@pytest.mark.quick
 async def test_publish_stream_ending_before_all_confirms_is_a_protocol_error(scripted):
     async def publish(requests, context):
         yield pb.PublishResponse()

@@ -224,39 +224,6 @@ async def test_a_stop_is_graceful_in_a_task_whose_task_group_failed_earlier(stor
     assert await remaining(store) == []
 
 
-@pytest.mark.parametrize("end", ["shutdown timeout", "cancellation of all tasks"])
-async def test_a_job_is_not_acknowledged_if_its_handler_swallows_the_cancellation(store, end):
-    await fill(store, 1)
-    tasks = []
-
-    async def handle(_job):
-        tasks.append(asyncio.current_task())
-        with suppress(asyncio.CancelledError):
-            await asyncio.Event().wait()
-
-    worker = store.worker("jobs", handle, shutdown_timeout=0)
-    running = asyncio.create_task(worker.run())
-    await eventually(lambda: tasks)
-    if end == "shutdown timeout":
-        worker.stop()
-    else:
-        tasks[0].cancel()
-        running.cancel()
-    await asyncio.wait([running])
-    assert await remaining(store) == [(0, 1)]
-
-
-async def test_a_job_that_finishes_before_the_cancellation_reaches_it_is_acknowledged(store):
-    await fill(store, 1)
-
-    async def handle(_job):
-        running.cancel()  # as `asyncio.run` does on Ctrl-C, while a handler blocks the loop
-
-    running = asyncio.create_task(store.worker("jobs", handle).run())
-    await asyncio.wait([running])
-    assert await remaining(store) == []
-
-
 async def test_a_message_that_always_fails_is_retried_slowly(store, monkeypatch):
     monkeypatch.setattr(worker_module, "SLOW_RETRY_SECONDS", 3600)
     await fill(store, 1)

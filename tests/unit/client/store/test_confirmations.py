@@ -63,6 +63,22 @@ async def test_failure_delivered_to_a_waiter_is_not_raised_again(confirmations):
     assert caught.value.count == 1
 
 
+@pytest.mark.parametrize("outcome", [pb.OUTCOME_REFUSED, pb.OUTCOME_UNROUTED])
+@pytest.mark.parametrize("flushing", [(), (2,), (1, 2, 2)])
+@pytest.mark.parametrize("publishing", [(), (2,), (1, 2)])
+async def test_each_failure_is_reported_once_whoever_waits_for_it(confirmations, outcome, flushing, publishing):
+    for number in flushing:
+        confirmations.wait_through(number)
+    waiters = [confirmations.wait_for_outcome(number) for number in publishing]
+    confirmations.confirm(confirm(1, 2, outcome))
+    reported = sum(waiter.result().outcome == outcome for waiter in waiters)
+    try:
+        confirmations.raise_if_failed()
+    except NotStoredError as error:
+        reported += error.count
+    assert reported == 2
+
+
 async def test_canceled_confirm_waiter_does_not_affect_the_others(confirmations):
     canceled, waiter = confirmations.wait_for_outcome(1), confirmations.wait_for_outcome(2)
     canceled.cancel()

@@ -1,0 +1,120 @@
+"""How a worker settles a message, for each way in which its handler can end."""
+
+import asyncio
+from contextlib import nullcontext, suppress
+
+import pytest
+
+from forebay.client.store.delivery import Delivery, SettlementBuffer
+from forebay.client.store.worker import Worker
+from forebay.pb.store.v1 import store_pb2 as pb
+
+ACK, REQUEUE, REJECT = (pb.DISPOSITION_ACK, 0), (pb.DISPOSITION_REQUEUE, 0), (pb.DISPOSITION_REJECT, 0)
+
+
+class OneMessage:
+    """A consumer that delivers one message, and records what is settled until it is closed."""
+
+    def __init__(self):
+        self._buffer = SettlementBuffer(100, *[lambda *_: None] * 3)
+        self._stopped = asyncio.Event()
+        self.settled = None
+
+    async def __aenter__(self):
+        return self
+
+    async def __aexit__(self, *_):
+        request = self._buffer.take() or pb.ConsumeRequest()
+        self.settled = [(each.disposition, each.delay_ms) for each in request.settlements]
+
+    async def __aiter__(self):
+        yield Delivery(pb.Delivery(number=1), self._buffer)
+        await self._stopped.wait()
+
+    def stop(self):
+        self._stopped.set()
+
+
+class Abort(BaseException):
+    """Like `SystemExit`, but a failing test does not end the test run."""
+
+
+@pytest.mark.parametrize("kind", ["plain", "async"])
+@pytest.mark.parametrize(
+    ("action", "error", "expected"),
+    [
+        pytest.param(None, None, ACK, id="returns"),
+        pytest.param(None, RuntimeError, REQUEUE, id="raises"),
+        pytest.param(None, asyncio.CancelledError, REQUEUE, id="raises CancelledError"),
+        pytest.param(None, Abort, REQUEUE, id="exits"),
+        pytest.param(lambda job: job.ack(), RuntimeError, ACK, id="acknowledges and raises"),
+        pytest.param(lambda job: job.reject(), None, REJECT, id="rejects"),
+        pytest.param(lambda job: job.requeue(), None, REQUEUE, id="requeues"),
+        pytest.param(lambda job: job.requeue(delay=2), None, (pb.DISPOSITION_REQUEUE, 2000), id="postpones"),
+        pytest.param(lambda job: (job.reject(), job.ack()), None, REJECT, id="settles twice"),
+    ],
+)
+async def test_message_is_settled_once_according_to_the_end_of_its_handler(kind, action, error, expected):
+    consumer, loop = OneMessage(), asyncio.get_running_loop()
+
+    def handle(job):
+        loop.call_soon_threadsafe(worker.stop)
+        if action:
+            action(job)
+        if error:
+            raise error
+
+    async def handle_later(job):
+        await asyncio.sleep(0)
+        handle(job)
+
+    worker = Worker(consumer, handle if kind == "plain" else handle_later, 1, None)
+    with pytest.raises(Abort) if error is Abort else nullcontext():
+        await worker.run()
+    assert consumer.settled == [expected]
+
+
+@pytest.mark.parametrize("reaction", ["propagates", "returns", "raises"])
+@pytest.mark.parametrize("end", ["shutdown timeout", "worker cancelled", "all tasks cancelled"])
+async def test_interrupted_job_is_left_unsettled_however_its_handler_reacts(end, reaction):
+    consumer, started = OneMessage(), asyncio.get_running_loop().create_future()
+
+    async def handle(_job):
+        started.set_result(asyncio.current_task())
+        with suppress(asyncio.CancelledError) if reaction != "propagates" else nullcontext():
+            await asyncio.Event().wait()
+        if reaction == "raises":
+            raise RuntimeError
+
+    worker = Worker(consumer, handle, 1, 0)
+    running = asyncio.create_task(worker.run())
+    job = await started
+    if end == "all tasks cancelled":
+        job.cancel()
+    if end == "shutdown timeout":
+        worker.stop()
+    else:
+        running.cancel()
+    await asyncio.wait([running])
+    assert (job.done(), consumer.settled) == (True, [])
+
+
+async def test_job_that_finishes_as_the_worker_is_cancelled_is_acknowledged():
+    async def handle(_job):
+        running.cancel()
+
+    consumer = OneMessage()
+    running = asyncio.create_task(Worker(consumer, handle, 1, None).run())
+    await asyncio.wait([running])
+    assert consumer.settled == [ACK]
+
+
+async def test_job_whose_own_task_is_cancelled_is_requeued():
+    async def handle(_job):
+        worker.stop()
+        asyncio.current_task().cancel()
+        await asyncio.sleep(0)
+
+    worker = Worker(consumer := OneMessage(), handle, 1, None)
+    await worker.run()
+    assert consumer.settled == [REQUEUE]
