@@ -4,6 +4,7 @@ from datetime import timedelta
 import pytest
 
 from forebay_operator.compactions import Decision, PlanInput, State, Trigger, decide, parse_schedule, prunable_runs
+from forebay_operator.compactions.backups import KEPT_JOBS, old_runs
 from forebay_operator.compactions.planning import is_not_picked_up
 from support.kube.compaction_objects import NOW, compaction, run
 
@@ -131,3 +132,8 @@ def test_pruning_removes_canceled_runs_but_not_active_runs():
     spec = compaction(history={"succeeded": 0, "failed": 0}).spec
     cancelled = run(State.CANCELLED)
     assert prunable_runs(spec, [cancelled, replace(run(), name="other")]) == [cancelled]
+
+
+def test_pruning_of_backups_spares_the_newest_runs_and_an_active_one():
+    finished = [run(State.SUCCEEDED, ago=60 * number) for number in range(KEPT_JOBS + 1)]
+    assert old_runs([run(ago=86400), *reversed(finished)]) == finished[-1:]

@@ -4,6 +4,7 @@ from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import ANNOUNCER, JOB, OUTFEED, POD, SECRET, SPILL, STATEFUL_SET
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secret_store import secret_bytes
+from forebay_operator.resources import SpillNames
 from support.kube.operator_harness import HUB, MAIN, OperatorHarness, announcer, outfeed, spill
 
 
@@ -112,6 +113,18 @@ async def test_the_keys_of_a_deleted_service_are_retained_for_a_week(managed):
     assert len(jobs(managed)) == 1
 
 
+async def test_purge_request_applies_only_to_the_deleted_services_that_it_lists(managed):
+    managed.apply(outfeed("unlisted"), outfeed("alive"))
+    await managed.settle()
+    uids = {name: managed.kube.get(OUTFEED, name)["metadata"]["uid"] for name in ("hub", "unlisted", "alive")}
+    listed = f"{uids['hub']},{uids['alive']}, {uids['unlisted']}0"
+    managed.annotate(SPILL, "main", **{"forebay.dev/purge": listed})
+    managed.delete(OUTFEED, "hub")
+    managed.delete(OUTFEED, "unlisted")
+    await managed.settle()
+    assert jobs(managed) == [SpillNames("Spill", "news", "main").purge(uids["hub"])]
+
+
 async def test_deleted_service_leaves_the_spill_status_when_its_purge_job_completes(purging):
     (job,) = jobs(purging)
     assert services(purging) == ["hub"]
@@ -119,6 +132,14 @@ async def test_deleted_service_leaves_the_spill_status_when_its_purge_job_comple
     purging.deliver_event(purging.kube.get(JOB, job))
     await purging.settle()
     assert services(purging) == []
+
+
+async def test_foreign_job_with_the_name_of_a_purge_job_does_not_count_as_the_purge(purging):
+    job = purging.kube.get(JOB, *jobs(purging))
+    job["status"] = {"conditions": [{"type": "Complete", "status": "True"}]}
+    job["metadata"] |= {"ownerReferences": [], "labels": {}}
+    await purging.verify()
+    assert services(purging) == ["hub"]
 
 
 async def test_failed_purge_job_is_recreated_after_cleanup(purging):

@@ -4,11 +4,10 @@ import pytest
 
 from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.conditions.common import find_condition
+from forebay_operator.queue import Depth, Key
 from support.kube.operator_harness import resource, store, storequeue
 from unit.operator.reconcile.test_compaction import CompactionHarness
 from unit.operator.reconcile.test_teams import GRANT, child
-
-pytestmark = pytest.mark.slow
 
 TARGET = {"kind": "Store", "name": "shop", "namespace": "news"}
 ARCHIVE = {
@@ -22,9 +21,12 @@ ARCHIVE = {
 
 
 class TeamHarness(CompactionHarness):
-    async def archive(self, queue="red.jobs", **changes):
+    def request(self, queue="red.jobs", **changes):
         spec = ARCHIVE | {"archive": {"queues": [queue], "interval": "30s"}} | changes
         self.apply(resource("Compaction", "lake", "red", **{name: value for name, value in spec.items() if value}))
+
+    async def archive(self, queue="red.jobs", **changes):
+        self.request(queue, **changes)
         await self.settle()
 
     def of_team(self, kind):
@@ -40,18 +42,25 @@ class TeamHarness(CompactionHarness):
 
 
 @pytest.fixture
-async def env():
+def declared():
+    """The Store, its queues and the users of a team, none of which is reconciled yet."""
     harness = TeamHarness(namespaces=["news", "red"])
     harness.apply(store(grants=[GRANT]), storequeue("payroll"), storequeue("events"), child("StoreQueue", "red.jobs"))
     harness.apply(child("StoreUser", "archiver", permissions=[{"read": ".*"}]), child("StoreUser", "idle"))
     harness.apply(child("StoreUser", "stranger", storeRef={"name": "shop"}))
     harness.apply(child("StoreUser", "greedy", permissions=[{"read": ".*"}], tags=["administrator"]))
-    await harness.settle()
-    harness.service("shop", "store").queues = [QueueStatus(name=name, ready=77) for name in ("red.jobs", "payroll")]
-    await harness.verify()
     return harness
 
 
+@pytest.fixture
+async def env(declared):
+    await declared.settle()
+    declared.service("shop", "store").queues = [QueueStatus(name=name, ready=77) for name in ("red.jobs", "payroll")]
+    await declared.verify()
+    return declared
+
+
+@pytest.mark.slow
 async def test_job_has_only_the_certificate_of_its_user(env):
     before = env.of_team("Secret").keys()
     await env.archive()
@@ -85,23 +94,27 @@ async def test_job_has_only_the_certificate_of_its_user(env):
         ),
     ],
 )
-async def test_no_job_starts_beyond_the_grant_or_the_users_permissions(env, changes, reason, message):
-    await env.archive(**changes)
-    assert (env.ready.reason, env.of_team("Job")) == (reason, {})
-    assert message in env.ready.message
+async def test_no_job_starts_beyond_the_grant_or_the_users_permissions(declared, changes, reason, message):
+    declared.request(**changes)
+    await declared.reconciler.reconcile(Key("Compaction", "red", "lake"), Depth.RECONCILE)
+    assert (declared.ready.reason, declared.of_team("Job")) == (reason, {})
+    assert message in declared.ready.message
 
 
 @pytest.mark.parametrize(("queue", "lag"), [("red.jobs", 77), ("payroll", None)])
+@pytest.mark.slow
 async def test_status_shows_the_depth_of_granted_queues_only(env, queue, lag):
     await env.archive(queue)
     assert [each.get("lag") for each in env.status["archive"]["queues"]] == [lag]
 
 
+@pytest.mark.slow
 async def test_depth_of_a_granted_queue_starts_a_run(env):
     await env.archive(archive={"queues": ["red.jobs"]}, threshold={"messages": 77})
     assert env.status["lastRun"]["trigger"] == "Threshold"
 
 
+@pytest.mark.slow
 async def test_revoked_grant_is_reported_and_earns_no_other_certificate(env):
     await env.archive()
     env.apply(store(grants=[]))
