@@ -69,11 +69,13 @@ async def status(console, method, path, **options):
 
 
 @pytest.mark.parametrize("path", ["/", "/?token=", "/?token=wrong", "/?token=é", "/static/console.js", PURGE])
+@pytest.mark.quick
 async def test_nothing_is_served_without_the_token(url, path):
     async with aiohttp.ClientSession(url.origin()) as session, session.get(path) as response:
         assert response.status == 401
 
 
+@pytest.mark.quick
 async def test_the_token_is_exchanged_for_a_cookie_that_scripts_cannot_read(url):
     async with aiohttp.ClientSession() as session, session.get(url, allow_redirects=False) as response:
         [cookie] = response.cookies.values()
@@ -82,10 +84,12 @@ async def test_the_token_is_exchanged_for_a_cookie_that_scripts_cannot_read(url)
 
 
 @pytest.mark.parametrize("host", ["other.example", "localhost.other.example", "127.0.0.1:x", "a@127.0.0.1", "["])
+@pytest.mark.quick
 async def test_request_with_a_foreign_host_header_is_refused(console, host):
     assert await status(console, "GET", "/", headers={"Host": host}) == 421
 
 
+@pytest.mark.quick
 async def test_a_form_needs_the_csrf_token_and_the_right_origin(console):
     assert await status(console, "POST", PURGE, data={"confirm": "orders"}) == 403
     assert await status(console, "POST", PURGE, json={"confirm": "orders"}) == 415

@@ -88,6 +88,7 @@ async def test_router_rejects_a_reserved_thread_name(router):
         assert "begins with skal" in registration.problem
 
 
+@pytest.mark.quick
 async def test_process_cannot_spoof_the_threads_of_another_process(router, attach):
     inbox, observer = Inbox(), Inbox()
     one = await attach("one")

@@ -42,6 +42,7 @@ async def start_router(stack, router):
     return router
 
 
+@pytest.mark.quick
 async def test_a_process_uses_the_names_that_its_certificate_allows(stack, certificate):
     rules = [NameRule("team-a", ["a-*"]), NameRule("team-b", ["b-*"])]
     settings = RouterSettings(grace=0.0, names=rules)
@@ -59,6 +60,7 @@ async def test_a_process_uses_the_names_that_its_certificate_allows(stack, certi
     await inbox.wait_for_messages(1)
 
 
+@pytest.mark.quick
 async def test_the_simple_rpcs_use_only_the_names_that_the_certificate_allows(stack, certificate):
     settings = RouterSettings(grace=0.0, names=[NameRule("shop", ["shop.*"])])
     router = await start_router(stack, Router(settings, tls=certificate("router")))
@@ -87,6 +89,7 @@ async def test_process_without_a_trusted_certificate_cannot_attach(stack, certif
                 pass
 
 
+@pytest.mark.quick
 async def test_routers_link_only_for_domains_that_their_certificates_allow(stack, certificate):
     access = [DomainRule("west", ["router-west"])]
     east = await start_router(

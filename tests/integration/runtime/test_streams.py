@@ -229,6 +229,7 @@ async def secured(service, authority, tmp_path):
         yield running
 
 
+@pytest.mark.quick
 async def test_a_configuration_change_ends_the_streams_that_it_revokes(secured, service, authority, tmp_path):
     allowed, revoked = (CertificateDirectory(authority.write(tmp_path / name, name)) for name in ("kept", "revoked"))
     async with connected(secured, allowed) as first, connected(secured, revoked) as second:
@@ -240,6 +241,7 @@ async def test_a_configuration_change_ends_the_streams_that_it_revokes(secured, 
         chats[0].cancel()
 
 
+@pytest.mark.quick
 async def test_an_expired_certificate_ends_its_streams_and_later_calls(secured, authority, tmp_path, monkeypatch):
     async with connected(secured, CertificateDirectory(authority.write(tmp_path / "client", "client"))) as client:
         chat = await open_chat(client)
@@ -250,6 +252,7 @@ async def test_an_expired_certificate_ends_its_streams_and_later_calls(secured, 
         assert (await failure(client.unary()(b"hello"))).reason == "CERTIFICATE_EXPIRED"
 
 
+@pytest.mark.quick
 async def test_removing_a_ca_ends_the_streams_of_its_clients_only(service, authority, tmp_path):
     removed = CertificateAuthority("removed")
 

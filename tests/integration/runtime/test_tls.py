@@ -74,6 +74,7 @@ async def test_client_certificate_from_another_ca_is_rejected(host, tmp_path):
         assert (await failure(client.call(b"hello"))).code is grpc.StatusCode.UNAVAILABLE
 
 
+@pytest.mark.quick
 async def test_client_without_a_certificate_is_rejected(host, authority):
     credentials = grpc.ssl_channel_credentials(authority.pem)
     async with grpc.aio.secure_channel(f"localhost:{host.grpc_port}", credentials) as channel:

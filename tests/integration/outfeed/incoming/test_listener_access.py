@@ -104,6 +104,7 @@ async def test_a_sender_that_half_closes_gets_its_answers(serving, last, reply):
     ],
 )
 @pytest.mark.parametrize("address", ["127.0.0.1", "::ffff:127.0.0.1"])
+@pytest.mark.quick
 async def test_only_allowed_addresses_are_served(serving, address, allow, reply):
     access = selection({"allow": allow}).nntp_access
     assert access.allows(address) == (reply == 200)
@@ -111,6 +112,7 @@ async def test_only_allowed_addresses_are_served(serving, address, allow, reply)
         assert await transcript(listener.port) == [reply]
 
 
+@pytest.mark.quick
 async def test_feed_commands_get_480_until_the_sender_logs_in(serving, intake):
     async with serving({"users": USERS}) as listener, NntpSender(listener.port) as sender:
         assert await codes(sender, b"MODE STREAM", b"CHECK <a@b>", b"IHAVE <a@b>", b"STAT <a@b>") == [480] * 4
@@ -121,6 +123,7 @@ async def test_feed_commands_get_480_until_the_sender_logs_in(serving, intake):
         assert (await sender.take_this([ARTICLE]))[0].startswith(b"239")
 
 
+@pytest.mark.quick
 async def test_three_failed_logins_close_the_connection_and_log_no_password(serving):
     attempts = [(b"feeder", b"hidden"), (b"nobody", b"two words"), (b"feeder", b"two"), (b"feeder", b"two words")]
     text = b"".join(b"AUTHINFO USER %b\r\nAUTHINFO PASS %b\r\n" % attempt for attempt in attempts)
@@ -144,6 +147,7 @@ async def test_connection_is_closed_when_the_login_timeout_expires(serving, nntp
         writer.close()
 
 
+@pytest.mark.quick
 async def test_starttls_precedes_the_login_and_discards_pipelined_plain_text(serving, intake):
     async with serving({"users": USERS, "tls": tls("starttls")}) as listener, NntpSender(listener.port) as sender:
         sender.writer.write(b"CAPABILITIES\r\n")
@@ -185,6 +189,7 @@ async def test_implicit_tls_serves_a_renewed_certificate_on_the_same_socket(serv
         pytest.param({"users": USERS, "tls": tls("starttls")}, 400, id="TLS required"),
     ],
 )
+@pytest.mark.quick
 async def test_access_change_closes_only_connections_that_are_no_longer_allowed(serving, nntp, reply):
     async with serving({"users": USERS}) as listener:
         with suppress(ConnectionError):
@@ -193,7 +198,7 @@ async def test_access_change_closes_only_connections_that_are_no_longer_allowed(
                 reconfigure(listener, nntp, password="rotated" if nntp == {"users": USERS} else "two words")
                 if reply == 238:
                     sender.writer.write(b"CHECK <a@b>\r\n")
-                line = await sender.line()
+                line = await asyncio.wait_for(sender.line(), 10)
     assert int(line[:3]) == reply
 
 

@@ -45,6 +45,15 @@ def test_a_torrent_that_is_not_permitted_is_refused(mode, torrent):
     assert (caught.value.retry_after, forwarder.calls, handler.table.peers) == (None, [], 0)
 
 
+def test_swarm_of_a_newly_denied_torrent_is_hidden_from_scrapes_and_other_announcers():
+    handler = make_announce_handler()
+    handler.register(announce(), NOW)
+    handler.access = AccessList(AccessMode.DENY, [padded_id("torrent")])
+    assert handler.scrape([padded_id("torrent")]) == [EMPTY_STATS]
+    with pytest.raises(RefusedError, match="not tracked here"):
+        handler.handle(announce(via=handler.id + bytes(len(handler.id))), NOW, lambda *_: None)
+
+
 def test_announces_are_forwarded_with_a_clients_first_marked_initial():
     forwarder = RecordingForwarder()
     handler = make_announce_handler(forward=forwarder)
