@@ -11,7 +11,6 @@ from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
 
 
-@pytest.mark.slow
 @pytest.mark.external
 @pytest.mark.parametrize("service", ["announcer", "conduit", "outfeed", "router"])
 def test_a_service_with_default_settings_works_through_bursts_and_faults(service):

@@ -13,7 +13,6 @@ from support.common.eventually import eventually
 
 store_only = pytest.mark.parametrize("deployment", ["store"], indirect=True)
 outfeed_only = pytest.mark.parametrize("deployment", ["outfeed"], indirect=True)
-slow = pytest.mark.slow
 
 
 async def assert_delivers(deployment, name, count=10):
@@ -26,7 +25,6 @@ def changes(result):
     return {each["name"]: (each["action"], each["messages"]) for each in found if each["action"] != "unchanged"}
 
 
-@pytest.mark.slow
 async def test_partial_apply_detaches_data_and_full_apply_adopts_it(populated):
     result = await populated.apply(only=["service"])
     assert "10 messages are retained" in result.out
@@ -41,7 +39,6 @@ async def test_partial_apply_detaches_data_and_full_apply_adopts_it(populated):
     await assert_delivers(populated, "orders")
 
 
-@slow
 async def test_a_dry_run_changes_nothing_and_a_merge_removes_nothing(populated):
     populated.spec["storage"] = {"detachedRetention": "1d"}
     populated.configure("bills")
@@ -56,7 +53,6 @@ async def test_a_dry_run_changes_nothing_and_a_merge_removes_nothing(populated):
     assert await populated.workload.depths() == {"orders": 10, "bills": 1}
 
 
-@slow
 async def test_data_detached_by_a_name_typo_is_adopted_after_restart_with_new_uids(populated):
     populated.configure("ordres")
     await populated.restart()
@@ -72,7 +68,6 @@ async def test_data_detached_by_a_name_typo_is_adopted_after_restart_with_new_ui
     await assert_delivers(populated, "orders")
 
 
-@slow
 async def test_detached_data_can_be_reattached_under_another_name_or_purged(populated):
     populated.configure("sales")
     await populated.apply()
@@ -88,7 +83,6 @@ async def test_detached_data_can_be_reattached_under_another_name_or_purged(popu
     await assert_delivers(populated, "sales")
 
 
-@slow
 async def test_detached_data_is_deleted_when_its_retention_expires(populated):
     populated.spec["storage"] = {"detachedRetention": "1s"}
     populated.configure()
@@ -103,7 +97,6 @@ async def test_detached_data_is_deleted_when_its_retention_expires(populated):
     assert await populated.workload.depths() == {"orders": 0}
 
 
-@slow
 async def test_a_lost_catalog_loses_no_message(populated):
     await populated.stop()
     (populated.directory / "catalog.json").write_text("{")
@@ -117,7 +110,6 @@ async def test_a_lost_catalog_loses_no_message(populated):
     await assert_delivers(populated, "orders")
 
 
-@slow
 @store_only
 async def test_immutable_field_edited_while_stopped_is_rejected_until_data_is_purged(populated):
     populated.configure("orders", durable=False)
@@ -131,7 +123,6 @@ async def test_immutable_field_edited_while_stopped_is_rejected_until_data_is_pu
     assert await populated.workload.depths() == {"orders": 0}
 
 
-@slow
 @store_only
 async def test_a_queue_directory_that_has_vanished_is_reported(populated):
     await populated.stop()
@@ -141,7 +132,6 @@ async def test_a_queue_directory_that_has_vanished_is_reported(populated):
     assert 'forebay_data_missing{name="orders"} 1.0' in await populated.page("metrics")
 
 
-@slow
 @store_only
 async def test_the_directory_of_a_mistyped_service_is_reported(populated):
     former, populated.namespace = populated.directory, "defualt"  # codespell:ignore
@@ -150,7 +140,6 @@ async def test_the_directory_of_a_mistyped_service_is_reported(populated):
     assert f'"directory": "{former}"' in populated.log()
 
 
-@slow
 @outfeed_only
 async def test_peer_with_invalid_password_queues_articles_until_it_is_corrected(populated):
     populated.workload.peers["orders"].login = (b"feeder", b"word")
@@ -183,7 +172,6 @@ async def restart_as_pod(deployment):
     )
 
 
-@slow
 async def test_a_pod_adopts_a_restored_volume_but_not_the_data_of_a_deleted_resource(populated):
     populated.namespace = "restored"
     populated.new_uids()
@@ -197,7 +185,6 @@ async def test_a_pod_adopts_a_restored_volume_but_not_the_data_of_a_deleted_reso
     assert [(each["messages"], each["adoptable"]) for each in await populated.detached()] == [(10, False)]
 
 
-@slow
 async def test_a_resource_that_is_invalid_at_start_keeps_receiving(populated):
     populated.configure("orders", **{"maxLength": -1} if populated.workload.kind == "Store" else {"groups": ["to.["]})
     populated.new_uids()

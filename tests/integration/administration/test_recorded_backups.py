@@ -5,13 +5,10 @@ Each holds three messages for `bills`, and ten for `orders`, which was detached.
 
 import lzma
 
-import pytest
-
 from integration.cli.command import forebay
 from support.common.environment import DATA
 
 
-@pytest.mark.slow
 async def test_recorded_version_1_backup_restores_all_messages(deployment):
     archive = lzma.decompress((DATA / "backup-v1" / f"{deployment.workload.kind.lower()}.tar.xz").read_bytes())
     result = await forebay("restore", "-", "--data", deployment.data, stdin=archive)

@@ -24,7 +24,7 @@ from support.peers.s3_proxy import Request, send, serving
 from support.store.server import IDENTITY
 from unit.backup.test_restore import INFO, archive
 
-pytestmark = [pytest.mark.slow, pytest.mark.external]
+pytestmark = pytest.mark.external
 
 
 @pytest.fixture(scope="module")

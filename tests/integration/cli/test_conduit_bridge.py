@@ -3,7 +3,6 @@
 import asyncio
 import json
 
-import pytest
 import zenoh
 
 from forebay.client.conduit import ConduitNodeSettings, Node
@@ -13,7 +12,6 @@ from support.common.ports import free_port
 from support.conduit.zenoh_program import NO_SCOUTING, program
 
 
-@pytest.mark.slow
 async def test_bridge_command_forwards_samples_both_ways_until_sigterm(tmp_path):
     endpoint, file = f"tcp/127.0.0.1:{free_port()}", tmp_path / "zenoh.json5"
     file.write_text(json.dumps({"scouting": NO_SCOUTING, "transport": {"shared_memory": {"enabled": False}}}))

@@ -130,7 +130,6 @@ DAMAGE = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("pattern", "change", "keys"), DAMAGE.values(), ids=DAMAGE)
 async def test_damaged_files_are_repaired_or_set_aside_and_the_original_is_kept(valkey, pattern, change, keys):
     original = await damaged(valkey, pattern, change)

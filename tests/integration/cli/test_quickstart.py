@@ -59,7 +59,6 @@ async def test_every_article_reaches_every_peer_including_one_that_starts_late(f
     assert again.json()["articles"]["duplicate"] == COUNT
 
 
-@pytest.mark.slow
 async def test_failed_compaction_is_reported_and_does_not_prevent_delivery(files):
     result = await forebay(*up(files, "--start-later", "west=0", "--compact"), JAVA_HOME="/nonexistent")
     assert result.status == 0, result.err
@@ -67,7 +66,6 @@ async def test_failed_compaction_is_reported_and_does_not_prevent_delivery(files
     assert re.search(r"^Not compacted: \S", result.out, re.MULTILINE)
 
 
-@pytest.mark.slow
 async def test_articles_undelivered_to_an_absent_peer_are_reported_at_the_deadline(files):
     options = ("--start-later", "west=1000", "--deadline", "0.5", "-o", "json")
     result = await forebay(*up(files, *options), within=120, patch=LATE_DEADLINE)
@@ -91,7 +89,6 @@ async def test_rejected_article_is_reported_with_its_file_name(files):
     assert re.search(r"Missing:\n  \S+/2\.article was rejected: \S", result.out)
 
 
-@pytest.mark.slow
 async def test_sigterm_before_delivery_completes_reports_the_undelivered_articles(files):
     async with started(*up(files, "--start-later", "west=1000")) as running:
         await eventually(lambda: is_waiting_for_west(running))
@@ -100,7 +97,6 @@ async def test_sigterm_before_delivery_completes_reports_the_undelivered_article
     assert any("did not reach it" in line for line in running.out)
 
 
-@pytest.mark.slow
 async def test_up_succeeds_after_sigkill_and_stops_the_orphaned_valkey(files):
     lock = files.parent / "data" / "valkey" / "default.main" / "lock"
     async with started(*up(files, "--start-later", "west=1000")) as running:

@@ -23,8 +23,6 @@ from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.slow
-
 PROGRAMS = CHECKOUT / "tests" / "support" / "programs" / "applications"
 
 

@@ -45,7 +45,6 @@ def dead_letter(broker, count, **options):
     return eventually(lambda: broker.queue("failed").status.ready >= count and not bodies(broker, "limited"))
 
 
-@pytest.mark.slow
 async def test_replay_returns_dead_letters_to_their_address_in_order(forebay, broker):
     await dead_letter(broker, 600, headers={"kind": "mail"}, ttl=3600)
     assert (await forebay("store", "replay", "failed", "--limit", 300, "-o", "json")).json() == {"replayed": 300}
@@ -56,7 +55,6 @@ async def test_replay_returns_dead_letters_to_their_address_in_order(forebay, br
     assert (dict(message.headers), message.ttl_ms, list(message.deaths)) == ({"kind": "mail"}, 3_600_000, [])
 
 
-@pytest.mark.slow
 async def test_replay_leaves_unroutable_dead_letters_in_their_queue(forebay, broker):
     await dead_letter(broker, 3)
     result = await forebay("store", "replay", "failed", "--to", "nowhere")
@@ -230,7 +228,6 @@ def interrupt(process):
     return errors
 
 
-@pytest.mark.slow
 async def test_ctrl_c_ends_a_publish_that_waits_for_more_lines(shared_store, broker):
     with started("store", "publish", "jobs", "--lines", "-", "--address", shared_store.address) as process:
         print("one boat hook", file=process.stdin, flush=True)
@@ -238,7 +235,6 @@ async def test_ctrl_c_ends_a_publish_that_waits_for_more_lines(shared_store, bro
         assert "To continue without duplicates" in interrupt(process)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "words", ["store publish jobs -", "outfeed offer -", "router send alice greet -", "channel --article"]
 )
@@ -249,7 +245,6 @@ async def test_ctrl_c_ends_a_command_that_waits_for_standard_input(words):
         interrupt(process)
 
 
-@pytest.mark.slow
 async def test_ctrl_c_ends_a_command_whose_output_nobody_reads(shared_store, broker, monkeypatch):
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     broker.publish("jobs", bytes(1 << 20))

@@ -255,7 +255,6 @@ async def test_a_consumer_reconnects_with_its_renewed_certificate(tmp_path):
         await receiving
 
 
-@pytest.mark.slow
 async def test_a_renewed_certificate_ends_no_stream_and_the_old_channel_closes_when_idle(tmp_path):
     authority, fake = CertificateAuthority(), FakeStore()
     directory = authority.write(tmp_path / "client", "old")

@@ -221,7 +221,6 @@ async def test_consuming_an_unknown_queue_raises_not_found(store):
     assert caught.value.resource == ("StoreQueue", "gone")
 
 
-@pytest.mark.slow
 async def test_consumer_retries_until_the_store_starts(scripted):
     port = free_port()
     scripted.queue.extend(bodies(1))

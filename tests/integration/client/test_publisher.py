@@ -139,7 +139,6 @@ async def test_messages_republished_under_the_same_name_count_as_duplicates(stor
     assert len(scripted.stored) == 25
 
 
-@pytest.mark.slow
 async def test_unconfirmed_messages_are_resent_to_a_restarted_store(scripted):
     port, second = free_port(), ScriptedStore()
     scripted.open.clear()

@@ -14,7 +14,6 @@ from support.common.ports import free_port
 PROGRAM = CHECKOUT / "tests" / "support" / "programs" / "applications" / "interrupted.py"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("runner", ["call", "loop", "worker"])
 def test_ctrl_c_inside_a_callback_of_grpc_ends_the_program_cleanly(runner):
     command = [sys.executable, PROGRAM, runner, f"127.0.0.1:{free_port()}"]

@@ -35,7 +35,6 @@ def store(server):
         yield store
 
 
-@pytest.mark.slow
 def test_threads_share_a_client_and_a_consumer(store):
     bodies = [b"%d" % number for number in range(400)]
 
@@ -142,7 +141,6 @@ os.wait()
 """
 
 
-@pytest.mark.slow
 async def test_client_works_in_a_forked_child_only_if_unused_before_the_fork(server, store):
     pipe = asyncio.subprocess.PIPE
     script = await asyncio.create_subprocess_exec(

@@ -3,8 +3,6 @@
 import asyncio
 import sys
 
-import pytest
-
 PROGRAM = """
 import asyncio, sys
 
@@ -33,7 +31,6 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.slow
 async def test_embedded_nodes_exchange_a_sample_without_grpc_installed():
     process = await asyncio.create_subprocess_exec(sys.executable, "-c", PROGRAM, stdout=asyncio.subprocess.PIPE)
     output, _ = await process.communicate()

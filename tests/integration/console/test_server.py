@@ -159,7 +159,6 @@ async def test_console_picks_another_port_if_its_port_is_busy_or_reserved(source
                     await visitor.sees("/", "Overview")
 
 
-@pytest.mark.slow
 def test_console_server_module_imports_neither_jinja_nor_the_clients():
     program = "import sys, forebay.console.server; sys.exit(bool({'jinja2', 'forebay.client'} & {*sys.modules}))"
     subprocess.run([sys.executable, "-c", program], check=True)

@@ -17,7 +17,6 @@ async def test_up_refuses_an_invalid_or_public_console_address(tmp_path, address
     assert (result.status, remedy in result.err) == (2, True)
 
 
-@pytest.mark.slow
 async def test_console_shows_the_access_rule_that_would_allow_a_denied_call(tmp_path):
     tls = CertificateAuthority().write(tmp_path / "tls", "node", DNSName("node.example"))
     installation = Installation(tmp_path)

@@ -15,7 +15,7 @@ from support.common.prerequisites import missing
 from support.router.server import RouterServer
 from support.store.server import run_store
 
-pytestmark = [pytest.mark.slow, pytest.mark.external]
+pytestmark = pytest.mark.external
 
 LANGUAGES = {
     "Go": ("go generate", "go run ./{}"),

@@ -32,7 +32,6 @@ def test_each_tutorial_starts_in_its_own_directory():
     assert len({start[1] for start in starts if start}) == len(PAGES)
 
 
-@pytest.mark.slow
 def test_manifests_of_the_production_checklist_are_valid(tmp_path):
     command = ["bash", "-ec", shell_script("guides/production", "A starting point")]
     environment = {"PATH": f"{FOREBAY.parent}:/usr/bin:/bin"}
@@ -40,7 +39,6 @@ def test_manifests_of_the_production_checklist_are_valid(tmp_path):
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.external
 @pytest.mark.parametrize("page", PAGES)
 def test_tutorial_commands_of_each_docs_page_succeed(page, tmp_path):

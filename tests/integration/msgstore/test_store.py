@@ -192,7 +192,6 @@ async def test_concurrent_puts_of_one_id_read_back_the_body_that_was_written(sto
     assert store.stats.damaged == 0
 
 
-@pytest.mark.slow
 async def test_shared_message_survives_concurrent_removal_by_its_other_owner(store, scale):
     """One owner removes its reference before the other reads; small files keep garbage collection active."""
 

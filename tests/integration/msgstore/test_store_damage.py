@@ -97,7 +97,6 @@ def test_empty_file_left_by_a_crash_is_not_reported_as_corrupt(disk):
     assert report.damaged == 0
 
 
-@pytest.mark.slow
 async def test_corrupt_snapshot_triggers_full_recovery(disk, snapshot):
     with opened(disk) as store:
         store.recount((id, 1) for id in ids(range(COUNT)))

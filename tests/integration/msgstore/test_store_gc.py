@@ -54,7 +54,6 @@ def disk_usage(directory):
     return total
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("retained", [3, 7, 50])
 async def test_disk_usage_stays_within_twice_the_live_bytes_plus_two_files(tmp_path, retained):
     rng = random.Random(retained)
@@ -71,7 +70,6 @@ async def test_disk_usage_stays_within_twice_the_live_bytes_plus_two_files(tmp_p
         await eventually(lambda: disk_usage(tmp_path) <= 2 * store.stats.live_bytes + 2 * FILES.file_size)
 
 
-@pytest.mark.slow
 async def test_reads_and_puts_stay_correct_during_gc(tmp_path, scale):
     with opened(RealDisk(tmp_path), FILES) as store:
         alive = []

@@ -82,7 +82,6 @@ class StoreModel(RuleBasedStateMachine):
         assert self.store.stats.live_bytes == len(self.refs) * 244
 
 
-@pytest.mark.slow
 @pytest.mark.hypothesis
 def test_random_store_operations_match_a_dictionary_model():
     options = settings(max_examples=examples(25), stateful_step_count=25, suppress_health_check=list(HealthCheck))

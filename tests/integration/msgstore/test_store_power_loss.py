@@ -107,7 +107,6 @@ async def test_messages_that_garbage_collection_has_moved_survive_a_power_loss(d
 
 
 @pytest.mark.parametrize("scenario", [put_only, put_and_remove, collect])
-@pytest.mark.slow
 async def test_confirmed_messages_survive_power_loss_at_every_disk_operation(scenario):
     uninterrupted = PowerLossDisk()
     await run(uninterrupted, scenario)
@@ -119,7 +118,6 @@ async def test_confirmed_messages_survive_power_loss_at_every_disk_operation(sce
             check(disk.after_power_loss(random.Random(seed) if seed else None), owner)
 
 
-@pytest.mark.slow
 async def test_confirmed_messages_survive_power_loss_at_every_recovery_step():
     disk = PowerLossDisk()
     owner = Owner(disk)

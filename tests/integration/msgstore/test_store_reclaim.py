@@ -24,7 +24,6 @@ def delete_snapshot(disk):
             disk.unlink(f"persistent/{name}")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("survivors", [[], [7]])
 async def test_the_current_file_is_collected_once_the_store_is_idle(survivors):
     disk = PowerLossDisk()
@@ -81,7 +80,6 @@ async def test_recovery_and_reads_hold_a_large_body_at_most_once(tmp_path):
     assert read < LARGE * 1.5
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("clean", [True, False])
 async def test_corruption_in_a_large_body_loses_only_that_message(clean):
     disk = PowerLossDisk()

@@ -38,8 +38,6 @@ from support.common.manifests import (
 )
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.slow
-
 SERVICE = "news/main-outfeed"
 NAME = server_name("main-outfeed", "news")
 ENVIRONMENT = OutfeedEnvironment(lambda _: "", lambda _: "127.0.0.1")

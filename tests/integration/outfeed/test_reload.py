@@ -3,15 +3,12 @@
 import asyncio
 import signal
 
-import pytest
-
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.server import OutfeedServer
 from support.peers.valkey import run_valkey
 
 
-@pytest.mark.slow
 async def test_reload_from_invalid_files_disconnects_a_revoked_feeder(tmp_path):
     port = free_port()
     async with run_valkey() as valkey:

@@ -3,8 +3,6 @@
 import asyncio
 from functools import partial
 
-import pytest
-
 from integration.outfeed_service.waiting import (
     has_deferred,
     has_no_streams,
@@ -63,7 +61,6 @@ async def fill(outfeed, redis, articles, segments):
     return offered
 
 
-@pytest.mark.slow
 async def test_oldest_backlog_stream_becomes_the_resend_stream(outfeed, peer, redis):
     await peer.stop()
     outfeed.peer("away", peer.port, backlog=SMALL, window=10, queue={"size": 40})
@@ -80,7 +77,6 @@ async def test_oldest_backlog_stream_becomes_the_resend_stream(outfeed, peer, re
     assert list(dict.fromkeys(peer.offered)) == ids(articles[:offered])
 
 
-@pytest.mark.slow
 async def test_deferred_articles_are_offered_again_in_order_after_min_age(outfeed, peer, redis):
     peer.check_reply = b"431"
     outfeed.peer("busy", peer.port, deferral={"minAge": "1h"})
@@ -104,7 +100,6 @@ async def test_deferred_articles_are_offered_again_in_order_after_min_age(outfee
     await outfeed.emptied()
 
 
-@pytest.mark.slow
 async def test_repeatedly_deferred_articles_are_eventually_delivered(outfeed, peer):
     peer.check_reply = b"431"
     outfeed.peer("busy", peer.port)
@@ -139,7 +134,6 @@ async def test_deferred_articles_survive_a_restart_in_order(outfeed, peer):
     await outfeed.emptied()
 
 
-@pytest.mark.slow
 async def test_no_article_is_lost_when_the_service_stops_during_deferrals(outfeed, peer):
     peer.check_reply = b"431"
     outfeed.peer("busy", peer.port)

@@ -16,8 +16,6 @@ from support.common.ports import free_port
 from support.outfeed.articles import compose_article
 from support.outfeed.corpus import synthetic
 
-pytestmark = pytest.mark.slow
-
 NEWSFEEDS = "ME:*,!junk::\nforebay!:*,!control,!control.*:{flags}:{script}\n"
 SCRIPT = """\
 #!/bin/sh

@@ -8,8 +8,6 @@ from support.common.eventually import eventually
 from support.outfeed.articles import without_path
 from support.outfeed.corpus import synthetic
 
-pytestmark = pytest.mark.slow
-
 AUTH = {"username": "feeder", "passwordFrom": {"secretRef": {"name": "east", "key": "value"}}}
 
 

@@ -106,7 +106,6 @@ async def test_dead_letters_can_be_filtered_and_replayed_by_reason(outfeed, peer
     await outfeed.emptied()
 
 
-@pytest.mark.slow
 async def test_purged_dead_letters_free_their_bodies_and_stay_purged_after_a_crash(outfeed, peer):
     peer.check_reply = b"431"
     outfeed.peer("west", peer.port, deferral={"maxTries": 1})
@@ -124,7 +123,6 @@ async def test_purged_dead_letters_free_their_bodies_and_stay_purged_after_a_cra
     await outfeed.emptied()
 
 
-@pytest.mark.slow
 async def test_peer_gets_articles_with_the_path_identity_of_the_outfeed(outfeed, peer):
     outfeed.spec["pathIdentity"] = "hub.example"
     outfeed.peer("west", peer.port)

@@ -19,7 +19,7 @@ SETTINGS = ProcessSettings(
 )
 KILLS = 3 * SCALE
 
-pytestmark = [pytest.mark.timeout(300 * SCALE), pytest.mark.slow]
+pytestmark = pytest.mark.timeout(300 * SCALE)
 
 
 def handled(inboxes):

@@ -38,7 +38,6 @@ async def test_lost_receipts_cause_retransmission_without_duplicate_delivery(rou
 
 
 @pytest.mark.parametrize("seed", range(3))
-@pytest.mark.slow
 async def test_over_a_lossy_router_each_message_arrives_once_and_in_order(router, attach, seed):
     random = Random(seed)
     parcels, receipts = router.switch.parcels, router.switch.receipts

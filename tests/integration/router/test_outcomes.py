@@ -59,7 +59,6 @@ def lose_receipts(router, *outcomes):
     return lost
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "message",
     [("m", bytes(17 << 20)), ("m", b"", {"blob": bytes(17 << 20)}), ("\u20ac" * (6 << 20),)],
@@ -74,7 +73,6 @@ async def test_an_oversized_message_is_refused_and_affects_no_other(attach, alic
     assert [each.name for each in inbox.messages] == ["small"]
 
 
-@pytest.mark.slow
 async def test_maximum_size_message_is_delivered_alongside_other_messages(attach, one, alice, inbox):
     await (await attach("two")).thread("bob", inbox)
     carol, largest = await one.thread("carol"), MAX_MESSAGE_BYTES - 13
@@ -87,7 +85,6 @@ async def test_maximum_size_message_is_delivered_alongside_other_messages(attach
     assert one._stream.attachments == 1
 
 
-@pytest.mark.slow
 async def test_maximum_size_message_is_delivered_across_a_link(inbox):
     async with (
         router_network({"east": 1, "west": 1}, [("east-0", "west-0")]) as network,
@@ -195,7 +192,6 @@ async def test_handler_crash_gives_unknown_outcome_and_drops_the_queued_message(
     assert list(map(type, outcomes)) == [OutcomeUnknownError, DroppedError]
 
 
-@pytest.mark.slow
 async def test_lost_receipt_gives_unknown_outcome_but_a_slow_handler_does_not(router, attach, alice):
     lost = lose_receipts(router, pb.OUTCOME_HANDLED)
     two, stalled = await attach("two"), Inbox(stalled=True)

@@ -75,7 +75,6 @@ async def test_in_flight_messages_arrive_once_and_in_order_across_router_restart
         assert sender_inbox.events_of(Dropped) == []
 
 
-@pytest.mark.slow
 async def test_when_a_stream_is_cut_messages_are_handled_once_and_in_order():
     async with router_with_processes("one", "two") as (_, one, two):
         inbox, sender_inbox = Inbox(), Inbox()

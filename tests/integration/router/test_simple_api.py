@@ -56,7 +56,6 @@ async def failure(call):
     return from_rpc_error(raised.value)
 
 
-@pytest.mark.slow
 async def test_the_documented_client_has_30_lines_and_works_with_fresh_stubs(router, tmp_path):
     page = (CHECKOUT / "docs/router/simple-api.md").read_text()
     generate, program, shown = re.findall(r"```(?:sh|python|console).*?\n(.*?)```", page, re.DOTALL)

@@ -1,7 +1,5 @@
 """A process whose connection to its router is slow."""
 
-import pytest
-
 from forebay.client.router import OutboxSettings, Process, ProcessSettings
 from forebay.router.settings import RouterSettings
 from support.common.link_model import Link
@@ -13,7 +11,6 @@ SIZE = 400_000
 """Takes five seconds in each direction, which is more than the heartbeats allow."""
 
 
-@pytest.mark.slow
 async def test_slow_transfer_causes_no_reconnect_or_retransmission():
     inbox, up, down = Inbox(), Link(bandwidth=640_000), Link(bandwidth=640_000)
     settings = ProcessSettings(outbox=OutboxSettings(repeat=1.0))

@@ -72,7 +72,6 @@ async def final_error(call):
     return raised.value
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("secure", [False, True], ids=["plain", "tls"])
 @pytest.mark.parametrize("kind", ["unix", "tcp", "grpc"])
 async def test_a_process_uses_the_offered_transport_and_keeps_its_identity(stack, certificate, kind, secure):

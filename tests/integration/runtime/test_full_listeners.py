@@ -44,7 +44,6 @@ def small_outfeed(directory):
     return outfeed(directory, maxConnections=5, maxConnectionsPerFeeder=5)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("create", "condition", "metric", "problem"),
     [

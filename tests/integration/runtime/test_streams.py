@@ -117,7 +117,6 @@ async def test_half_of_the_streams_are_admitted_under_memory_pressure(service, m
             chat.cancel()
 
 
-@pytest.mark.slow
 async def test_calls_that_wait_for_a_busy_service_are_limited_by_its_memory(service):
     settings = GrpcSettings(memory_limit=128 << 20)
     ended = threading.Event()

@@ -21,7 +21,6 @@ from support.shovel.server import ShovelProcess
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
-pytestmark = pytest.mark.slow
 ROUND = 6000
 
 

@@ -28,7 +28,6 @@ FROM_THREAD = {"router": {"name": "router", "thread": "archive"}}
 HOP = {"x-shovel-hops": "1"}
 
 
-@pytest.mark.slow
 async def test_sample_uris_are_mapped_to_store_addresses(deployment):
     node, target = await deployment.node(), await deployment.store("target", {"out": {"bindings": ["plant.#"]}})
     await deployment.shovel(FROM_SUBSCRIPTION, {"store": {"name": "target"}})
@@ -40,7 +39,6 @@ async def test_sample_uris_are_mapped_to_store_addresses(deployment):
     }
 
 
-@pytest.mark.slow
 async def test_redelivered_samples_are_deduplicated_but_a_new_subscription_is_not(deployment, target, monkeypatch):
     async def drop_ack(self, batch):
         """Lose the acknowledgement, as a crash after the confirm does."""
@@ -63,7 +61,6 @@ async def test_redelivered_samples_are_deduplicated_but_a_new_subscription_is_no
     assert await bodies(target, "out", 35) == numbered(0, 35)
 
 
-@pytest.mark.slow
 async def test_conduit_destination_waits_for_a_subscriber_before_delivering(deployment, source):
     node = await deployment.run("node", ConduitServer(deployment.directory(), "node"))
     spec = {"peers": [node.locator], "extras": {"fragments": {"maxSample": "64KiB"}}}
@@ -105,7 +102,6 @@ async def test_a_sender_gets_its_receipt_only_after_the_store_has_confirmed(depl
 
 
 @pytest.mark.parametrize("recipient", [{"thread": "bob"}, {"group": "workers"}], ids=["thread", "group"])
-@pytest.mark.slow
 async def test_a_recipient_gets_messages_in_order_and_may_reject_one(deployment, source, recipient):
     await deployment.router()
     await publish(source, [*numbered(0, 50), b"bad"], "in.job", headers={"k": "v"})
@@ -141,7 +137,6 @@ async def test_messages_sent_back_to_the_shovel_sender_thread_are_rejected(deplo
         await answers[0]
 
 
-@pytest.mark.slow
 async def test_typed_fields_survive_and_a_restart_of_the_router_loses_nothing(deployment):
     router, received = await deployment.router(), []
 
@@ -161,7 +156,6 @@ async def test_typed_fields_survive_and_a_restart_of_the_router_loses_nothing(de
     assert received == [(b"before", {"raw": b"\xff", "real": 0.5} | HOP), (b"after", HOP)]
 
 
-@pytest.mark.slow
 async def test_a_cycle_through_a_router_ends_at_the_hop_limit(deployment, source):
     await deployment.router()
     await deployment.shovel(FROM_THREAD, {"store": {"name": "source", "address": "in"}}, maxHops=9)
@@ -173,7 +167,6 @@ async def test_a_cycle_through_a_router_ends_at_the_hop_limit(deployment, source
     assert "has passed 4 Shovels" in letter.headers["x-shovel-reason"]
 
 
-@pytest.mark.slow
 async def test_router_source_keeps_flowing_while_a_dead_letter_is_blocked(deployment):
     await deployment.router()
     source, target = await deployment.store("source", {}), await deployment.store("target", {"out": {}})
@@ -190,7 +183,6 @@ async def test_router_source_keeps_flowing_while_a_dead_letter_is_blocked(deploy
     assert await bodies(source, "dead", 1) == [b"bad"]
 
 
-@pytest.mark.slow
 async def test_overtaken_oversized_message_is_delivered_after_the_limit_is_raised(deployment):
     node, _ = await deployment.node(), await deployment.store("source", {})
     target = await deployment.store("target", {"out": {}}, messages={"maxSize": "1KiB"})
@@ -209,7 +201,6 @@ async def test_overtaken_oversized_message_is_delivered_after_the_limit_is_raise
     assert await bodies(target, "out", 2) == [b"small", bytes(2000)]
 
 
-@pytest.mark.slow
 async def test_a_subscription_is_not_acknowledged_past_a_dead_letter_that_waits(deployment):
     node, source = await deployment.node(), await deployment.store("source", {})
     target = await deployment.store("target", {"out": {"bindings": ["plant.good"]}})
@@ -223,7 +214,6 @@ async def test_a_subscription_is_not_acknowledged_past_a_dead_letter_that_waits(
     assert (await bodies(source, "dead", 1), await bodies(target, "out", 1)) == ([b"bad"], [b"good"])
 
 
-@pytest.mark.slow
 async def test_an_outfeed_takes_articles_after_a_crash_and_invalid_ones_are_dead_lettered(deployment, source):
     outfeed = OutfeedServer(deployment.directory(), await deployment.redis(), watch=False)
     outfeed.peer("east", 9, pause=True)

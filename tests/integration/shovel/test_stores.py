@@ -74,7 +74,6 @@ async def test_bodies_and_properties_arrive_unchanged(deployment, source, capsys
     assert "delivered 5 (0 duplicates), dead-lettered 0" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 async def test_a_full_destination_holds_messages_in_the_source_and_keeps_their_order(deployment, source):
     target = await deployment.store("target", {"out": {"maxLength": 40, "overflow": "RejectPublish"}})
     await publish(source, numbered(0, 200))
@@ -91,7 +90,6 @@ async def test_a_full_destination_holds_messages_in_the_source_and_keeps_their_o
     await shovel.until(lambda view: not (view.backlog or view.lagging or view.destination.problem))
 
 
-@pytest.mark.slow
 async def test_large_messages_are_not_read_far_ahead(deployment, source, monkeypatch):
     read, original = [], QueueReader.read
 
@@ -126,7 +124,6 @@ async def test_undeliverable_messages_are_dead_lettered_with_their_reasons(deplo
     assert list(await reasons(shovel)) == ["MessagesDeadLettered"]
 
 
-@pytest.mark.slow
 async def test_undeliverable_message_blocks_a_shovel_without_a_dead_letter_target(deployment, source):
     target = await deployment.store("target", {"out": {}}, **SMALL)
     await publish(source, [b"first", b"x" * 2000, b"last"])
@@ -139,7 +136,6 @@ async def test_undeliverable_message_blocks_a_shovel_without_a_dead_letter_targe
     assert sorted(await bodies(target, "out", 3)) == [b"first", b"last", b"x" * 2000]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("role", ["destination", "deadLetter"])
 async def test_a_message_that_comes_back_to_the_source_queue_does_not_circulate(deployment, role):
     source = await deployment.store("source", {"in": {"bindings": ["in.#"]}, "safe": {}})
@@ -165,7 +161,6 @@ async def test_a_message_that_comes_back_to_the_source_queue_does_not_circulate(
     assert await bodies(source, "safe", 1) == [b"one"]
 
 
-@pytest.mark.slow
 async def test_full_prefetch_window_of_redelivered_messages_is_deduplicated(deployment, source, target, monkeypatch):
     """Messages that arrived at different times have scattered sequence numbers; a queue tracks only a limited count."""
     read = QueueReader.read
@@ -188,7 +183,6 @@ async def test_full_prefetch_window_of_redelivered_messages_is_deduplicated(depl
     assert await depth(target, "out") == PREFETCH + 10
 
 
-@pytest.mark.slow
 async def test_a_missing_source_is_reported_until_it_exists(deployment, target, monkeypatch):
     monkeypatch.setattr(reporting, "GRACE_SECONDS", 0)
     source = await deployment.store("source", {})
@@ -201,7 +195,6 @@ async def test_a_missing_source_is_reported_until_it_exists(deployment, target, 
     await shovel.until(lambda view: not view.source.problem)
 
 
-@pytest.mark.slow
 async def test_redelivered_messages_are_stored_once_whatever_their_priorities(deployment, source, target, monkeypatch):
     async def drop_ack(self, batch):
         """Lose the acknowledgement, as a crash after the confirm does."""
@@ -222,7 +215,6 @@ async def test_redelivered_messages_are_stored_once_whatever_their_priorities(de
 
 
 @pytest.mark.parametrize("event", ["recreated", "restored", "not durable", "restored with an earlier clock"])
-@pytest.mark.slow
 async def test_reused_source_positions_are_not_treated_as_duplicates(deployment, target, event, monkeypatch):
     source = await deployment.store("source", {"in": {"durable": event != "not durable"}})
     await source.stop()

@@ -30,7 +30,6 @@ def running():
         process.kill()
 
 
-@pytest.mark.slow
 async def test_every_confirmed_sample_is_queued_once_across_service_kills(tmp_path, valkey, running):
     async def start(kind):
         argv = ["forebay", "serve", kind, "-f", tmp_path / "telemetry.yaml", "--data", tmp_path / kind]

@@ -3,7 +3,6 @@
 import re
 import signal
 
-import pytest
 import yaml
 
 from forebay.client import Store
@@ -14,7 +13,6 @@ from support.common.ports import free_port
 from support.common.processes import Running
 
 
-@pytest.mark.slow
 async def test_a_reload_resumes_a_paused_shovel_and_the_console_shows_it(tmp_path):
     example = (CHECKOUT / "examples/shovel/shovel.yaml").read_text()
     manifests = {each["metadata"]["name"]: each for each in yaml.safe_load_all(example)}

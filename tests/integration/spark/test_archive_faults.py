@@ -22,8 +22,6 @@ from support.spark.jobs import run_job
 from support.spark.queues import numbered
 from support.store.pods import StorePods
 
-pytestmark = pytest.mark.slow
-
 BATCH = 100
 SECONDS = 600
 

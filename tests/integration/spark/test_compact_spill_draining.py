@@ -3,8 +3,6 @@
 import asyncio
 from collections import Counter
 
-import pytest
-
 from forebay.spill import Kind, Spool, SpoolSettings
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.rewriter import CompactionTask
@@ -14,8 +12,6 @@ from forebay_spark.jobs import compact_spill
 from integration.spill.conftest import connect, drain
 from support.spill.contents import SERVICE, UID, token
 from support.spill.strategies import EPOCH
-
-pytestmark = pytest.mark.slow
 
 SMALL = SpoolSettings(rotate_bytes=5000, rotate_age=0)
 ARTICLES = 1500

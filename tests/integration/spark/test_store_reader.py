@@ -312,7 +312,6 @@ def test_a_query_that_dies_while_it_starts_over_removes_nothing_unread(store, st
     assert start(queues, resumed.offset).batch() == numbered(count)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("as_snapshot", [False, True])
 def test_a_restore_under_running_queries_is_reported_and_nothing_is_removed_unread(store, start, as_snapshot):
     options = {
@@ -353,7 +352,6 @@ def test_a_restore_under_running_queries_is_reported_and_nothing_is_removed_unre
     assert resumed.offset["queues"][queue]["incarnation"] != old["queues"][queue]["incarnation"]
 
 
-@pytest.mark.slow
 def test_a_restore_ends_the_incarnation_and_token_once_even_for_a_detached_queue(store):
     queue = store.new_queue()
     store.publish(queue, numbered(2))

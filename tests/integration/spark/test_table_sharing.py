@@ -16,8 +16,6 @@ from support.common.environment import CHECKOUT
 from support.spark.archives import committed_files
 from support.spark.tables import before_first_commit
 
-pytestmark = pytest.mark.slow
-
 UNMERGED = "--max-rows-per-batch", 1, "--file-size", "1KiB"
 
 

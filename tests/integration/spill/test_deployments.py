@@ -100,7 +100,6 @@ async def test_wrong_sentinel_password_is_reported_redacted_and_can_be_corrected
             await eventually(lambda: spill.available)
 
 
-@pytest.mark.slow
 async def test_clients_connect_to_sentinel_and_master_over_mutual_tls(valkey, secret):
     async with tls_proxy(valkey.port, secret) as master, sentinel_of(master) as plain, tls_proxy(plain, secret) as port:
         url = service_url(external_spill(url=f"rediss+sentinel://127.0.0.1:{port}/main", tls=TLS), secret)
@@ -119,7 +118,6 @@ def mounted(spill, secret, root):
     return [argument.replace("/etc/", f"{root}/etc/") for argument in arguments]
 
 
-@pytest.mark.slow
 async def test_the_operators_jobs_reach_a_hosted_server_with_certificates(secret, tmp_path):
     async with run_valkey("--appendonly", "no") as valkey, tls_proxy(valkey.port, secret) as port:
         spill = external_spill(url=f"rediss://127.0.0.1:{port}", tls=TLS, persistence="optional")

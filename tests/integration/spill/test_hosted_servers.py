@@ -56,7 +56,6 @@ def compact_everything(url):
         assert compact(compactor, owner).done
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["database", "unix", "sentinel", "cluster"])
 async def test_documented_acls_work_with_every_kind_of_url(any_server, kind):
     async with deployment(kind) as (servers, url):
@@ -83,7 +82,6 @@ async def test_documented_acls_work_with_every_kind_of_url(any_server, kind):
             assert await spill.peek("jobs") == [b"value"]
 
 
-@pytest.mark.slow
 async def test_connections_outlast_the_idle_timeout_of_the_server(valkey, monkeypatch):
     monkeypatch.setattr(connection, "KEEPALIVE_SECONDS", 0.1)
     await valkey.command("CONFIG", "SET", "timeout", 6)
@@ -110,7 +108,6 @@ async def evicting(valkey, spill, spool):
         yield compactor
 
 
-@pytest.mark.slow
 async def test_eviction_takes_neither_backlog_nor_lease(evicting, valkey, spill, spool):
     with pytest.raises(SpillFullError):
         await spool.append(Kind.BACKLOG, [b"more"])

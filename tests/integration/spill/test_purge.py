@@ -87,7 +87,6 @@ async def test_next_purge_completes_an_interrupted_purge(valkey):
     assert await valkey.command("DBSIZE") == 0
 
 
-@pytest.mark.slow
 async def test_purge_deletes_owners_on_all_cluster_nodes():
     async with run_cluster() as cluster:
         async with connect(cluster.url) as spill:

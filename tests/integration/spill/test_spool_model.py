@@ -209,7 +209,6 @@ def runner() -> Iterator[asyncio.Runner]:
         yield runner
 
 
-@pytest.mark.slow
 @pytest.mark.hypothesis
 def test_random_spool_operations_match_a_list_model(runner: asyncio.Runner, scale: int) -> None:
     server = new_valkey()

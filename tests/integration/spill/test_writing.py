@@ -49,7 +49,6 @@ async def test_backlog_and_deferred_streams_rotate_independently(spool: Spool, v
     assert await streams(valkey) == ["B:1", "B:3", "D:2", "D:4"]
 
 
-@pytest.mark.slow
 async def test_a_long_append_keeps_its_order_over_many_streams(spool: Spool) -> None:
     entries = [b"%06d" % number for number in range(5000)]
     await spool.append(Kind.BACKLOG, entries)

@@ -10,8 +10,6 @@ from integration.cli.command import CHECKOUT, forebay, started
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def store(command):

@@ -23,7 +23,6 @@ def test_workload_plan_is_deterministic_for_a_seed():
     assert make_plan(1).publishers != make_plan(2).publishers
 
 
-@pytest.mark.slow
 @pytest.mark.external
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_store_stays_within_its_limits_and_recovers(seed):

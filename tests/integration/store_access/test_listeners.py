@@ -92,7 +92,6 @@ async def test_certificate_logs_in_until_its_authority_is_removed(server, author
     await refusals(server, "HANDSHAKE_FAILED")
 
 
-@pytest.mark.slow
 async def test_expired_certificate_ends_its_connection(server, authority, tmp_path):
     use_secret(server, authority)
     server.user("app", certificateName="app")
@@ -125,7 +124,6 @@ async def test_renewed_certificate_of_the_store_is_used_without_a_restart(server
         connection.channel()
 
 
-@pytest.mark.slow
 async def test_silent_connections_give_way_to_clients_and_time_out(server, authority):
     use_secret(server, authority)
     server.spec["memory"] = {"limit": "128MiB"}

@@ -87,7 +87,6 @@ async def test_raw_requests_are_answered_after_a_half_close_and_never_logged(sto
     assert "Z3Vlc3Q" not in store.log_text()
 
 
-@pytest.mark.slow
 async def test_policies_are_reported_apart_from_the_arguments_and_survive_an_export(store):
     store.queue("orders", ttl="1s")
     store.policy("cap", "^ord", applyTo="ClassicQueues", maxLength=9)
@@ -106,7 +105,6 @@ async def test_policies_are_reported_apart_from_the_arguments_and_survive_an_exp
     assert [bool(re.search(pattern, name)) for name in ("a.tmp", "tmp.a")] == [True, False]
 
 
-@pytest.mark.slow
 async def test_no_route_shows_another_virtual_host_or_a_password(store):
     store.spec["virtualHosts"] = [{"name": "hidden", "limits": {"maxQueues": 5}}]
     store.policy("cap", ".", virtualHost="hidden", maxLength=1)
@@ -125,7 +123,6 @@ async def test_no_route_shows_another_virtual_host_or_a_password(store):
         assert (await get(store, "connections/username/hidden", method="DELETE"))[0] == 404
 
 
-@pytest.mark.slow
 async def test_only_an_administrator_closes_the_connection_of_another_user_even_at_the_limit(store):
     store.spec["virtualHosts"] = [{"name": "/", "limits": {"maxConnections": 1}}]
     connection = connect(store)
@@ -136,7 +133,6 @@ async def test_only_an_administrator_closes_the_connection_of_another_user_even_
     assert_ended(connection, "administrator")
 
 
-@pytest.mark.slow
 async def test_health_check_fails_during_an_alarm(store):
     async def fails():
         return (await get(store, "health/checks/alarms"))[0] == 503
@@ -149,7 +145,6 @@ async def test_health_check_fails_during_an_alarm(store):
     assert (await get(store, "nodes"))[1][0]["disk_free_alarm"]
 
 
-@pytest.mark.slow
 async def test_mirror_answers_too(pods):
     for server in pods.pods.values():
         server.listen("management")

@@ -16,8 +16,6 @@ from support.common.ports import free_port
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def admin(server):

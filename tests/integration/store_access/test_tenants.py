@@ -13,7 +13,6 @@ from support.common.eventually import eventually
 from support.peers.amqp_client import connect_amqp
 
 EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")
-pytestmark = pytest.mark.slow
 
 
 async def start(server, **limits):

@@ -71,7 +71,6 @@ async def test_exclusive_queue_has_no_files_and_ends_with_its_connection(server,
     assert await queues(server) == {}
 
 
-@pytest.mark.slow
 async def test_temporary_queue_pages_out_and_returns_every_message(server, connect):
     server.spec["memory"] = {"limit": "256MiB", "highWatermark": 0.1}
     await server.applied()
@@ -196,7 +195,6 @@ async def test_resources_cannot_take_the_names_of_built_in_objects(server):
         assert "belongs to the Store" in str(results[name])
 
 
-@pytest.mark.slow
 async def test_many_delayed_messages_with_a_full_target_do_not_hold_up_others(server, connect):
     channel = connect(server)
     channel.queue_declare("full", durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
@@ -222,7 +220,6 @@ async def assert_declared_and_delayed(server, channel):
     assert (b"new" in drain(channel, "jobs"), (await queues(server))["amq.delayed"].ready) == (True, 1)
 
 
-@pytest.mark.slow
 async def test_declarations_and_delays_survive_a_failover_and_a_restore(tmp_path_factory, connect):
     pods, restored = StorePods(tmp_path_factory.mktemp("pods"), 1), StoreServer(tmp_path_factory.mktemp("restored"))
     pods.enable_amqp()

@@ -17,7 +17,6 @@ async def subscribe(client, queue):
     await client.consume(queue, 1)
 
 
-@pytest.mark.slow
 async def test_large_fanout_to_consumers_that_do_not_read_closes_no_connection(server):
     server.spec["memory"] = {"limit": "384MiB"}
     await server.applied()
@@ -44,7 +43,6 @@ async def test_replies_and_the_close_follow_an_unread_body(server):
         assert replies[0].body == BODY
 
 
-@pytest.mark.slow
 async def test_socket_stays_open_for_a_limited_time_after_the_close(server):
     async with connect_amqp(server.amqp_port) as client:
         await client.close()

@@ -1,6 +1,5 @@
 """Mirrors know which data belongs to which queue."""
 
-import pytest
 from grpc.aio import insecure_channel
 
 from forebay.client import LifecycleClient
@@ -8,7 +7,6 @@ from support.common.eventually import eventually
 from support.store.calls import numbered, publish, take
 
 
-@pytest.mark.slow
 async def test_reattached_and_detached_queues_survive_a_failover(pods):
     first = pods.holder
     async with insecure_channel(pods.primary.address) as channel:

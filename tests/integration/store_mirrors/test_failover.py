@@ -2,7 +2,6 @@
 
 import asyncio
 
-import pytest
 from grpc.aio import insecure_channel
 
 from forebay.client.store.client import make_message
@@ -74,7 +73,6 @@ async def test_graceful_primary_shutdown_fails_over_with_all_messages(pods):
     assert await bodies(await pods.wait_for_failover(first)) == numbered(50)
 
 
-@pytest.mark.slow
 async def test_killed_primary_rejoins_as_a_mirror_and_can_be_promoted_again(pods):
     first = pods.holder
     old = pods.primary
@@ -103,7 +101,6 @@ async def test_primary_keeps_confirming_after_all_mirrors_die(pods):
     assert pods.members == [pods.holder]
 
 
-@pytest.mark.slow
 async def test_out_of_sync_pod_becomes_primary_only_by_the_promote_command(pods):
     first, (chosen, other) = pods.primary, pods.mirrors()
     async with insecure_channel(first.address) as channel:
@@ -134,7 +131,6 @@ async def test_out_of_sync_pod_becomes_primary_only_by_the_promote_command(pods)
     assert await bodies(chosen) == numbered(3)
 
 
-@pytest.mark.slow
 async def test_client_connected_to_a_mirror_keeps_working_across_failover(pods):
     """A client that knows only a mirror publishes and consumes across a failover."""
     entry_pod = next(name for name in pods.names if name != pods.holder)
@@ -156,7 +152,6 @@ async def test_client_connected_to_a_mirror_keeps_working_across_failover(pods):
         assert [queue.name for queue in await client.queues()] == ["orders", "ranked"]
 
 
-@pytest.mark.slow
 async def test_changing_the_mirror_count_does_not_interrupt_the_primary(pods):
     removed = pods.names[2]
     epoch = pods.lease["spec"]["leaseTransitions"]

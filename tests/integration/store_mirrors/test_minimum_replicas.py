@@ -22,7 +22,6 @@ async def pair(tmp_path):
         await pods.close()
 
 
-@pytest.mark.slow
 async def test_a_publisher_gets_the_reason_and_is_confirmed_when_the_mirror_returns(pair):
     (mirror,) = pair.mirrors()
     async with insecure_channel(pair.primary.address) as channel:
@@ -42,7 +41,6 @@ async def test_a_publisher_gets_the_reason_and_is_confirmed_when_the_mirror_retu
         assert response.confirms[0].outcome == pb.OUTCOME_CONFIRMED
 
 
-@pytest.mark.slow
 async def test_the_manifest_of_a_mirrored_store_works_outside_kubernetes():
     async with run_store({"orders": {}}, mirrors=2, minInSyncReplicas=2, command=True) as server:
         async with insecure_channel(server.address) as channel:

@@ -2,13 +2,10 @@
 
 import asyncio
 
-import pytest
-
 from support.common.eventually import eventually
 
 QUOTA_EXCEEDED = 0x97
 SHOP = ("shop", "shop")
-pytestmark = pytest.mark.slow
 
 
 async def add_shop(server, **limits):

@@ -75,7 +75,6 @@ async def test_application_sees_the_same_before_and_after_a_restart(tmp_path, im
     assert ours.observe() == expected[2]
 
 
-@pytest.mark.slow
 async def test_new_quorum_queues_have_the_defaults_of_rabbitmq_4(import_store):
     application = Application((await import_store(export(version_4=True))).amqp_port)
     assert application.run(count_deliveries, "retried") == 21

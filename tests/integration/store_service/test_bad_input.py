@@ -21,8 +21,6 @@ from integration.store_service.streams import (
     stub_of,
 )
 
-pytestmark = pytest.mark.slow
-
 MEBIBYTE = 1 << 20
 
 

@@ -37,7 +37,6 @@ async def test_confirmed_messages_survive_sigkill(server, client):
         assert await contents(again) == [b"%d" % number for number in range(20)]
 
 
-@pytest.mark.slow
 async def test_publisher_resumes_after_kills_and_each_message_is_stored_once(server):
     async with server.client() as client, client.publisher(settings=FAST_RETRY) as publisher:
 

@@ -27,7 +27,6 @@ async def take(consumer, count):
     raise AssertionError(f"it ended after {len(found)}")
 
 
-@pytest.mark.slow
 async def test_published_messages_are_delivered_once_and_in_order(client):
     async with client.publisher() as publisher, client.consume("orders", prefetch=500) as orders:
         await publisher.send(messages(COUNT))
@@ -139,7 +138,6 @@ async def test_five_megabyte_message_is_delivered_intact(client):
         assert delivery.body == body
 
 
-@pytest.mark.slow
 async def test_consumers_share_a_queue(client):
     async with client.publisher() as publisher, client.consume("orders") as one, client.consume("orders") as other:
 

@@ -18,7 +18,6 @@ def is_downloaded(directory, torrent):
     return file.exists() and file.read_bytes() == torrent.file.read_bytes()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["http", "udp"])
 async def test_libtorrent_sessions_find_each_other_and_transfer_a_file(server, torrent, tmp_path, scheme):
     seeded = torrent(server.url(scheme))

@@ -150,7 +150,6 @@ async def test_connections_beyond_the_limit_are_closed(http, connect):
     assert (await (await connect()).exchange(request(1))).status == 200
 
 
-@pytest.mark.slow
 async def test_send_buffer_is_bounded_when_a_client_does_not_read(http, announce_handler, connect):
     for host in range(300):
         announce_handler.register(announce(host), NOW)

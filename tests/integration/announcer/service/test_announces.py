@@ -82,7 +82,6 @@ async def test_swarms_are_listed_in_pages(server):
         pytest.param({"event": 9}, "unknown event 9", id="event"),
     ],
 )
-@pytest.mark.slow
 async def test_invalid_announce_does_not_fail_the_rest_of_its_batch(server, fields, failure):
     async with server.client() as client:
         invalid, valid = await client.announce([client_announce(**fields), client_announce(peer="other")])
@@ -133,7 +132,6 @@ async def test_invalid_configuration_is_reported_and_the_announcer_keeps_serving
             await unreachable.queue()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("network", "advertised"), [("127.0.0.0/8", "192.0.2.7"), ("10.0.0.0/8", "127.0.0.1")])
 async def test_only_trusted_clients_may_state_their_address(make_announcer, network, advertised):
     server = make_announcer(announces={"trustedClients": [network]})
@@ -147,7 +145,6 @@ async def test_only_trusted_clients_may_state_their_address(make_announcer, netw
     assert (await announce(server, ip="seeder.example"))[b"external ip"] == socket.inet_aton("127.0.0.1")
 
 
-@pytest.mark.slow
 async def test_client_gets_upstream_peers_after_one_that_wanted_none_and_after_a_restart(make_announcer, tracker):
     server = make_announcer(announces={"upstreamWait": "10s"})
     server.forwarder("public", tracker.url())
@@ -160,7 +157,6 @@ async def test_client_gets_upstream_peers_after_one_that_wanted_none_and_after_a
     assert (await announce(server, port=1))[b"peers"] == V4
 
 
-@pytest.mark.slow
 async def test_udp_refresh_gets_a_short_interval_while_a_retry_waits(make_announcer, tracker):
     server = make_announcer(announces={"upstreamWait": "10s"})
     server.forwarder("public", tracker.url("/503"))

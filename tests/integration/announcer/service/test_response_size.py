@@ -1,13 +1,11 @@
 """A full batch of announces fits a gRPC client with default limits."""
 
 import grpc
-import pytest
 
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceStub
 
 
-@pytest.mark.slow
 async def test_peer_lists_are_truncated_to_fit_the_grpc_message_limit(make_announcer):
     announcer = make_announcer()
     await announcer.start()

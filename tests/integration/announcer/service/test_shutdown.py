@@ -65,7 +65,6 @@ async def refuses_connections(server):
     return False
 
 
-@pytest.mark.slow
 async def test_request_that_outlasts_the_shutdown_grace_is_resent_after_restart(server, tracker):
     tracker.gate.clear()
     await announce(server)

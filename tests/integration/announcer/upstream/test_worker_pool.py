@@ -4,8 +4,6 @@ import asyncio
 from contextlib import asynccontextmanager
 from random import Random
 
-import pytest
-
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.outcome import FailureCause
@@ -77,7 +75,6 @@ async def test_each_forwarder_records_the_outcome_of_its_own_tracker(tracker, ud
     assert states["retry-in-ten"].condition is ForwarderCondition.ENABLED
 
 
-@pytest.mark.slow
 async def test_repeated_tracker_failures_leak_no_sockets(tracker, scale):
     tracker.replies["/refusal"] = bencoded_reply(failure_reason="unregistered torrent")
     before = open_files()

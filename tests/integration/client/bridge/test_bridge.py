@@ -172,7 +172,6 @@ async def test_bridge_forwards_only_matching_samples_and_applies_the_prefix(stac
     assert bridge.counters.unnamed == 0
 
 
-@pytest.mark.slow
 async def test_bridge_drops_and_counts_invalid_keys_deletes_and_oversized_samples(stack, device, session, endpoint):
     other = await stack.enter_async_context(program(endpoint))
     bridge = await start_bridge(stack, session, device)
@@ -246,7 +245,6 @@ async def test_bridge_reconnects_to_a_restarted_conduit_node(stack, session, end
         assert await take(other.received) == ("again", b"here")
 
 
-@pytest.mark.slow
 async def test_bridge_with_small_buffers_loses_no_samples_from_zenoh(stack, session, endpoint):
     """Backpressure makes zenoh wait for a slow subscriber."""
     other = await stack.enter_async_context(program(endpoint))

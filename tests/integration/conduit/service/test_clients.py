@@ -43,7 +43,6 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.slow
 async def test_killed_client_loses_its_declarations_but_its_samples_are_delivered(make_node, outside):
     press = make_node()
     await press.start()
@@ -143,7 +142,6 @@ async def test_declaration_from_an_unattached_client_is_rejected(make_node, atta
         await attached._stub.DeclarePublisher(request)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("limit", "method"),
     [("resources", "resource"), ("publishers", "publisher"), ("subscribers", "subscribe")],

@@ -106,7 +106,6 @@ async def test_unacknowledged_samples_keep_their_positions_across_consumers_and_
     assert (status.incarnation, status.stored, status.samples) == (delivery.incarnation, 6, 6)
 
 
-@pytest.mark.slow
 async def test_positions_rise_after_a_restart_with_an_earlier_clock(client, publisher, press, monkeypatch):
     await publisher.publish([b"before"])
     async with client.consume("archive") as consumer:
@@ -120,7 +119,6 @@ async def test_positions_rise_after_a_restart_with_an_earlier_clock(client, publ
     assert after.position > before.position
 
 
-@pytest.mark.slow
 async def test_a_consumer_that_reconnects_returns_no_sample_twice(client, publisher, press):
     await publisher.publish(numbered(5))
     async with client.consume("archive") as consumer:
@@ -131,7 +129,6 @@ async def test_a_consumer_that_reconnects_returns_no_sample_twice(client, publis
         assert [sample for _, sample in by_position(await take(consumer, 5))] == numbered(5, 5)
 
 
-@pytest.mark.slow
 async def test_a_node_with_a_new_uid_adopts_the_subscriptions_of_its_name(client, publisher, press):
     await publisher.publish([b"kept"])
     await press.stop()
@@ -157,7 +154,6 @@ async def test_canceled_consumer_read_loses_no_samples(client, publisher):
         assert (await anext(consumer)).samples == [b"late"]
 
 
-@pytest.mark.slow
 async def test_full_subscription_applies_backpressure_to_its_senders(client, press, outside):
     await client.create_subscription("archive", "/plant/**", max_samples=50)
     edge = await outside(press.locator)
@@ -176,7 +172,6 @@ async def test_full_subscription_applies_backpressure_to_its_senders(client, pre
     assert found == numbered(120)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("limit", [{"max_samples": 15}, {"max_bytes": 80}], ids=["samples", "bytes"])
 async def test_dropped_samples_are_the_oldest_and_are_counted(client, publisher, press, limit):
     await client.create_subscription("archive", "/plant/**", overflow=Overflow.OVERFLOW_DROP_OLDEST, **limit)
@@ -273,7 +268,6 @@ async def test_a_node_without_a_spill_refuses_subscriptions(make_node):
             await client.create_subscription("archive", URI)
 
 
-@pytest.mark.slow
 async def test_senders_keep_their_samples_while_redis_is_down(client, press, outside, valkey):
     edge = await outside(press.locator)
     publisher = edge.publisher(URI)
@@ -289,7 +283,6 @@ async def test_senders_keep_their_samples_while_redis_is_down(client, press, out
     assert [sample for _, sample in await peek(client, 20)] == numbered(20)
 
 
-@pytest.mark.slow
 async def test_samples_lost_by_redis_are_counted_and_the_subscription_continues(client, publisher, press, valkey):
     await publisher.publish(numbered(10))
     [(last, _)] = (await peek(client, 10))[-1:]
@@ -301,7 +294,6 @@ async def test_samples_lost_by_redis_are_counted_and_the_subscription_continues(
     assert [each.reason for each in await press.degradations()] == ["SpillDataLost"]
 
 
-@pytest.mark.slow
 async def test_a_full_redis_can_be_drained(make_node, attach, stack):
     valkey = await stack.enter_async_context(run_small_valkey())
     press = make_node(redis=valkey.url)
@@ -327,7 +319,6 @@ async def test_a_full_redis_can_be_drained(make_node, attach, stack):
     assert await backlog(client) == 0
 
 
-@pytest.mark.slow
 async def test_every_acknowledged_sample_survives_a_kill(tmp_path, stack, outside, valkey):
     press = ConduitProcess(tmp_path, "press", valkey.url)
     await press.start()
@@ -345,7 +336,6 @@ async def test_every_acknowledged_sample_survives_a_kill(tmp_path, stack, outsid
         assert [sample for _, sample in await peek(client, 3000)] == numbered(3000)
 
 
-@pytest.mark.slow
 async def test_peers_get_no_acknowledgement_before_redis_has_the_samples(client, press, outside, attach, valkey):
     edge, other = await outside(press.locator), await outside(press.locator)
     publisher, elsewhere = edge.publisher(URI), other.publisher("/office/door")
@@ -380,7 +370,6 @@ async def unstored_sample(edge, valkey):
     return draining
 
 
-@pytest.mark.slow
 async def test_samples_that_a_stopping_node_could_not_store_are_reported_as_lost(client, press, outside, valkey):
     draining = await unstored_sample(await outside(press.locator), valkey)
     await eventually(press.degradations)
@@ -389,7 +378,6 @@ async def test_samples_that_a_stopping_node_could_not_store_are_reported_as_lost
         await draining
 
 
-@pytest.mark.slow
 async def test_a_subscription_that_may_drop_samples_does_not_wait_for_redis_to_return(client, press, outside, valkey):
     await client.create_subscription("archive", "/plant/**", overflow=Overflow.OVERFLOW_DROP_OLDEST)
     await (await unstored_sample(await outside(press.locator), valkey))

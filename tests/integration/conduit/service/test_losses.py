@@ -66,7 +66,6 @@ async def test_drained_fails_if_the_service_was_lost_with_unconfirmed_samples(pr
         await draining
 
 
-@pytest.mark.slow
 async def test_spilled_samples_are_sent_again_when_their_only_subscriber_returns(make_node, valkey, attach, outside):
     press = make_node(redis=valkey.url, conduits=[{"window": {"samples": 8}}])
     await press.start()

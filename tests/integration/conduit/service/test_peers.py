@@ -73,7 +73,6 @@ async def test_peer_that_restarts_within_its_lease_is_reported_as_reconnected(ma
     await first.__aexit__(None, None, None)
 
 
-@pytest.mark.slow
 async def test_peer_that_restarts_with_the_same_id_reconnects_and_delivers_samples(make_node, outside, watch, attach):
     press = make_node(lease="60s")
     await press.start()

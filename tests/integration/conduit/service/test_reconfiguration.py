@@ -25,7 +25,6 @@ def authentication_spec(*names):
     return {"keys": source}
 
 
-@pytest.mark.slow
 async def test_reconfiguration_keeps_sessions_and_loses_no_samples(make_node, outside, attach):
     press = make_node()
     await press.start()

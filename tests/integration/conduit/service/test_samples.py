@@ -35,7 +35,6 @@ async def test_service_and_edge_node_exchange_samples_in_both_directions(make_no
     assert await collect(at_edge, 200) == numbered(200)
 
 
-@pytest.mark.slow
 async def test_two_services_exchange_samples_over_a_network_that_loses_every_fifth_datagram(make_node, attach):
     press = make_node("press")
     await press.start()

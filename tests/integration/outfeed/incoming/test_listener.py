@@ -138,7 +138,6 @@ async def test_listener_pauses_reading_when_too_many_bytes_await_verdicts(serve,
         assert [(await sender.line())[:3] for _ in large] == [b"239"] * len(large)
 
 
-@pytest.mark.slow
 async def test_listener_pauses_reading_when_the_sender_reads_no_replies(serve):
     listener = await serve()
     reader, writer = await asyncio.open_connection("127.0.0.1", listener.port, limit=1)

@@ -41,7 +41,6 @@ async def far_end():
     server.close()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("turns", TURNS)
 async def test_close_while_connecting_closes_the_descriptor_exactly_once(far_end, turns):
     connection = Connection(RecordingFeed(), ConnectionSettings())

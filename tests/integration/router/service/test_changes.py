@@ -9,8 +9,6 @@ from support.common.ports import free_port
 from support.router.server import KEY, RouterServer
 from support.router.threads import Inbox
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def pair(make_router):

@@ -10,7 +10,6 @@ from support.common.ports import free_port
 from support.router.threads import Inbox
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("others", [{}, {"maxThreads": -1}], ids=["valid", "beside an invalid field"])
 async def test_a_change_of_domains_closes_a_link_that_is_no_longer_admitted(make_router, others):
     east, west = make_router("east", domain="east"), make_router("west", domain="west")

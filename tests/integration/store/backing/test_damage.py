@@ -11,8 +11,6 @@ from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from support.store.backing_queues import contents, deliveries, fetch
 from support.store.queues import arrivals, content, numbers
 
-pytestmark = pytest.mark.slow
-
 ALL = set(range(30))
 SIZE = 100
 ENTRY = HEAD_SIZE + 16

@@ -70,7 +70,6 @@ async def check(disk, workload):
     await harness.close()
 
 
-@pytest.mark.slow
 async def test_queue_recovers_from_power_loss_at_every_disk_operation():
     uninterrupted = PowerLossDisk()
     await Workload(uninterrupted).run()
@@ -83,7 +82,6 @@ async def test_queue_recovers_from_power_loss_at_every_disk_operation():
             await check(disk.after_power_loss(random.Random(seed) if seed else None), workload)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_queue_recovers_from_power_loss_at_every_startup_operation(seed):
     disk = PowerLossDisk()

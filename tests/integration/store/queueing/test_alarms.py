@@ -22,7 +22,6 @@ async def alarmed():
     await queues.close()
 
 
-@pytest.mark.slow
 async def test_growing_queue_is_paged_to_disk_without_raising_an_alarm(alarmed):
     await alarmed.open(queue("q"))
     changes = []
@@ -50,7 +49,6 @@ async def test_messages_that_cannot_be_paged_out_raise_the_memory_alarm_until_th
     assert alarmed.hub.snapshot().alarms == []
 
 
-@pytest.mark.slow
 async def test_disk_alarm_is_raised_on_low_space_and_cleared_by_consuming(alarmed):
     await alarmed.open(queue("q"))
     source = RecordingPublisher(alarmed.hub)

@@ -80,7 +80,6 @@ async def test_consumers_are_notified_of_a_queue_crash_and_can_reattach(queues):
 @pytest.mark.parametrize(
     "method", ["publish", "take", "settle", "fetch", "cold", "octets", "ack", "requeue", "next_expiry"]
 )
-@pytest.mark.slow
 async def test_failure_in_any_backing_queue_method_does_not_affect_other_queues(queues, method):
     await queues.open(queue("bad", max_bytes=1 << 20), queue("good"))
     await queues.publish("bad", b"before")

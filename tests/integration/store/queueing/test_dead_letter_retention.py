@@ -58,7 +58,6 @@ async def test_dead_letters_wait_for_a_detached_target_without_blocking_the_cons
     assert await queues.contents("dead") == BODIES
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("ttl_ms", "count"), [(0, 3), (1000, 12_000)])
 async def test_pending_dead_letters_survive_power_loss_while_the_target_is_missing(volatile, ttl_ms, count):
     await volatile.open(SOURCE)
@@ -143,7 +142,6 @@ async def test_dead_letters_without_a_target_fill_a_queue_that_rejects_publishes
     assert await queues.publish("q", b"a", b"b") == [CONFIRMED, REFUSED]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "fields"), [(1, {}), (1, {"transient": True, "priority": 1}), (5000, {"transient": True})]
 )
@@ -168,7 +166,6 @@ async def test_waiting_dead_letters_take_no_memory_and_are_not_read_again(timed,
     assert await RecordingConsumer(timed.hub, "dead").bodies(len(bodies)) == bodies
 
 
-@pytest.mark.slow
 async def test_scattered_dead_letters_stay_apart_from_paged_out_messages(timed):
     await timed.open(SOURCE)
     for number in range(40):
@@ -184,7 +181,6 @@ async def test_scattered_dead_letters_stay_apart_from_paged_out_messages(timed):
     assert await timed.hub.queue("q").purge() == 40
 
 
-@pytest.mark.slow
 async def test_dead_letter_finds_its_new_target_among_many_routing_keys(queues):
     source = queue("q", bindings=("#",), dead_letter_exchange="", ttl_ms=0)
     await queues.open(source)

@@ -52,7 +52,6 @@ async def test_expired_messages_are_dead_lettered_with_reason_expired(timed):
     assert timed.status("q").counters.dead_lettered == 2
 
 
-@pytest.mark.slow
 async def test_paged_out_messages_are_dead_lettered_when_they_expire(timed):
     await timed.open(queue("q", dead_letter_address="dead"), queue("dead"))
     for start in range(0, 4000, 500):
@@ -171,7 +170,6 @@ async def test_changed_dead_letter_address_applies_without_a_restart(queues):
     assert (await queues.contents("a"), await queues.contents("b")) == ([b"1"], [b"2"])
 
 
-@pytest.mark.slow
 async def test_bulk_dead_lettering_preserves_all_messages_and_their_order(queues):
     await queues.open(queue("q", dead_letter_address="dead"), queue("dead"))
     for start in range(0, 20_000, 1000):

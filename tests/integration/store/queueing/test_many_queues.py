@@ -3,7 +3,6 @@
 from unittest.mock import patch
 
 import psutil
-import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore.queue_index import open_journals
@@ -16,7 +15,6 @@ from support.store.hub import CONFIRMED, queue
 NAMES = [f"q{number}" for number in range(20)]
 
 
-@pytest.mark.slow
 async def test_queues_share_a_limited_number_of_descriptors(queues, tmp_path, monkeypatch):
     monkeypatch.setattr(open_journals, "MAX_OPEN_JOURNALS", 4)
     await queues.open(*map(queue, NAMES))
@@ -58,7 +56,6 @@ async def test_the_memory_of_a_removed_queue_is_no_longer_counted(volatile):
     assert volatile.hub.snapshot().memory == 0
 
 
-@pytest.mark.slow
 async def test_many_small_backlogs_are_paged_out(volatile):
     volatile.checked = False
     volatile.store = StoreSpec.model_validate({"memory": {"limit": "128MiB", "highWatermark": 0.1}})

@@ -57,7 +57,6 @@ async def fill(queues, count):
         assert queues.hub.snapshot().memory < 2 * SHARES.cache
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("clean", [True, False])
 async def test_a_backlog_of_large_messages_is_loaded_a_few_megabytes_at_a_time(small, fetched, clean):
     await small.open(queue("q"))
@@ -172,7 +171,6 @@ async def test_delayed_message_memory_limit_pauses_deliveries_until_the_delay_en
     assert (await consumer.bodies(21))[-1] == b"delayed"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("priority", "clean"), [(0, False), (2, True)])
 async def test_oldest_publishers_are_evicted_from_memory_and_the_index(small, monkeypatch, priority, clean):
     monkeypatch.setattr("forebay.store.queueing.publishing.dedup.NAME_BYTES", SHARES.publishers // 100)

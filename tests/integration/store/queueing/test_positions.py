@@ -10,8 +10,6 @@ from forebay.store import incarnation
 from support.common.environment import DATA
 from support.store.hub import RecordingConsumer, RecordingPublisher, message, queue
 
-pytestmark = pytest.mark.slow
-
 LOWER = 1 << 48
 """First position of the second highest priority level."""
 

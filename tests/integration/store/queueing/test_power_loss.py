@@ -56,7 +56,6 @@ async def run_until_power_loss(queues, session):
 
 
 @pytest.mark.parametrize("seed", range(3))
-@pytest.mark.slow
 async def test_power_loss_preserves_confirmed_messages_and_settlements(seed):
     uninterrupted = PowerLossDisk()
     queues = HubHarness(uninterrupted)

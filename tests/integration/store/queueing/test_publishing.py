@@ -56,7 +56,6 @@ async def test_changed_bindings_apply_without_a_restart(queues):
     assert await queues.contents("q") == [b"2"]
 
 
-@pytest.mark.slow
 async def test_message_routed_to_a_hundred_queues_is_stored_once(queues):
     specs = [queue(f"q{number}", bindings=("news",)) for number in range(100)]
     await queues.open(*specs)
@@ -71,7 +70,6 @@ async def test_message_routed_to_a_hundred_queues_is_stored_once(queues):
     await queues.until(lambda: queues.hub.snapshot().persistent.messages == 0)
 
 
-@pytest.mark.slow
 async def test_shared_large_body_stays_readable_after_another_queue_consumes_it(queues):
     await queues.open(queue("idle", bindings=("a",)), queue("busy", bindings=("a",)))
     tap = RecordingConsumer(queues.hub, "busy", credit=1000, no_ack=True)

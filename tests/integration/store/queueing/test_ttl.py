@@ -52,7 +52,6 @@ async def test_message_expiry_persists_across_a_restart(timed):
     await timed.until(lambda: timed.status("q").ready == 0)
 
 
-@pytest.mark.slow
 async def test_paged_out_messages_expire_on_time(timed):
     await timed.open(queue("q"))
     for start in range(0, 4000, 500):
