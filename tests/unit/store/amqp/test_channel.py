@@ -18,6 +18,15 @@ async def test_confirmed_message_survives_a_power_loss(core, peer):
     assert await core.contents("orders") == [b"before confirms", b"confirmed"]
 
 
+@pytest.mark.parametrize("earlier", [1, 3])
+@pytest.mark.parametrize("transient", [False, True])
+async def test_message_in_flight_at_confirm_select_does_not_confirm_a_later_one(core, peer, earlier, transient):
+    await core.declare("full", {"x-max-length": 0, "x-overflow": "reject-publish"})
+    before = publish_frames(b"before confirms", delivery_mode=1 if transient else 2) * earlier
+    peer.write(*before, encode_method(Confirm.Select()), *publish_frames(b"refused", "full"))
+    assert [await peer.receive() for _ in range(2)] == [Confirm.SelectOk(), Basic.Nack(1, requeue=False)]
+
+
 async def test_refused_message_gets_a_nack(core, peer):
     await core.declare("small", {"x-max-length": 1, "x-overflow": "reject-publish"})
     await peer.call(Confirm.Select())
