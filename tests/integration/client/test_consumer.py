@@ -65,6 +65,16 @@ async def test_closing_a_consumer_sends_settlements_and_requeues_the_rest(store,
     assert scripted.clean_closes == 1
 
 
+@pytest.mark.quick
+async def test_closing_the_client_sends_the_acknowledgements_of_its_open_consumers(store, scripted):
+    scripted.queue.extend(bodies(1))
+    async with store.consume("orders", settings=ConsumeSettings(settle_seconds=3600)) as orders:
+        (delivery,) = await orders.read()
+        delivery.ack()
+        await store.close()
+        assert scripted.settled == [("ACK", b"0")]
+
+
 async def test_consumer_can_be_iterated_without_a_context_manager(store, scripted):
     scripted.queue.extend(bodies(3))
     count = 0
@@ -157,6 +167,24 @@ async def test_unsettled_messages_are_redelivered_after_a_lost_connection(store,
         again[1].ack()
         assert await orders.flush()
     assert scripted.settled == [("ACK", b"0"), ("ACK", b"1"), ("ACK", b"2")]
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize(("no_ack", "expected"), [(True, [b"1", b"2", b"end"]), (False, [*bodies(3), b"end"])])
+async def test_buffered_messages_are_delivered_once_after_a_lost_connection(store, scripted, no_ack, expected):
+    scripted.queue.extend(bodies(3))
+    async with store.consume("orders", no_ack=no_ack, settings=QUICK) as orders:
+        await take(orders, 1)
+        scripted.error = UnavailableError("gone")
+        scripted.cut.set()
+        await eventually(lambda: len(scripted.starts) == 2 and len(scripted.consumers) == 1)
+        scripted.queue.append(b"end")
+        [responses] = scripted.consumers
+        responses.put_nowait(pb.ConsumeResponse())  # Wakes the new stream.
+        received = []
+        while b"end" not in received:
+            received += [each.body for each in await take(orders, 1)]
+    assert received == expected
 
 
 async def test_slow_consumer_keeps_receiving_after_a_lost_connection(store, scripted):

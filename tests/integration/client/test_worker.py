@@ -318,16 +318,6 @@ async def test_an_acknowledgement_after_close_is_reported(store, caplog):
     assert not await jobs.flush()
 
 
-async def test_closing_the_client_sends_the_acknowledgements_of_its_open_consumers(store, shared_store):
-    await fill(store, 1)
-    async with Store.connect(shared_store.address) as other:
-        jobs = await other.consume("jobs", settings=ConsumeSettings(settle_seconds=3600)).__aenter__()
-        [job] = await jobs.read()
-        job.ack()
-    await jobs.close()
-    assert await remaining(store) == []
-
-
 async def test_delivery_repr_omits_the_body_and_headers(store):
     await store.publish("jobs", "secret", headers={"kind": "mail"})
     async with store.consume("jobs", prefetch=65535) as jobs:

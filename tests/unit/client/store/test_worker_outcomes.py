@@ -5,9 +5,11 @@ from contextlib import nullcontext, suppress
 
 import pytest
 
+from forebay.client.store import worker as worker_module
 from forebay.client.store.delivery import Delivery, SettlementBuffer
-from forebay.client.store.worker import Worker
+from forebay.client.store.worker import QUICK_RETRIES, Worker
 from forebay.pb.store.v1 import store_pb2 as pb
+from support.common.fake_clock import settle
 
 ACK, REQUEUE, REJECT = (pb.DISPOSITION_ACK, 0), (pb.DISPOSITION_REQUEUE, 0), (pb.DISPOSITION_REJECT, 0)
 
@@ -15,7 +17,8 @@ ACK, REQUEUE, REJECT = (pb.DISPOSITION_ACK, 0), (pb.DISPOSITION_REQUEUE, 0), (pb
 class OneMessage:
     """A consumer that delivers one message, and records what is settled until it is closed."""
 
-    def __init__(self):
+    def __init__(self, deliveries=0):
+        self._deliveries = deliveries
         self._buffer = SettlementBuffer(100, *[lambda *_: None] * 3)
         self._stopped = asyncio.Event()
         self.settled = None
@@ -28,7 +31,7 @@ class OneMessage:
         self.settled = [(each.disposition, each.delay_ms) for each in request.settlements]
 
     async def __aiter__(self):
-        yield Delivery(pb.Delivery(number=1), self._buffer)
+        yield Delivery(pb.Delivery(number=1, deliveries=self._deliveries), self._buffer)
         await self._stopped.wait()
 
     def stop(self):
@@ -118,3 +121,24 @@ async def test_job_whose_own_task_is_cancelled_is_requeued():
     worker = Worker(consumer := OneMessage(), handle, 1, None)
     await worker.run()
     assert consumer.settled == [REQUEUE]
+
+
+@pytest.mark.parametrize(
+    ("deliveries", "delay", "expected"),
+    [(QUICK_RETRIES - 1, 3600, [REQUEUE]), (QUICK_RETRIES, 3600, []), (QUICK_RETRIES, 0, [REQUEUE])],
+    ids=["quick retry", "during the delay", "after the delay"],
+)
+async def test_job_that_keeps_failing_is_requeued_only_after_a_delay(monkeypatch, deliveries, delay, expected):
+    async def handle(_job):
+        failed.set()
+        raise RuntimeError
+
+    monkeypatch.setattr(worker_module, "SLOW_RETRY_SECONDS", delay)
+    consumer, failed = OneMessage(deliveries), asyncio.Event()
+    worker = Worker(consumer, handle, 1, 0)
+    running = asyncio.create_task(worker.run())
+    await failed.wait()
+    await settle()
+    worker.stop()
+    await running
+    assert consumer.settled == expected
