@@ -119,6 +119,7 @@ async def test_send_fails_with_a_status_that_names_the_cause(stub, values, code,
     assert text in error.message
 
 
+@pytest.mark.quick
 async def test_partly_handled_send_reports_dropped_and_unknown_messages(stub):
     stream = await subscribe(stub, name="bob")
     call = stub.Send(pb.SendRequest(recipient="bob", messages=ONE * 3))

@@ -1,5 +1,7 @@
 """Routers that are linked in memory, under a fake clock."""
 
+from contextlib import nullcontext
+from dataclasses import replace
 from itertools import count
 
 import pytest
@@ -7,12 +9,12 @@ import pytest
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import REPLY, REQUEST
 from forebay.router.links.neighbors import LinkState, NeighborTable
-from forebay.router.links.settings import LinksSettings
+from forebay.router.links.settings import DomainRule, LinksSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.registry import ThreadRecord
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.router.switch import Switch
-from forebay.runtime import AlreadyExistsError, InvalidArgumentError
+from forebay.runtime import AlreadyExistsError, InvalidArgumentError, PermissionDeniedError
 from support.common.fake_clock import FakeClock
 from unit.router.switches import attach, parcel, signal
 
@@ -452,3 +454,21 @@ def test_only_a_small_request_or_reply_is_acknowledged_with_later_traffic(
     two.neighbors.tick()
     assert woken
     assert link.there.take(clock.monotonic()).received == frame.number
+
+
+@pytest.mark.parametrize(
+    ("domain", "names", "admitted"),
+    [
+        pytest.param("west", ("router-west",), True, id="matching certificate"),
+        pytest.param("west", ("stranger",), False, id="another certificate"),
+        pytest.param("west", (), False, id="no certificate"),
+        pytest.param("north", ("router-west",), False, id="another domain"),
+        pytest.param("north", None, True, id="outgoing link"),
+    ],
+)
+async def test_incoming_link_needs_a_rule_for_its_certificate_and_domain(domain, names, admitted):
+    clock = FakeClock()
+    east, other = Router("e", "east", clock), Router("o", domain, clock)
+    east.neighbors.settings = replace(east.neighbors.settings, access=[DomainRule("west", ["router-west"])])
+    with nullcontext() if admitted else pytest.raises(PermissionDeniedError, match=f"may not link for domain {domain}"):
+        east.neighbors.open(other.neighbors.hello(1, 1), names)
