@@ -112,6 +112,16 @@ async def test_adding_the_first_mirror_replaces_the_unmirrored_pod(env):
     assert env.deleted() == [0]
 
 
+async def test_statefulset_of_another_owner_keeps_its_update_strategy(env):
+    spec = {"replicas": 1, "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}}
+    metadata = {"name": NAME, "namespace": NAMESPACE}
+    env.apply({"apiVersion": "apps/v1", "kind": STATEFUL_SET.kind, "metadata": metadata, "spec": spec})
+    env.apply(store(mirrors=1))
+    await env.reconciler.reconcile(SHOP, Depth.RECONCILE)
+    assert env.ready(STORE, "shop") == ("False", "NameTaken")
+    assert env.kube.get(STATEFUL_SET, NAME)["spec"]["updateStrategy"]["type"] == "RollingUpdate"
+
+
 async def test_mirrors_are_removed_once_the_pods_that_stay_are_in_sync(mirrored):
     await mirrored.in_sync(1, 2)
     mirrored.apply(store(mirrors=1))

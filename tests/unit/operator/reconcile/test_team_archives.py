@@ -10,6 +10,7 @@ from unit.operator.reconcile.test_compaction import CompactionHarness
 from unit.operator.reconcile.test_teams import GRANT, child
 
 TARGET = {"kind": "Store", "name": "shop", "namespace": "news"}
+OTHER_GRANT = {"namespace": "blue", "virtualHost": "blue", "names": ["*"]}
 ARCHIVE = {
     "job": "archive",
     "engine": "Job",
@@ -45,7 +46,8 @@ class TeamHarness(CompactionHarness):
 def declared():
     """The Store, its queues and the users of a team, none of which is reconciled yet."""
     harness = TeamHarness(namespaces=["news", "red"])
-    harness.apply(store(grants=[GRANT]), storequeue("payroll"), storequeue("events"), child("StoreQueue", "red.jobs"))
+    harness.apply(store(grants=[OTHER_GRANT, GRANT], virtualHosts=[{"name": "blue"}]))
+    harness.apply(storequeue("payroll"), storequeue("events"), child("StoreQueue", "red.jobs"))
     harness.apply(child("StoreUser", "archiver", permissions=[{"read": ".*"}]), child("StoreUser", "idle"))
     harness.apply(child("StoreUser", "stranger", storeRef={"name": "shop"}))
     harness.apply(child("StoreUser", "greedy", permissions=[{"read": ".*"}], tags=["administrator"]))
@@ -74,6 +76,7 @@ async def test_job_has_only_the_certificate_of_its_user(env):
 @pytest.mark.parametrize(
     ("changes", "reason", "message"),
     [
+        ({}, "SecretMissing", "has no certificate yet"),
         ({"queue": "payroll"}, "NotGranted", "'payroll' is not granted"),
         ({"queue": "events"}, "NotGranted", "'events' is not granted for archiving"),
         ({"userRef": {"name": "greedy"}}, "NotGranted", "StoreUser greedy (spec.userRef): spec.tags"),
@@ -99,6 +102,13 @@ async def test_no_job_starts_beyond_the_grant_or_the_users_permissions(declared,
     await declared.reconciler.reconcile(Key("Compaction", "red", "lake"), Depth.RECONCILE)
     assert (declared.ready.reason, declared.of_team("Job")) == (reason, {})
     assert message in declared.ready.message
+
+
+async def test_grant_of_another_namespace_admits_no_job(declared):
+    declared.apply(store(grants=[GRANT | {"namespace": "blue"}]))
+    declared.request()
+    await declared.reconciler.reconcile(Key("Compaction", "red", "lake"), Depth.RECONCILE)
+    assert (declared.ready.reason, declared.of_team("Job")) == ("NotGranted", {})
 
 
 @pytest.mark.parametrize(("queue", "lag"), [("red.jobs", 77), ("payroll", None)])

@@ -236,8 +236,16 @@ async def test_paused_store_revokes_replaced_and_removed_passwords(env):
     assert team_passwords(env) == []
 
 
-async def test_paused_store_applies_access_rules_but_never_drops_the_last(env):
-    for rules in ([{"principal": "admin"}], []):
+async def test_full_configuration_drops_a_user_whose_password_is_replaced(env, monkeypatch):
+    await env.applied(team_secret("cmVk"), child("StoreUser", "web", passwordFrom=PASSWORD))
+    monkeypatch.setattr(composition, "MAX_DOCUMENT_BYTES", 1)
+    env.apply(team_secret("bmV3"))
+    await env.verify()
+    assert (list(env.specs("StoreUser")), list(env.specs("StoreQueue"))) == (["app.red.forebay-team"], [JOBS])
+
+
+async def test_paused_store_applies_valid_access_rules_but_never_drops_the_last(env):
+    for rules in ([{"principal": "admin"}], [], [{"principal": ""}]):
         await env.applied(paused(store(grants=[GRANT], access=rules)))
         assert [each["principal"] for each in env.specs("Store")["shop"]["access"]] == ["admin"]
 
