@@ -1,8 +1,8 @@
-"""MQTT 3.1.1 clients on fake transports."""
+"""MQTT clients on fake transports."""
 
 from forebay.store.mqtt import packets
 from forebay.store.mqtt.connection import MqttConnection
-from forebay.store.mqtt.fields import string, with_length
+from forebay.store.mqtt.fields import P, string, with_length
 from forebay.store.mqtt.packets import PUBACK, PUBLISH
 from support.store.broker import FakeClient, FakeTransport
 
@@ -19,6 +19,8 @@ class Peer:
         self.client = FakeClient(user)
         self.transport = FakeTransport(MqttConnection(core.broker, core.mqtt, self.client))
         self.resumed = False
+        self.no_properties = b""
+        """An empty list of properties, which only MQTT 5 has."""
 
     def send(self, head, body=b""):
         self.transport.protocol.data_received(bytes([head]) + with_length(body))
@@ -32,10 +34,9 @@ class Peer:
         return await self.receive()
 
     async def subscribe(self, qos, pattern="orders"):
-        assert await self.call(packets.SUBSCRIBE, FIRST + string(pattern) + bytes([qos])) == (
-            packets.SUBACK,
-            FIRST + bytes([qos]),
-        )
+        start, options = FIRST + self.no_properties, bytes([qos])
+        reply = await self.call(packets.SUBSCRIBE, start + string(pattern) + options)
+        assert reply == (packets.SUBACK, start + options)
 
     async def publish(self, head, payload, topic="orders"):
         return await self.call(head, string(topic) + FIRST + payload)
@@ -64,6 +65,19 @@ async def connect(core, name="device", *, clean=False, will=b"", retain=False, u
         packets.CONNECT, string("MQTT") + bytes([4, flags, 0, keep_alive]) + payload
     )
     assert (head, code) == (packets.CONNACK, 0)
+    return peer
+
+
+async def limited_subscriber(core, qos, pattern="orders"):
+    """Connect with MQTT 5 as `device`, which accepts packets of 100 bytes and one unacknowledged message."""
+    peer = Peer(core)
+    peer.no_properties = b"\0"
+    limits = {P.SESSION_EXPIRY: (3600).to_bytes(4), P.MAXIMUM_PACKET_SIZE: (100).to_bytes(4), P.RECEIVE_MAXIMUM: FIRST}
+    properties = with_length(b"".join(bytes([name]) + value for name, value in limits.items()))
+    body = string("MQTT") + bytes([5, 0x80, 0, 0]) + properties + string("device") + string("guest")
+    head, reply = await peer.call(packets.CONNECT, body)
+    assert (head, reply[1]) == (packets.CONNACK, 0)
+    await peer.subscribe(qos, pattern)
     return peer
 
 

@@ -5,6 +5,7 @@ import pytest
 from forebay.api.v1alpha1.storeuser import StoreUserSpec
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.store.access.user import LoginSettings, User
+from forebay.store.mqtt import server
 from forebay.store.mqtt.feed import FEED_BYTES
 from forebay.store.mqtt.packets import DISCONNECT, RETAIN
 from forebay.store.mqtt.server import MqttServer
@@ -15,7 +16,7 @@ from unit.store.mqtt.peers import QOS_1, configure, connect, subscriber
 def users(monkeypatch):
     """The versions of the user, of which the last applies. The connections themselves are unrestricted."""
 
-    def find(server, client):
+    def find(_server, client):
         if not versions:
             raise UnauthenticatedError("no such user")
         return versions[-1].for_client(client.client_id)
@@ -88,3 +89,22 @@ async def test_denied_messages_neither_displace_nor_accompany_permitted_ones(cor
     await core.publish("plant.open", b"kept")
     await core.publish("plant.secret", b"denied")
     assert await (await connect(core, "a")).payloads(1) == [b"kept"]
+
+
+@pytest.mark.parametrize("occasion", ["new configuration", "new connection"])
+async def test_stored_subscription_follows_changed_permissions(core, users, monkeypatch, occasion):
+    monkeypatch.setattr(server, "SAVE_SECONDS", 0.001 if occasion == "new configuration" else 3600)
+    await core.restart(clean=True)
+    users.append(user("old/#", "kept/#"))
+    await go_offline(core, "a")
+    users.append(user("new/#", "kept/#"))
+    if occasion == "new configuration":
+        [session] = core.mqtt.sessions.by_key.values()
+        before = session.subscriptions["#"]
+        configure(core)
+        await core.until(lambda: session.subscriptions["#"] != before)
+    else:
+        (await connect(core, "a")).send(DISCONNECT)
+    for name in ("old", "new", "kept"):
+        await core.publish(f"{name}.x", name.encode())
+    assert await (await connect(core, "a")).payloads(2) == [b"new", b"kept"]

@@ -1,4 +1,4 @@
-"""The outbox, QoS 2 receipts, retained messages and wills of MQTT 3.1.1 clients, and their recovery."""
+"""The outbox, QoS 2 receipts, retained messages and wills of MQTT clients, and their recovery."""
 
 import asyncio
 
@@ -9,7 +9,7 @@ from forebay.store.mqtt import packets
 from forebay.store.mqtt.packets import DUP, PUBACK, PUBCOMP, PUBREC, PUBREL, RETAIN
 from forebay.store.mqtt.receipts import Receipts
 from support.store.hub import restart_quickly
-from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, connect, subscriber
+from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, connect, limited_subscriber, subscriber
 
 
 @pytest.mark.parametrize("clean", [True, False])
@@ -160,3 +160,22 @@ async def test_assigned_message_survives_a_connection_that_ends_before_it_is_sen
     device.transport.close()
     assert await (await connect(core)).payloads(1) == [b"job"]
     assert not +core.mqtt.context.drops
+
+
+@pytest.mark.parametrize("qos", [0, 1, 2])
+async def test_oversized_message_is_counted_and_removed_and_the_next_one_is_delivered(core, qos):
+    device, sender = await limited_subscriber(core, qos), await connect(core, "sender")
+    await sender.publish(QOS_2 if qos == 2 else QOS_1, bytes(100))
+    await core.publish("orders", b"next")
+    assert (await device.receive())[1].endswith(b"next")
+    assert await (await connect(core)).payloads(min(qos, 1)) == [b"next"][:qos]
+    assert core.mqtt.context.drops["too-large"] == 1
+
+
+async def test_pubrec_with_an_error_ends_the_delivery_without_pubrel(core):
+    device = await limited_subscriber(core, 2)
+    await (await connect(core, "sender")).publish(QOS_2, b"refused")
+    await core.publish("orders", b"next")
+    assert (await device.receive())[1].endswith(b"refused")
+    assert (await device.call(PUBREC, FIRST + b"\x80"))[1].endswith(b"next")
+    assert await (await connect(core)).payloads(1) == [b"next"]

@@ -6,7 +6,7 @@ from forebay.store.mqtt import delivering
 from forebay.store.mqtt.fields import string
 from forebay.store.mqtt.packets import DISCONNECT, PUBACK, PUBREC, UNSUBACK, UNSUBSCRIBE
 from support.common.fake_clock import settle
-from unit.store.mqtt.peers import FIRST, connect, subscriber
+from unit.store.mqtt.peers import FIRST, connect, limited_subscriber, subscriber
 
 GROUP, QUEUE = "$share/g/jobs", "amq.share.g/jobs"
 
@@ -71,5 +71,14 @@ async def test_message_that_waits_for_the_window_of_a_leaving_member_goes_to_ano
     if unsubscribed:
         await unsubscribe(member)
         member.send(PUBACK, sent)
+        await core.until(lambda: core.hub.queue(QUEUE).status().ready == 1)
     await member.assert_idle()
     assert await left_for_the_group(core, member) == [b"job"]
+
+
+async def test_message_that_is_too_large_for_its_member_is_counted_and_removed(core):
+    member = await limited_subscriber(core, 1, GROUP)
+    await core.publish("jobs", bytes(100), b"next")
+    assert (await member.receive())[1].endswith(b"next")
+    assert await left_for_the_group(core, member) == [b"next"]
+    assert core.mqtt.context.drops["too-large"] == 1
