@@ -22,8 +22,8 @@ from forebay.store.access.hashing import PasswordChecker
 from forebay.store.access.principal import Permission
 from forebay.store.listeners import connections
 from forebay.store.listeners.connections import Connection, Connections
-from forebay.store.listeners.tls import ListenerTls
-from support.common.certificate_authority import CertificateAuthority
+from forebay.store.listeners.tls import ListenerTls, subject_and_expiry
+from support.common.certificate_authority import CertificateAuthority, mount
 from support.common.fake_clock import FakeClock
 from support.common.manifests import NAMESPACE, manifest
 
@@ -125,11 +125,11 @@ class Listener:
         self._tls_settings = None
         self.configure()
 
-    def configure(self, user=(), secret=(), hosts=("shop",), name="app", requires_certificate=False):
+    def configure(self, user=(), secret=(), hosts=("shop",), name="app", requires_certificate=False, others=()):
         """Apply the default configuration with some changes, and check the open connections."""
         store = manifest("Store", "main", {"virtualHosts": [{"name": each} for each in hosts]})
         values = {key: Secret(value.decode()) for key, value in (SERVER | SECRET | dict(secret)).items()}
-        manifests = store, manifest("StoreUser", name, USER | dict(user))
+        manifests = store, *others, manifest("StoreUser", name, USER | dict(user))
         document = ConfigDocument(1, manifests, {f"{NAMESPACE}/secret": values})
         self.authenticator.replace(self.authenticator.users.updated(document, (NAMESPACE, "main"), lambda _: None))
         self.tls.fleets = frozenset(self.authenticator.users.by_authority)
@@ -313,3 +313,42 @@ async def test_change_during_the_check_of_a_device_password_refuses_the_login(li
     monkeypatch.setattr(PasswordChecker, "accepts", accepts)
     with pytest.raises(UnauthenticatedError):
         await listener.connect(**METHODS["device password"])
+
+
+async def test_authority_that_leaves_the_certificate_files_is_no_longer_trusted(listener, tmp_path):
+    listener.tls.use_files(mount(tmp_path / "tls", SERVER | {"ca.crt": CLIENTS.pem}))
+    opened = await listener.connect_all()
+    mount(tmp_path / "tls", SERVER | {"ca.crt": OTHER.pem})
+    listener.tls.refresh()
+    listener.connections.tick()
+    assert ended_among(opened) == {"certificate"}
+    with pytest.raises(ssl.SSLError):
+        handshake(listener.tls.context, (CLIENTS, "app"))
+
+
+@pytest.mark.parametrize(
+    ("subject", "name"),
+    [
+        ([("organizationName", "plant"), ("commonName", "sensor")], "sensor"),
+        ([("organizationName", "sensor")], ""),
+        ([("commonName", "sensor"), ("commonName", "meter")], ""),
+    ],
+)
+def test_device_is_named_only_by_a_single_common_name(subject, name):
+    certificate = {"subject": [(each,) for each in subject], "notAfter": "Jan  1 00:00:00 2030 GMT"}
+    assert subject_and_expiry(SimpleNamespace(get_extra_info={"peercert": certificate}.get))[0] == name
+
+
+@pytest.mark.parametrize(
+    ("file", "admitted"),
+    [(SECRET["file"], {b"first", b"meter"}), (password_file(other=b"other"), {b"first", b"new meter"})],
+    ids=["still listed", "given up"],
+)
+async def test_another_fleet_gets_a_login_name_only_after_its_owner_has_given_it_up(listener, file, admitted):
+    fleet = {key: USER[key] for key in ("storeRef", "permissions")} | {"devices": {"passwordsFrom": [source("new")]}}
+    secret = {"file": file, "new": password_file(meter=b"new meter", app=b"new app")}
+    user = {"devices": DEVICES | {"caFrom": None}}  # With an authority, it would be read first anyway.
+    listener.configure(user)
+    listener.configure(user, secret, others=[manifest("StoreUser", "another", fleet)])
+    logins = {b"first": "app", b"new app": "app", b"meter": "meter", b"new meter": "meter"}
+    assert {each for each, name in logins.items() if await listener.admits(name=name, password=each)} == admitted
