@@ -4,6 +4,7 @@ import asyncio
 import socket
 from contextlib import asynccontextmanager
 
+import pytest
 import uvloop
 
 from forebay.outfeed.incoming import listener as module
@@ -51,6 +52,7 @@ async def test_address_at_its_connection_limit_does_not_block_other_addresses():
         assert await greeting(listener.port, "127.0.0.1") == b"200"
 
 
+@pytest.mark.quick
 async def test_users_at_one_address_have_separate_connection_limits():
     access = ListenerAccess(passwords=dict.fromkeys(("east", "west"), Secret("secret")))
     async with serving(connections_per_feeder=1, access=access) as listener, NntpSender(listener.port) as first:

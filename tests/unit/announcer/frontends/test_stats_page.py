@@ -14,7 +14,7 @@ from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from forebay.api.v1alpha1 import AnnouncerSpec
 from forebay.runtime.monitoring.status_page import REFRESH_SECONDS
 from support.announcer.dispatcher_harness import DispatcherHarness, failure, padded_id, spec
-from support.announcer.swarms import announce, endpoint, swarm_table
+from support.announcer.swarms import NOW, announce, endpoint, swarm_table
 from support.common.fake_clock import FakeClock
 
 KEY = "0123456789abcdef"
@@ -309,3 +309,13 @@ def test_a_refusal_is_shown_as_the_last_error_of_a_working_forwarder():
     (stats,) = source.stats_json["forwarders"]
     assert (stats["condition"], stats["last_error"]) == ("ENABLED", "passkey expired")
     assert stats["seconds_since_last_error"] == 3
+
+
+async def test_stats_omit_a_torrent_as_soon_as_it_is_denied(make_tracker):
+    tracker = make_tracker()
+    for torrent in ("denied", "other"):
+        tracker.handler.register(announce(torrent=torrent), NOW)
+    tracker.largest.scan()
+    denying = AnnouncerSpec(torrents={"mode": "deny", "infoHashes": [padded_id("denied").hex()]})
+    tracker.configure(denying, (), ())
+    assert [info_hash for info_hash, _ in tracker.status().largest] == [padded_id("other")]
