@@ -16,6 +16,9 @@ from support.common.eventually import eventually
 from support.kube.helm_chart import CHART
 from unit.cli.kubectl.api_objects import condition, resource
 
+pytestmark = pytest.mark.slow
+
+
 every_kind = pytest.mark.parametrize("kind", RESOURCE_KINDS.values(), ids=list(RESOURCE_KINDS))
 
 

@@ -20,6 +20,8 @@ from unit.chart.exported_metrics import (
     store_labels,
 )
 
+pytestmark = pytest.mark.slow
+
 SCRAPED = {"namespace", "pod"}
 """Labels that Prometheus adds."""
 NAME = re.compile(r"\b(?:forebay|process)_[a-z0-9_]+")

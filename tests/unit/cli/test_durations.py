@@ -8,6 +8,8 @@ from forebay.cli.durations import parse_seconds
 from forebay.cli.kubectl.main import app as plugin
 from forebay.cli.main import app
 
+pytestmark = pytest.mark.slow
+
 
 def options(command):
     for inner in getattr(command, "commands", {}).values():

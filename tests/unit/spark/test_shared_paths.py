@@ -9,6 +9,8 @@ from forebay_spark.errors import OptionError, UnsharedPathError
 from forebay_spark.sources.messages import MessagesSource
 from support.spark.data_directories import message_files, opened
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     "command",

@@ -103,6 +103,7 @@ def test_queues_that_implement_a_protocol_have_no_policy(name, applies):
     assert bool(PolicySet([policy(expires="1s")]).apply(declared(name=name)).delete_after_ms) == applies
 
 
+@pytest.mark.slow
 def test_large_patterns_all_match_and_an_excessive_one_is_refused():
     policies = PolicySet([policy(f"p{number}", f"^{number}-[a-z]{{0,500}}$") for number in range(60)])
     assert [policies.apply(declared(name=f"{number}-a")).policy for number in (0, 31, 59)] == ["p0", "p31", "p59"]

@@ -11,6 +11,8 @@ from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.dispatcher_harness import RESPONSE, DispatcherHarness, failure, padded_id, spec
 from unit.announcer.forwarding.test_worker_pool import running_pool
 
+pytestmark = pytest.mark.slow
+
 TIMEOUT = 30.0
 
 
@@ -52,7 +54,6 @@ async def test_the_healthy_half_of_100_forwarders_keeps_its_rate(delay, since, s
     assert min(answered[number] for number in range(0, 100, 2)) >= 0.9 * seconds
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("healthy", [0.01, 1.0])
 async def test_one_silent_forwarder_does_not_starve_another(healthy):
     answered = await count_responses(2, lambda number, _: math.inf if number else healthy, seconds=20, rate=5)

@@ -10,6 +10,8 @@ from forebay.api.crds import definition
 from forebay.api.v1alpha1 import KINDS
 from support.common.yaml_text import load_yaml
 
+pytestmark = pytest.mark.slow
+
 CHART = Path(__file__).parents[4] / "charts" / "forebay"
 FILES = CHART / "files" / "crds"
 MAX_FILE_BYTES = 200_000
@@ -37,7 +39,6 @@ def own_schemas(crd):
     return [pair for part in ("spec", "status") for pair in schemas(fields[part], part)]
 
 
-@pytest.mark.slow
 def test_generated_crd_files_are_up_to_date():
     command = [sys.executable, CHART / "generate_crds.py", "--check"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

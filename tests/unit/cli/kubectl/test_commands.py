@@ -4,6 +4,8 @@ import pytest
 
 from forebay.cli.kubectl.main import app
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def plugin(capsys):

@@ -16,6 +16,8 @@ from forebay.cli.main import app
 from forebay.cli.options import StoreAddressOption, TlsOption
 from forebay.cli.service_groups import SERVICE_GROUPS, ServiceGroup
 
+pytestmark = pytest.mark.slow
+
 
 @cache
 def commands(application):

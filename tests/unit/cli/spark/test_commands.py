@@ -10,6 +10,8 @@ from forebay.cli.spark import launcher
 from forebay.cli.spark.commands import group
 from forebay_spark.__main__ import build_parser
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def options_of(monkeypatch):

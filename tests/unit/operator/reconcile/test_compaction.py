@@ -95,6 +95,7 @@ async def env():
     return world
 
 
+@pytest.mark.slow
 async def test_compaction_without_a_schedule_runs_once(env):
     env.compact()
     await env.settle()
@@ -125,6 +126,7 @@ async def test_run_stats_are_retained_after_its_objects_are_deleted(env):
     assert env.status["lastRun"]["state"] == "Succeeded"
 
 
+@pytest.mark.slow
 async def test_failed_run_status_lists_failures_alongside_stats(env):
     env.compact(retries=0)
     await env.settle()
@@ -153,6 +155,7 @@ async def test_finished_run_is_counted_once_and_counters_are_dropped_on_deletion
     assert NIGHTLY not in counts
 
 
+@pytest.mark.slow
 async def test_spec_change_creates_a_new_run_instead_of_patching_the_old_one(env):
     env.compact()
     await env.settle()
@@ -177,6 +180,7 @@ async def test_a_schedule_starts_runs_at_its_times(env):
     assert env.runs()[1:] == ["nightly-1-202611290230"]
 
 
+@pytest.mark.slow
 async def test_schedule_times_missed_during_operator_downtime_start_one_run(env):
     env.compact(schedule="0 * * * *")
     await env.settle()
@@ -186,6 +190,7 @@ async def test_schedule_times_missed_during_operator_downtime_start_one_run(env)
     assert env.runs() == ["nightly-1-202611280500"]
 
 
+@pytest.mark.slow
 async def test_schedule_time_missed_before_the_first_reconcile_starts_a_run(env):
     env.compact(schedule="0 * * * *")
     env.clock.advance(2 * 3600)
@@ -193,6 +198,7 @@ async def test_schedule_time_missed_before_the_first_reconcile_starts_a_run(env)
     assert len(env.runs()) == 1
 
 
+@pytest.mark.slow
 async def test_schedule_times_that_pass_while_suspended_are_skipped(env):
     env.compact(schedule="0 * * * *", suspend=True)
     await env.settle()
@@ -206,6 +212,7 @@ async def test_schedule_times_that_pass_while_suspended_are_skipped(env):
     assert len(env.runs()) == 1
 
 
+@pytest.mark.slow
 async def test_changed_schedule_does_not_apply_retroactively(env):
     env.compact(schedule="0 1 1 1 *")
     await env.settle()
@@ -216,6 +223,7 @@ async def test_changed_schedule_does_not_apply_retroactively(env):
     assert env.status["nextRun"] == "2026-11-28T06:00:00Z"
 
 
+@pytest.mark.slow
 async def test_scheduled_time_is_skipped_while_a_run_is_active(env):
     env.compact(schedule="0 * * * *", deadline="2d")
     await env.settle()
@@ -247,6 +255,7 @@ async def test_replacement_run_starts_after_the_canceled_runs_pods_are_deleted(e
     assert env.status["earlierRuns"][0]["message"] == "replaced by the next run"
 
 
+@pytest.mark.slow
 async def test_size_threshold_starts_a_run_at_most_once_per_gap(env):
     env.compact(threshold={"size": "100MB", "gap": "1h"})
     await env.settle()
@@ -264,6 +273,7 @@ async def test_size_threshold_starts_a_run_at_most_once_per_gap(env):
     assert len(env.runs()) == 2
 
 
+@pytest.mark.slow
 async def test_threshold_size_is_the_largest_peer_backlog_on_the_spill(env):
     def view(*sizes):
         peers = [pb.PeerStatus(backlog=pb.Backlog(bytes=each)) for each in sizes]
@@ -277,6 +287,7 @@ async def test_threshold_size_is_the_largest_peer_backlog_on_the_spill(env):
     assert largest("elsewhere", "main") == 0
 
 
+@pytest.mark.slow
 async def test_failed_run_is_reported_with_its_cause_until_a_run_succeeds(env):
     env.compact(schedule="0 * * * *")
     await env.settle()
@@ -295,6 +306,7 @@ async def test_failed_run_is_reported_with_its_cause_until_a_run_succeeds(env):
     assert env.events() == ["Scheduled", "RunStarted", "RunFailed", "RunStarted", "AsExpected", "RunSucceeded"]
 
 
+@pytest.mark.slow
 async def test_idle_compaction_causes_no_writes(env):
     env.compact(schedule="0 3 * * *")
     await env.settle()
@@ -304,6 +316,7 @@ async def test_idle_compaction_causes_no_writes(env):
     assert env.kube.writes == []
 
 
+@pytest.mark.slow
 async def test_missing_spark_operator_is_reported_and_the_run_starts_once_installed(env):
     env.kube.served.clear()
     env.compact()
@@ -316,6 +329,7 @@ async def test_missing_spark_operator_is_reported_and_the_run_starts_once_instal
     assert env.ready(COMPACTION, "nightly") == ("True", "RunsOnce")
 
 
+@pytest.mark.slow
 async def test_job_engine_runs_without_a_spark_operator(env):
     env.kube.served.clear()
     env.compact(engine="Job")
@@ -327,6 +341,7 @@ async def test_job_engine_runs_without_a_spark_operator(env):
     assert env.status["lastRun"]["state"] == "Succeeded"
 
 
+@pytest.mark.slow
 async def test_run_not_picked_up_for_two_minutes_degrades_the_compaction(env):
     env.compact()
     await env.settle()
@@ -338,6 +353,7 @@ async def test_run_not_picked_up_for_two_minutes_degrades_the_compaction(env):
     assert env.conditions()["Degraded"] == ("False", "AsExpected")
 
 
+@pytest.mark.slow
 async def test_failed_submission_degrades_the_compaction(env):
     env.compact()
     await env.settle()
@@ -345,6 +361,7 @@ async def test_failed_submission_degrades_the_compaction(env):
     assert env.conditions()["Degraded"] == ("True", "SubmissionFailed")
 
 
+@pytest.mark.slow
 async def test_driver_image_pull_failure_degrades_the_compaction(env):
     env.compact()
     await env.settle()
@@ -425,6 +442,7 @@ async def test_a_stuck_run_that_is_deleted_does_not_inherit_the_result_of_the_ru
     assert [run["state"] for run in env.status["earlierRuns"]] == ["Succeeded"]
 
 
+@pytest.mark.slow
 async def test_run_is_not_duplicated_if_the_operator_restarts_before_recording_it(env):
     env.compact(schedule="0 * * * *")
     await env.settle()
@@ -449,6 +467,7 @@ async def test_foreign_object_with_the_runs_name_is_reported_and_not_modified(en
     assert env.kube.get(SPARK_APPLICATION, "nightly-1-202611280000")["spec"] == {}
 
 
+@pytest.mark.slow
 async def test_rejected_run_creation_is_reported_and_retried(env):
     env.compact(schedule="0 * * * *")
     await env.settle()
@@ -473,6 +492,7 @@ async def test_rejected_run_creation_is_reported_and_retried(env):
         ({"job": "verify-messages"}, "Invalid"),
     ],
 )
+@pytest.mark.slow
 async def test_invalid_spec_or_missing_target_is_reported_and_starts_no_run(env, spec, reason):
     env.compact(**spec)
     await env.settle()
@@ -481,6 +501,7 @@ async def test_invalid_spec_or_missing_target_is_reported_and_starts_no_run(env,
     assert env.runs() == []
 
 
+@pytest.mark.slow
 async def test_compaction_runs_once_its_target_exists_and_is_used(env):
     env.compact(targetRef={"kind": "Spill", "name": "other"})
     await env.settle()
@@ -495,6 +516,7 @@ async def test_compaction_runs_once_its_target_exists_and_is_used(env):
     assert env.kube.get(SPILL, "other")["status"]["services"][0]["uid"] in arguments
 
 
+@pytest.mark.slow
 async def test_compaction_reports_a_missing_spark_image_until_one_is_set():
     harness = CompactionHarness(spark={})
     await harness.begin()
@@ -513,6 +535,7 @@ async def test_compaction_in_an_unlisted_namespace_reports_namespace_not_allowed
     assert body["status"]["conditions"][0]["reason"] == "NamespaceNotAllowed"
 
 
+@pytest.mark.slow
 async def test_paused_compaction_starts_no_run_until_resumed(env):
     env.compact(schedule="0 * * * *")
     await env.settle()
@@ -537,6 +560,7 @@ async def test_deleting_a_compaction_removes_its_runs_and_reconciler_state(env):
     assert not env.reconciler.compactions.states
 
 
+@pytest.mark.slow
 async def test_compaction_status_write_is_retried_after_a_conflict(env):
     env.kube.fail("patch", COMPACTION, ConflictError)
     env.compact()

@@ -93,6 +93,7 @@ async def add_east(harness, **spec):
     await harness.settle()
 
 
+@pytest.mark.slow
 async def test_continuous_run_stays_active_past_the_deadline_and_an_operator_restart(env):
     await env.archive(deadline="1m")
     await env.start_driver()
@@ -110,6 +111,7 @@ async def test_continuous_run_stays_active_past_the_deadline_and_an_operator_res
     CompactionStatus.model_validate(env.status)
 
 
+@pytest.mark.slow
 async def test_continuous_archive_is_ready_only_while_it_archives(env):
     await env.archive()
     assert env.conditions()["Ready"] == ("False", "NotArchiving")
@@ -121,6 +123,7 @@ async def test_continuous_archive_is_ready_only_while_it_archives(env):
     assert "the disk is full" in env.message("Ready")
 
 
+@pytest.mark.slow
 async def test_earlier_failure_does_not_return_when_a_healthy_driver_stops(env):
     await env.archive()
     await env.wait(await env.crash() + 5)
@@ -132,12 +135,14 @@ async def test_earlier_failure_does_not_return_when_a_healthy_driver_stops(env):
     assert env.conditions()["Degraded"] == ("False", "AsExpected")
 
 
+@pytest.mark.slow
 async def test_archive_has_a_small_heap_unless_its_size_is_set(env):
     await env.archive(executor={"memory": "1GiB"})
     spec = env.kube.get(SPARK_APPLICATION, env.run)["spec"]
     assert (spec["driver"]["memory"], spec["executor"]["memory"]) == ("512m", "1024m")
 
 
+@pytest.mark.slow
 async def test_archive_of_a_store_with_larger_messages_gets_more_memory(env):
     env.apply(store(messages={"maxSize": "32MiB"}))
     await env.archive()
@@ -145,6 +150,7 @@ async def test_archive_of_a_store_with_larger_messages_gets_more_memory(env):
     assert spec["executor"]["memory"] == spec["sparkConf"]["spark.driver.minMemoryOverhead"] == "1024m"
 
 
+@pytest.mark.slow
 async def test_continuous_archive_job_has_no_deadline_and_no_retries(env):
     await env.archive(engine="Job")
     job = env.kube.get(JOB, env.run)["spec"]
@@ -169,6 +175,7 @@ async def test_restart_delays_double_up_to_five_minutes_and_start_over_after_a_s
     assert await env.crash() == 10
 
 
+@pytest.mark.slow
 async def test_a_failure_is_reported_until_the_next_run_has_finished_a_round(env):
     await env.archive()
     await env.crash()
@@ -182,6 +189,7 @@ async def test_a_failure_is_reported_until_the_next_run_has_finished_a_round(env
 
 
 @pytest.mark.parametrize("ending", ["exits cleanly", "is deleted"])
+@pytest.mark.slow
 async def test_a_run_that_ends_without_failing_is_restarted(env, ending):
     await env.archive()
     first = env.run
@@ -194,6 +202,7 @@ async def test_a_run_that_ends_without_failing_is_restarted(env, ending):
     assert env.status["lastRun"]["state"] == "Pending"
 
 
+@pytest.mark.slow
 async def test_a_changed_spec_starts_its_run_once_the_old_driver_is_gone(env):
     await env.archive()
     await env.start_driver()
@@ -206,6 +215,7 @@ async def test_a_changed_spec_starts_its_run_once_the_old_driver_is_gone(env):
     assert "--schema=id BIGINT" in env.kube.get(SPARK_APPLICATION, env.run)["spec"]["arguments"]
 
 
+@pytest.mark.slow
 async def test_suspend_stops_the_run_and_its_alerts_until_it_is_resumed(env):
     await env.archive()
     await env.set_depth(5)
@@ -216,6 +226,7 @@ async def test_suspend_stops_the_run_and_its_alerts_until_it_is_resumed(env):
     assert (len(env.runs()), env.metric("lag_messages")) == (1, 5)
 
 
+@pytest.mark.slow
 async def test_a_schedule_replaces_a_continuous_run(env):
     await env.archive()
     await env.archive({"interval": None}, schedule="@hourly")
@@ -232,6 +243,7 @@ async def test_deleting_the_compaction_deletes_its_run_and_metrics(env):
     assert (env.runs(), env.metric("lag_messages")) == ([], None)
 
 
+@pytest.mark.slow
 async def test_lag_keeps_growing_and_the_last_commit_stays_while_the_job_is_down(env):
     await env.archive()
     await env.start_driver()
@@ -247,6 +259,7 @@ async def test_lag_keeps_growing_and_the_last_commit_stays_while_the_job_is_down
     assert env.metric("last_commit_timestamp_seconds") == datetime.fromisoformat(COMMITTED).timestamp()
 
 
+@pytest.mark.slow
 async def test_progress_is_written_once_a_minute_except_for_the_first_commit(env):
     await env.archive()
     await env.start_driver()
@@ -259,6 +272,7 @@ async def test_progress_is_written_once_a_minute_except_for_the_first_commit(env
     assert len([write for write in env.kube.writes if "Compaction" in write]) == 2
 
 
+@pytest.mark.slow
 async def test_archive_is_degraded_by_a_failing_queue_or_an_unresponsive_driver(env):
     await env.archive()
     await env.start_driver()
@@ -270,6 +284,7 @@ async def test_archive_is_degraded_by_a_failing_queue_or_an_unresponsive_driver(
     assert env.conditions()["Degraded"] == ("True", "StatusUnavailable")
 
 
+@pytest.mark.slow
 async def test_archive_is_degraded_while_many_rows_do_not_fit_the_schema(env):
     await env.archive()
     await env.start_driver()
@@ -315,6 +330,7 @@ async def test_a_run_waits_for_every_store_and_its_access_rules(env):
     assert {"--queue=shop/orders", "--queue=east/orders-east", "--format=delta"} <= set(arguments)
 
 
+@pytest.mark.slow
 async def test_an_archive_without_the_new_fields_gets_the_arguments_that_a_released_image_accepts(env):
     env.compact(**SPEC, archive={"queues": ["orders"], "fileSize": "64MiB", "allowDataLoss": True})
     await env.settle()
@@ -326,6 +342,7 @@ async def test_an_archive_without_the_new_fields_gets_the_arguments_that_a_relea
     assert "archive" not in env.status
 
 
+@pytest.mark.slow
 async def test_report_of_a_driver_does_not_hide_that_it_lacks_executors(env):
     await env.archive()
     await env.start_driver()

@@ -6,6 +6,8 @@ from forebay_operator.kube.kinds import COMPACTION, JOB, POD, STATEFUL_SET, STOR
 from support.kube.operator_harness import NAMESPACE, store
 from unit.operator.reconcile.test_compaction import CompactionHarness
 
+pytestmark = pytest.mark.slow
+
 QUOTA = 'pods "a" is forbidden: exceeded quota: team'
 
 

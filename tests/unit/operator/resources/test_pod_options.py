@@ -18,6 +18,8 @@ from support.kube.compaction_objects import compaction, spark_run, spark_setting
 from support.kube.compaction_objects import run as run_record
 from support.kube.operator_objects import POD_OPTIONS, find_one, pod_spec, settings
 
+pytestmark = pytest.mark.slow
+
 SERVICES = {
     "hub-outfeed": lambda chosen=None, **spec: make.objects_of_outfeed(make.outfeed(**spec), chosen),
     "shop-store": lambda chosen=None, **spec: make.objects_of_store(make.store(**spec), chosen),

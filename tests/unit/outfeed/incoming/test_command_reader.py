@@ -118,6 +118,7 @@ def test_article_after_an_overlong_takethis_is_not_parsed_as_commands():
     assert date.verb == b"DATE"
 
 
+@pytest.mark.slow
 def test_large_article_in_small_chunks_is_read_in_linear_time():
     article = b"x" * 40_000_000 + b"\r\n.\r\n"
     started = time.thread_time()

@@ -10,6 +10,8 @@ from forebay.outfeed.errors import MigrationError
 from forebay.outfeed.migration.migration import INNFEED_CONF, NEWSFEEDS, kind_of, migrate
 from unit.outfeed.migration.inputs import sample_file
 
+pytestmark = pytest.mark.slow
+
 FUNNEL = "innfeed!:!*:Tc,Wnm*:/usr/lib/news/bin/innfeed\n"
 
 

@@ -11,6 +11,8 @@ from forebay.outfeed.pages.status_page import CACHE_SECONDS, TOP_REFUSALS, Statu
 from forebay.outfeed.sending.feed import Outcome
 from support.common.manifests import peer_options
 
+pytestmark = pytest.mark.slow
+
 
 class ParsedPage(HTMLParser):
     """The tags, attributes and tables of an HTML page."""

@@ -12,6 +12,8 @@ from support.common.fake_clock import settle
 from support.common.manifests import peer_options
 from support.outfeed.peerfeed_harness import IDLE
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def peer(harness):

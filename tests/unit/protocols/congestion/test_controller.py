@@ -5,6 +5,8 @@ import pytest
 from support.common.link_model import duplex
 from support.congestion.flows import DATAGRAM, Flow, Simulation
 
+pytestmark = pytest.mark.slow
+
 LINKS = [
     pytest.param(bandwidth, rtt, loss, marks=[pytest.mark.slow] if bandwidth > 256e3 else [])
     for bandwidth in (256e3, 2e6)
@@ -28,7 +30,6 @@ def test_one_flow_uses_the_link_and_retransmits_little(bandwidth, rtt, loss):
     assert flow.sent_bytes < 1.25 * flow.offered * DATAGRAM
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("bandwidth", "rtt", "loss"), LINKS)
 def test_flow_that_starts_later_gets_a_fair_share_of_the_bandwidth(bandwidth, rtt, loss):
     simulation, links = Simulation(), duplex(bandwidth, rtt, loss)

@@ -32,9 +32,10 @@ def numbers(count):
         (256e3, 0.05, 0.0),
         (256e3, 0.2, 0.05),
         (2e6, 0.2, 0.05),
-        pytest.param(10e6, 0.2, 0.05, marks=pytest.mark.slow),
+        (10e6, 0.2, 0.05),
     ],
 )
+@pytest.mark.slow
 def test_slow_link_reaches_70_percent_utilization_with_bounded_overhead(transport, bandwidth, rtt, loss):
     parcels = int(15 * bandwidth / 8 / PARCEL)
 

@@ -18,6 +18,8 @@ from forebay_spark.bodies.parsing import NOTHING_READ, parse_bodies
 from forebay_spark.bodies.scalars import convert_scalars
 from forebay_spark.bodies.values import MisfitError, convert_value
 
+pytestmark = pytest.mark.slow
+
 NOON = datetime(2026, 3, 1, 12, tzinfo=UTC)
 
 

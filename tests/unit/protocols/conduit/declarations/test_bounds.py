@@ -22,6 +22,8 @@ from forebay.protocols.conduit.wire.messages import (
 from support.conduit.simulated_network import SimNet, numbered
 from unit.protocols.conduit.declarations.programs import ALL_AGREED, Program, connect_all
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def net():
@@ -39,7 +41,6 @@ def write_uri(source, uri, *samples):
     source.net.pump(source.sim)
 
 
-@pytest.mark.slow
 def test_implicit_ids_of_writes_by_uri_are_evicted_beyond_the_limit(net):
     limits = DeclarationSettings(max_implicit=20, kept_samples=5)
     source, sink = programs(net, "source", "sink", declarations=limits)

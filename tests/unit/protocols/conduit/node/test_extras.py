@@ -20,6 +20,8 @@ from unit.protocols.conduit.node.test_reliability import (
     wait_for_subscribers,
 )
 
+pytestmark = pytest.mark.slow
+
 RID = 7
 ALL = Extras(Extra(31), 28, 1 << 20)
 GROUPS = [pytest.param(GROUP, id="multicast"), pytest.param(None, id="a copy each")]
@@ -46,7 +48,6 @@ def large(net, *sizes):
     return [net.random.randbytes(size) for size in sizes]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("group", GROUPS)
 @pytest.mark.parametrize("loss", LOSSES)
 def test_large_and_small_samples_arrive_once_and_in_order(loss, group):
@@ -181,7 +182,6 @@ def test_unicast_conduit_needs_fragment_support_only_from_its_own_peer():
     assert set(fragment_destinations(source)) == {"b"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("loss", LOSSES)
 def test_peer_without_fragments_that_joins_mid_sample_receives_later_samples(loss):
     """The others get unicast copies until the sample is complete.
@@ -281,7 +281,6 @@ def test_large_sample_refused_by_its_subscriber_is_redelivered_whole():
     assert sink.node.reception.reassembly.broken == 0
 
 
-@pytest.mark.slow
 def test_large_samples_on_two_conduits_arrive_despite_a_small_reassembly_buffer():
     """The samples of the two conduits take turns in the buffer."""
     net = SimNet(19, Impairments(0.05, delay=JITTER))
@@ -320,7 +319,6 @@ def sequence_bits(node, peer):
     return node.node.transmission.find(-node.node.sessions.peers.by_id(peer.peer_id).index - 1).conduit.numbers.bits
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("theirs", "bits"),
     [
@@ -369,7 +367,6 @@ def test_extensions_are_renegotiated_when_a_peer_reconnects():
     net.run_until(lambda: again.received[RID] == [bytes(6000)])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("loss", [0.0, 0.1], ids=["0%", "10%"])
 @pytest.mark.parametrize(("unicast", "bits"), [(False, 14), (True, 28)], ids=["to all", "to one"])
 def test_large_sample_survives_sequence_number_wraparound(unicast, bits, loss):

@@ -8,6 +8,8 @@ from forebay.protocols.conduit.session.session_housekeeper import SessionHouseke
 from support.conduit.simulated_network import SimNet, numbered
 from support.conduit.wan import RID, Feeder, pair, start
 
+pytestmark = pytest.mark.slow
+
 
 def kinds(node):
     return [problem.kind for problem in node.listener.problems]
@@ -61,7 +63,6 @@ def test_a_path_that_drops_large_datagrams_is_reported_and_gets_smaller_ones(lim
     assert set(kinds(device)) == {ProblemKind.LARGE_DATAGRAMS}
 
 
-@pytest.mark.slow
 def test_peer_whose_path_drops_its_samples_does_not_block_the_others():
     net = SimNet()
     limit_size(net.connect("hub", "tunneled", rtt=0.01), 1300)
@@ -91,7 +92,6 @@ def test_outage_or_slow_subscriber_is_not_blamed_on_the_datagram_size(cause):
     assert ProblemKind.LARGE_DATAGRAMS not in kinds(device)
 
 
-@pytest.mark.slow
 def test_heavy_random_loss_is_not_blamed_on_the_datagram_size():
     net = SimNet()
     net.connect("device", "hub", bandwidth=256e3, rtt=0.05, loss=0.4)

@@ -32,9 +32,10 @@ def transfer(net, link, source, sink, seconds):
         (256e3, 0.05, 0.0, 20),
         (256e3, 0.2, 0.05, 30),
         (2e6, 0.2, 0.05, 12),
-        pytest.param(10e6, 0.2, 0.05, 14, marks=pytest.mark.slow),
+        (10e6, 0.2, 0.05, 14),
     ],
 )
+@pytest.mark.slow
 def test_transfer_uses_most_of_the_bandwidth_with_little_overhead(bandwidth, rtt, loss, seconds):
     net = SimNet()
     link = net.connect("device", "hub", bandwidth=bandwidth, rtt=rtt, loss=loss)

@@ -21,6 +21,8 @@ from forebay.protocols.conduit.wire.messages import (
 )
 from unit.protocols.conduit.wire.datagrams import ALL, CAPTURED, EXTENSIONS, OTHERS, datagram
 
+pytestmark = pytest.mark.slow
+
 CONVERSATION = [
     "0105",
     "020401147564702f3233392e3235352e302e313a37343437",
