@@ -13,6 +13,7 @@ from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.parquet_archive import ParquetLedger
 from support.spark.archives import committed_bodies, run_archive
 from support.spark.fake_route import FakeRoute
+from support.spark.jobs import run_job
 from support.store.calls import numbered
 from support.store.socketless import SocketlessStore
 
@@ -80,6 +81,16 @@ async def test_failed_step_leaves_the_queue_whole_and_the_next_run_archives_it_o
     assert not (await archive(tmp_path, kind)).failures
     assert committed_bodies(tmp_path) == BODIES
     assert await store.bodies("orders") == []
+
+
+async def test_batch_that_is_committed_but_still_queued_is_archived_once_after_a_conversion(store, tmp_path):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(*fault("reply to the commit", ParquetLedger, tmp_path))
+        assert (await archive(tmp_path, "parquet")).failures
+    run_job(None, "convert-archive", "--output", tmp_path)
+
+    assert not (await archive(tmp_path, "delta")).failures
+    assert (committed_bodies(tmp_path), await store.bodies("orders")) == (BODIES, [])
 
 
 @pytest.mark.parametrize("kind", LEDGERS)
