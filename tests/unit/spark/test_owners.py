@@ -57,6 +57,13 @@ def test_a_large_segment_is_copied_only_up_to_its_last_change() -> None:
     assert (compactor.entries(Kind.BACKLOG), compactor.commits) == (entries[3:], 2)
 
 
+def test_each_step_drops_only_its_own_duplicates() -> None:
+    third = token("c", seq=2, arrival=EPOCH + 2)
+    compactor = MemoryCompactor(backlog([FIRST, FIRST], [SECOND, third]))
+    compact_owner(compactor, "peer", CompactionTask(LOCATION, CompactionLimits(), 1000, 2 * len(FIRST)))
+    assert compactor.entries(Kind.BACKLOG) == [FIRST, SECOND, third]
+
+
 def test_an_aborted_step_does_not_hold_up_the_next_and_is_counted_once() -> None:
     compactor = MemoryCompactor(backlog([FIRST, FIRST], [SECOND, SECOND]), aborts=["promoted"])
     stats = compact_owner(compactor, "peer", CompactionTask(LOCATION, CompactionLimits(), 1, 2 * len(FIRST)))

@@ -15,7 +15,9 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.writers import BatchWriter, StreamWriter
+from forebay_spark.replay.ordering import MissingFileError
 from forebay_spark.replay.tasks import Replay
+from forebay_spark.runtime.locations import Location
 
 OPTIONS = {"store": "127.0.0.1:1", "address": "orders"}
 SCHEMA = StructType().add("body", BinaryType())
@@ -124,3 +126,20 @@ def test_replay_reports_a_refused_batch_and_does_not_count_it(store):
     store.refused = BODIES[-1]
     (outcome,) = replay()
     assert (outcome.rows, outcome.problem) == (0, "the queue is full")
+
+
+def test_replay_reports_a_row_without_a_body_instead_of_publishing_it(store):
+    (outcome,) = replay([b"a", None])
+    assert "archived with --drop-bodies" in outcome.problem
+    assert store.bodies == []
+
+
+def test_replay_reports_a_file_that_it_cannot_find(store):
+    file = Location.parse("/archive/merged.parquet")
+
+    def tables():
+        yield from ()
+        raise MissingFileError(file)
+
+    (outcome,) = Replay(StoreEndpoint(OPTIONS["store"]), "first")._publish([("orders", tables())])
+    assert outcome.missing == file
