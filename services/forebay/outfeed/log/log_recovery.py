@@ -95,6 +95,7 @@ def _sync_leftovers(disk: Disk) -> None:
                 with closing(disk.open(f"{directory}/{name}")) as file:
                     file.datasync()
         disk.sync_folder(directory)
+    disk.sync_folder()  # for the peer numbers
 
 
 def _load(disk: Disk, files: LogFiles, number: int, *, may_be_torn: bool) -> list[Entry]:

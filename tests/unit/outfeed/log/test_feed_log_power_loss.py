@@ -4,6 +4,7 @@ import random
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import count
+from unittest.mock import patch
 
 import pytest
 
@@ -269,3 +270,17 @@ async def test_release_that_was_flushed_to_a_replaced_journal_survives_a_power_l
         disk = disk.after_power_loss()
     async with open_feed_log(disk) as log:
         assert replayed(log) == tokens(released, 20 - released)
+
+
+async def test_peer_that_a_restart_has_found_after_a_kill_survives_a_power_loss(tmp_path):
+    volume = tmp_path / "volume"
+    volume.mkdir()
+    with recorded_syncs(volume) as syncs:
+        async with open_feed_log(RealDisk(volume)) as killed:
+            with patch.object(RealDisk, "sync_folder"):  # The kill comes between the rename and its sync.
+                await killed.add_peer("b")
+            async with open_feed_log(RealDisk(volume)) as log:
+                await log.append(records(0, 3, peers=0b10))
+                survivor = syncs.copy_durable(tmp_path / "survivor")
+    async with open_feed_log(RealDisk(survivor)) as log:
+        assert replayed(log, peer=1) == tokens(0, 3)
