@@ -13,6 +13,7 @@ from pathlib import Path
 from textwrap import indent
 
 from conformance.brokers import BROKERS, isolate
+from conformance.exceptions import SELF_SELECTING
 from conformance.suites import HERE, SUITES, Run
 
 OUTPUT_LIMIT = 4000
@@ -32,13 +33,16 @@ async def run_suite(suite: str, broker: str, only: str) -> bool:
     print(f"{suite} on {broker}: {run.passed} passed, {len(run.failed)} failed in {time.monotonic() - began:.0f} s")
     for name, reason in run.exceptions.items():
         print(f"  exception: {name}: {reason}")
+    is_strict = broker == "store" and suite not in SELF_SELECTING
     for name, reason in run.not_run.items():
-        print(f"  left out by the suite: {name}: {reason}")
+        print(f"{'NOT RUN' if is_strict else '  left out by the suite:'} {name}: {reason}")
     for name, count in Counter(run.repeated).items():
         print(f"  failed attempts: {name}: {count}")
     for name, output in run.failed.items():
         print(f"FAILED {suite} {name}\n{indent(output[-OUTPUT_LIMIT:], '    ')}")
     sys.stdout.flush()
+    if is_strict and (run.not_run or run.repeated):
+        return False
     return run.passed > 0 and not run.failed
 
 

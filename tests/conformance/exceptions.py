@@ -1,4 +1,7 @@
-"""The tests that are not run, with the reasons. Every other test must pass, unless its own suite skips it."""
+"""The tests that are not run, with the reasons. Every other test must pass against a Store."""
+
+SELF_SELECTING = {"aio-pika", "celery"}
+"""The suites that may skip or repeat their own tests. CI runs neither."""
 
 EXCEPTIONS = {
     "amqp091-go": {
