@@ -122,7 +122,7 @@ def test_outcomes_are_compacted_and_rendered_as_an_html_report(spilled: ClusterN
 
 
 async def test_backlog_over_threshold_starts_a_run_that_merges_its_streams(spilled: ClusterNamespace):
-    start(spilled, "full", threshold={"size": "1MB"}, engine="Job", **ON_SPILL)
+    start(spilled, "full", threshold={"size": "1MB"}, **ON_SPILL)
     until(lambda: condition(spilled.get("compaction", "full"), "Ready").get("reason") == "Watching")
     assert not last_run(spilled, "full")
     # Otherwise the run could merge the streams before they are counted.
@@ -151,8 +151,20 @@ async def test_backlog_over_threshold_starts_a_run_that_merges_its_streams(spill
     spilled.cluster("delete", "compaction", "full", "-n", NAMESPACE)
 
 
+async def test_deleting_a_running_compaction_removes_its_pods_and_keeps_the_backlog(spilled: ClusterNamespace):
+    entries, _ = await backlog(spilled)
+    start(spilled, "deleted", **ON_SPILL)
+    until_state(spilled, "deleted", "Running")
+    spilled.cluster("delete", "compaction", "deleted", "-n", NAMESPACE)
+    until(lambda: not pods(spilled), 120)
+    assert not spilled.cluster.items("sparkapplications.sparkoperator.k8s.io", NAMESPACE, PODS)
+    assert (await backlog(spilled))[0] == entries
+
+
 def test_failed_run_is_reported_with_the_error_of_its_driver(spilled: ClusterNamespace):
-    start(spilled, "failing", job="compact-outcomes", output="/proc/nowhere", retries=0, engine="Job", **ON_OUTFEED)
+    # The job fails before its first task, so the driver need not wait for an executor.
+    quick = {"spark.scheduler.minRegisteredResourcesRatio": "0"}
+    start(spilled, "failing", job="compact-outcomes", output="/proc/nowhere", retries=0, sparkConf=quick, **ON_OUTFEED)
     until_state(spilled, "failing", "Failed")
     assert is_degraded(spilled, "failing") == ("True", "RunFailed")
     message = condition(spilled.get("compaction", "failing"), "Degraded")["message"]

@@ -129,11 +129,14 @@ async def test_kubectl_plugin_lists_router_threads_and_routes(near: ClusterNames
     assert [route["domain"] for route in shown["router"]["routes"]] == ["distant"]
 
 
-def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_deleted(near: ClusterNamespace):
+@pytest.mark.parametrize("force", [True, False], ids=["killed", "deleted"])
+def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_deleted(
+    near: ClusterNamespace, force: bool
+):
     begun = len(logged(near, ECHO))
     with running(near, ASKER, "load", routers(0, 1), TLS, "echo") as load:
         load.until("sent", 200)
-        near.replace_pod(PODS[2], force=True)
+        near.replace_pod(PODS[2], force=force)
         load.until("sent", len(load.events("sent")) + 200)
         load.send_line()
         load.until("flushed")

@@ -207,6 +207,14 @@ async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_thei
     assert admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"] == uid
 
 
+def test_default_installation_creates_all_crds_in_a_cluster_without_any(apiserver, release):
+    names = [path.stem for path in CRDS.glob("*.yaml")]
+    apiserver.admin.kubectl("delete", "crd", *names)
+    release("install", CHART)
+    apiserver.admin.kubectl("wait", "--for=condition=Established", "crd", *names)
+    assert all(has_current_schema(apiserver, name) for name in names)
+
+
 def has_current_schema(apiserver, name):
     [current] = load_yaml((CRDS / f"{name}.yaml").read_text())["spec"]["versions"]
     [served] = apiserver.admin.get("crd", name)["spec"]["versions"]

@@ -129,20 +129,27 @@ async def test_suspended_link_is_reported_and_carries_no_messages_until_resumed(
     assert await linked.pods() == pods
 
 
-async def test_unreachable_link_reports_link_down_and_degrades_the_router(linked):
-    await linked.apply(routerlink("gone", "gone", f"west-router.{linked.namespace}.svc:9", router="east"))
+async def test_unreachable_link_degrades_the_router_until_its_address_is_corrected(linked):
+    host = f"west-router.{linked.namespace}.svc"
+    await linked.edit("RouterLink", "west", addresses=[f"{host}:9"])
 
     async def down():
-        found = await linked.condition("RouterLink", "gone", "LinkDown")
+        found = await linked.condition("RouterLink", "west", "LinkDown")
         assert (found["status"], found["reason"]) == ("True", "NotReached"), found
         return True
 
     await eventually(down, within=90)
-    await linked.is_ready("RouterLink", "gone")
+    await linked.is_ready("RouterLink", "west")
     degraded = await linked.condition("Router", "east", "Degraded")
     assert (degraded["status"], degraded["reason"]) == ("True", "LinkDown")
-    assert "gone: " in degraded["message"]
-    await linked.client.delete("RouterLink", linked.namespace, "gone")
+    assert "west: " in degraded["message"]
+
+    async def has_recovered():
+        return (await linked.condition("Router", "east", "Degraded"))["status"] == "False"
+
+    await linked.edit("RouterLink", "west", addresses=[f"{host}:{PORT}"])
+    await eventually(lambda: is_up(linked), within=90)
+    await eventually(has_recovered, within=90)
 
 
 async def test_udp_link_delivers_messages_between_domains(linked):

@@ -94,6 +94,12 @@ async def test_stale_reader_is_refused_and_removes_nothing(reader, event, calls,
         await assert_refused(reader, call, reason)
 
 
+async def test_reader_that_has_superseded_another_commits_after_a_power_loss(reader):
+    successor = await Reader(reader.queues).start()
+    await reader.queues.restart(clean=False)
+    assert await successor.commit() == 1
+
+
 async def test_position_that_was_not_offered_for_the_token_cannot_be_committed(reader):
     await reader.commit()
     await reader.queues.publish("q", b"kept")
