@@ -4,10 +4,9 @@
     pytest tests/e2e
 
 That image and FOREBAY_SPARK_IMAGE have to be on the nodes, or where they can pull them. Each test file has its own
-namespaces and its own release, so that files can run at the same time. They share only the CRDs, which stay installed.
+namespaces and its own release, so that a failure affects no other. They share only the CRDs, which stay installed.
 """
 
-import fcntl
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,34 +23,17 @@ from support.spark.spark_operator import install_spark_crd
 
 TEST_TIMEOUT_SECONDS = 1200
 """The timeout of each test, in seconds."""
-LONGEST_FILES = (
-    "test_store_mirrors",
-    "test_compaction",
-    "test_store_upgrade",
-    "test_continuous_archive",
-    "test_telemetry",
-    "test_quickstart",
-    "test_scheduled_backup",
-    "test_upgrade",
-)
-"""They start first, so that the workers finish together."""
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.option.loadscopereorder = False  # xdist would order the files by their number of tests
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Order the files, and raise the timeout, because pods are slow to start and stop."""
-    ranks = {Path(__file__).with_stem(name): rank for rank, name in enumerate(LONGEST_FILES)}
-    items.sort(key=lambda item: ranks.get(item.path, len(ranks)))
+    """Raise the timeout, because pods are slow to start and stop."""
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
             item.add_marker(pytest.mark.timeout(TEST_TIMEOUT_SECONDS))
 
 
 @pytest.fixture(scope="session")
-def cluster(tmp_path_factory: pytest.TempPathFactory, testrun_uid: str) -> Iterator[Cluster]:
+def cluster() -> Iterator[Cluster]:
     """Provide kubectl for the cluster, after checking that it is safe to modify."""
     kubeconfig = os.environ.get("KUBECONFIG", "")
     if not kubeconfig:
@@ -62,22 +44,13 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, testrun_uid: str) -> Itera
     cluster = Cluster(Path(kubeconfig))
     try:
         cluster.guard()
-        install_crds_once(cluster, tmp_path_factory.getbasetemp().parent / f"crds-{testrun_uid}")
+        install_crds(cluster.kubeconfig)
+        install_spark_crd(cluster)
         yield cluster
     except GuardError as error:
         pytest.exit(str(error), returncode=2)
     finally:
         cluster.api.close()
-
-
-def install_crds_once(cluster: Cluster, marker: Path) -> None:
-    """Install the CRDs in the first worker, while the others wait."""
-    with marker.open("a") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        if not marker.read_text():
-            install_crds(cluster.kubeconfig)
-            install_spark_crd(cluster)
-            file.write("installed")
 
 
 @pytest.fixture(scope="module")
