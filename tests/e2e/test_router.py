@@ -11,6 +11,7 @@ from e2e.plugin import plugin
 from e2e.release import Release
 from e2e.router_pods import TLS, logged, member_pod, numbers, pod_of, request_from_pod, running, service_of
 from support.common.certificate_authority import CertificateAuthority
+from support.common.eventually import eventually
 from support.kube.operator_namespace import router_manifest, routerlink, secret
 
 NAMESPACE = "forebay-e2e-router"
@@ -116,11 +117,14 @@ def test_processes_of_the_other_domain_reach_this_one_by_the_same_link(near: Clu
     assert reply == {"what": "reply", "text": "from afar"}
 
 
+async def thread_routers(near: ClusterNamespace, pod: str) -> dict[str, str]:
+    async with near.router(CHAT, pod) as client:
+        return {thread.name: thread.router async for thread in client.threads()}
+
+
 async def test_every_router_pod_lists_all_threads_with_their_routers(near: ClusterNamespace):
     for pod in PODS:
-        async with near.router(CHAT, pod) as client:
-            found = {thread.name: thread.router async for thread in client.threads()}
-        assert found == {"echo@near": PODS[2], "frail@near": PODS[1]}
+        assert await thread_routers(near, pod) == {"echo@near": PODS[2], "frail@near": PODS[1]}
 
 
 async def test_kubectl_plugin_lists_router_threads_and_routes(near: ClusterNamespace):
@@ -130,13 +134,14 @@ async def test_kubectl_plugin_lists_router_threads_and_routes(near: ClusterNames
 
 
 @pytest.mark.parametrize("force", [True, False], ids=["killed", "deleted"])
-def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_deleted(
+async def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_deleted(
     near: ClusterNamespace, force: bool
 ):
+    recipient_pod = (await thread_routers(near, PODS[0]))["echo@near"]
     begun = len(logged(near, ECHO))
     with running(near, ASKER, "load", routers(0, 1), TLS, "echo") as load:
         load.until("sent", 200)
-        near.replace_pod(PODS[2], force=force)
+        near.replace_pod(recipient_pod, force=force)
         load.until("sent", len(load.events("sent")) + 200)
         load.send_line()
         load.until("flushed")
@@ -147,6 +152,11 @@ def test_messages_are_handled_once_or_reported_dropped_when_a_router_pod_is_dele
     assert set(sent) == set(handled) | set(dropped)
     assert handled == sorted(handled)
     near.until_ready()
+
+    async def have_returned() -> bool:
+        return (await thread_routers(near, PODS[0])).keys() >= {"echo@near", "frail@near"}
+
+    await eventually(have_returned, within=120, every=1)
 
 
 def test_udp_link_delivers_messages_through_the_links_service(near: ClusterNamespace):
