@@ -3,15 +3,18 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
+from itertools import count
 
 from support.common.eventually import eventually
 from support.kube.access import in_thread
 from support.kube.apiserver import ApiServer
-from support.kube.client import TOO_MANY_REQUESTS, Body, KubeClient, path
+from support.kube.client import MERGE, TOO_MANY_REQUESTS, Body, KubeClient, path
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed
 
 HANDLED_SECONDS = 90
 """The target time to handle an edit after an outage; the deadline is twice that."""
+WRITES = ["create", "patch"]
 
 
 def outage_seconds(scale: int) -> int:
@@ -54,12 +57,18 @@ async def test_operator_recovers_after_the_api_server_throttles_it(cluster: Oper
     """Its own flow control serves one request of the operator's account at a time, and answers 429 to all others."""
     await ready_with_a_peer(cluster)
     user = f"system:serviceaccount:{cluster.system}:forebay"
-    await in_thread(apiserver.admin.apply, no_capacity(), flow_of(user))
+    windows = count(1)
+
+    async def edit_is_throttled(verbs: list[str]) -> bool:
+        await cluster.apply(peerfeed("meanwhile", window=next(windows)))
+        return not throttled_verbs(apiserver, user).isdisjoint(verbs)
+
     try:
         async with saturated(cluster):
-            for number in range(5):
-                await cluster.apply(peerfeed(f"meanwhile-{number}"))
-            await eventually(lambda: throttled_writes(apiserver, user), within=60, every=1)
+            # Writes come first, because a reconcile whose reads are refused may never get to them.
+            for limited, awaited in ((WRITES, WRITES), (["*"], ["get", "list"])):
+                await in_thread(apiserver.admin.apply, no_capacity(), flow_of(user, limited))
+                await eventually(partial(edit_is_throttled, awaited), every=1)
     finally:
         await in_thread(apiserver.admin.kubectl, "delete", "flowschema,prioritylevelconfiguration", "forebay-test")
     await edited(cluster)
@@ -68,14 +77,15 @@ async def test_operator_recovers_after_the_api_server_throttles_it(cluster: Oper
 
 @asynccontextmanager
 async def saturated(cluster: OperatorNamespace) -> AsyncIterator[None]:
-    """Saturate the operator's priority level with continuous reads."""
+    """Saturate the operator's priority level with continuous writes that change nothing."""
 
-    async def read(client: KubeClient) -> None:
+    async def write(client: KubeClient) -> None:
+        secret = path("Secret", cluster.namespace, "hub-outfeed-config")
         while True:
-            await client.once("GET", path("Secret", cluster.namespace, "hub-outfeed-config"))
+            await client.once("PATCH", secret, {}, MERGE, {"dryRun": "All"})
 
     async with KubeClient(cluster.operator.access) as client:
-        tasks = [asyncio.create_task(read(client)) for _ in range(8)]
+        tasks = [asyncio.create_task(write(client)) for _ in range(8)]
         try:
             yield
         finally:
@@ -84,10 +94,10 @@ async def saturated(cluster: OperatorNamespace) -> AsyncIterator[None]:
             await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def throttled_writes(apiserver: ApiServer, user: str) -> list[str]:
-    """Return the operator's write requests that were rejected with 429."""
+def throttled_verbs(apiserver: ApiServer, user: str) -> set[str]:
+    """Return the verbs of the operator's own requests that were rejected with 429."""
     refused = [event for event in apiserver.requests_of(user) if code(event) == TOO_MANY_REQUESTS]
-    return [event["requestURI"] for event in refused if event["verb"] in ("patch", "create")]
+    return {event["verb"] for event in refused if "dryRun" not in event["requestURI"]}
 
 
 def code(event: Body) -> int:
@@ -105,9 +115,9 @@ def no_capacity() -> dict:
     }
 
 
-def flow_of(user: str) -> dict:
-    """All requests of a user, at that level."""
-    rule = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"], "clusterScope": True}
+def flow_of(user: str, verbs: list[str]) -> dict:
+    """A user's requests with these verbs, at that level."""
+    rule = {"verbs": verbs, "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"], "clusterScope": True}
     return {
         "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
         "kind": "FlowSchema",
@@ -119,7 +129,7 @@ def flow_of(user: str) -> dict:
                 {
                     "subjects": [{"kind": "User", "user": {"name": user}}],
                     "resourceRules": [rule],
-                    "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}],
+                    "nonResourceRules": [{"verbs": verbs, "nonResourceURLs": ["*"]}],
                 }
             ],
         },
