@@ -191,7 +191,7 @@ async def test_removing_a_peer_survives_a_power_loss_at_every_operation():
         await close_log(log)
 
 
-async def test_what_a_restart_has_recovered_after_a_kill_survives_a_power_loss():
+async def test_records_that_a_restart_has_recovered_after_a_kill_survive_a_power_loss():
     """The restarted service refuses these articles as duplicates, and deletes the bodies that nobody is owed."""
     for crash_at in count(1):
         disk = PowerLossDisk()
