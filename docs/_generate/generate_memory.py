@@ -9,8 +9,8 @@ from generated_page import main, with_table
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.runtime.memory import headroom
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.listeners.connections import PLAIN_BYTES, TLS_BYTES
-from forebay.store.memory_shares import MemoryShares
 from forebay.store.service import CONNECTIONS_SHARE
 
 PAGE = Path(__file__).parents[1] / "store/memory.md"

@@ -15,11 +15,11 @@ from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotFoundError
 from forebay.runtime.tasks import in_thread
-from forebay.store import policy_file
 from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings, saved_declaration
 from forebay.store.configuration import Implementations, Selection, queue_spec
+from forebay.store.policies import policy_file
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec

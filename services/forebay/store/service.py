@@ -38,6 +38,7 @@ from forebay.store.access.grpc_callers import GrpcCallers
 from forebay.store.access.users import Users
 from forebay.store.backing.queue_directory import DATA
 from forebay.store.backing.scratch_disk import SCRATCH
+from forebay.store.budgets.memory_shares import STREAM_BYTES, MemoryShares
 from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
 from forebay.store.degradation_log import log_degradations
@@ -46,12 +47,11 @@ from forebay.store.grpc.servicer import RETRY_SECONDS, SERVICE, StoreServicer, a
 from forebay.store.listeners.connections import Connections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
-from forebay.store.memory_shares import STREAM_BYTES, MemoryShares
-from forebay.store.minimum_replicas import MinimumReplicas
 from forebay.store.queueing.hub import QueueHub, open_hub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication import outdated
 from forebay.store.replication.cluster import Cluster
+from forebay.store.replication.minimum_replicas import MinimumReplicas
 from forebay.store.replication.mirror import forwarding, state_file
 from forebay.store.replication.mirror.volume import RETAINED, Volume, leave_cluster
 from forebay.store.replication.pod import Pod

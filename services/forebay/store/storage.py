@@ -38,11 +38,11 @@ from forebay.runtime.allocator import reuse_large_buffers
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing import queue_directory
+from forebay.store.backing.incarnation import OWNER_MARK, renew_after_restore
 from forebay.store.backing.protocol import BackingQueue, get_damage
 from forebay.store.backing.queue_directory import DATA
 from forebay.store.backing.registry import BUILT_IN, QueueEnvironment, open_queue
 from forebay.store.backing.scratch_disk import SCRATCH, ScratchDisk
-from forebay.store.incarnation import OWNER_MARK, renew_after_restore
 
 log = structlog.stdlib.get_logger(__name__)
 

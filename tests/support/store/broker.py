@@ -9,8 +9,8 @@ from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
+from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.server import MqttServer
-from forebay.store.quotas import Quotas
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import SECONDS, HubHarness
 

@@ -22,8 +22,8 @@ from support.common.eventually import eventually
 
 if TYPE_CHECKING:
     from forebay.msgstore.reserve import Reserve
-    from forebay.store.alarms import Alarms
-    from forebay.store.minimum_replicas import MinimumReplicas
+    from forebay.store.budgets.alarms import Alarms
+    from forebay.store.replication.minimum_replicas import MinimumReplicas
     from forebay.store.replication.primary.followers import Followers
 
 SECONDS = 120.0

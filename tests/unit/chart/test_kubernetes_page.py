@@ -10,8 +10,8 @@ from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.conduit import peer_problems
 from forebay.router import switch
 from forebay.runtime.grpc.refusals import DEGRADATIONS
-from forebay.store import minimum_replicas
 from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
+from forebay.store.replication import minimum_replicas
 from forebay.store.service_metrics import KINDS
 from forebay_operator.conditions.common import to_reason
 from support.common.environment import CHECKOUT

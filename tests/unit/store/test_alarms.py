@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.store.alarms import PressureAlarms
+from forebay.store.budgets.alarms import PressureAlarms
 from support.common.fake_clock import FakeClock
 
 

@@ -5,7 +5,7 @@ from dataclasses import fields
 
 import pytest
 
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import MemoryShares
 from support.common.manual import DOCS
 
 

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 from pika.spec import Basic, Confirm, Tx
 
-from forebay.store.minimum_replicas import MinimumReplicas
 from forebay.store.mqtt.packets import PUBACK, PUBREC
+from forebay.store.replication.minimum_replicas import MinimumReplicas
 from support.common.fake_clock import settle
 from support.store.amqp_peer import AmqpPeer
 from support.store.broker import BrokerHarness

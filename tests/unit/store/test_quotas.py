@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.quotas import Quota, Tenants
+from forebay.store.budgets.quotas import Quota, Tenants
 from support.store.broker import FakeUser
 
 BUDGET = 120

@@ -12,6 +12,7 @@ from forebay.runtime.grpc.proto_wire import field_header
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.routes import Route, Routes
 from forebay.store.amqp_codec import frames
+from forebay.store.amqp_codec.copy_keys import MAX_COPIES, record_copies
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import short_string
 from forebay.store.amqp_codec.frames import BASIC, BODY, BODY_START, CONTENT, END, FRAME, HEADER, HEADER_START, Method
@@ -19,7 +20,6 @@ from forebay.store.amqp_codec.properties import Properties, exchange_of, millise
 from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, RETAIN_HEADER, translate
 from forebay.store.broker.arguments import short_text
 from forebay.store.broker.broker import Broker
-from forebay.store.copy_keys import MAX_COPIES, record_copies
 
 DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"
 MAX_METHOD_BYTES = 519

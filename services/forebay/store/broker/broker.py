@@ -29,7 +29,8 @@ from forebay.store.broker.requeue_delays import RequeueDelays
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.subscription import Receiver, Subscription
 from forebay.store.broker.table import Table
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import MemoryShares
+from forebay.store.budgets.quotas import Quotas
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.hub import QueueHub
@@ -41,7 +42,6 @@ from forebay.store.queueing.publishing.session import HubPublisher
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
-from forebay.store.quotas import Quotas
 from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:

@@ -23,13 +23,13 @@ from forebay.store.broker import arguments
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.table import Table
+from forebay.store.budgets.quotas import Quota
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
-from forebay.store.quotas import Quota
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 from forebay.util.turns import in_turns
 

@@ -8,10 +8,10 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, NotFoundError, Resource, ResourceExhaustedError
 from forebay.store.broker import arguments
 from forebay.store.broker.table import Table
+from forebay.store.budgets.quotas import Quota
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.store.quotas import Quota
 from forebay.util.qualified_names import split
 
 EXCHANGE, BINDING = "exchange/", "binding/"

@@ -6,12 +6,12 @@ from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.amqp_codec.copy_keys import copies_of
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
-from forebay.store.copy_keys import copies_of
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 

@@ -6,8 +6,8 @@ from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.response_size import split
+from forebay.store.budgets.intake import Intake
 from forebay.store.grpc.sessions import PublisherSession
-from forebay.store.intake import Intake
 from forebay.store.queueing.publishing.messages import PublishBatch
 
 RETRY_SECONDS = 0.1

@@ -32,10 +32,10 @@ from forebay.runtime.security.peer_certificates import PeerCertificate
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, PasswordHash, User
+from forebay.store.budgets.quotas import Quotas
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
-from forebay.store.quotas import Quotas
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context

@@ -4,7 +4,7 @@ from collections import Counter
 
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.store.access.user import User
-from forebay.store.quotas import Quotas
+from forebay.store.budgets.quotas import Quotas
 
 
 class ConnectionUsage:

@@ -4,7 +4,8 @@ from collections.abc import Set
 from functools import cache
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.alarms import HYSTERESIS
+from forebay.store.budgets.alarms import HYSTERESIS
+from forebay.store.budgets.quotas import RESERVED_SHARE, Quota
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.feed import Feed
 from forebay.store.mqtt.feeds import Feeds
@@ -13,7 +14,6 @@ from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
-from forebay.store.quotas import RESERVED_SHARE, Quota
 from forebay.util.qualified_names import split
 
 INDEX_SHARE = 0.75

@@ -11,7 +11,7 @@ import structlog
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnauthenticatedError
 from forebay.store.broker.broker import Broker
-from forebay.store.intake import SMALL_BYTES
+from forebay.store.budgets.intake import SMALL_BYTES
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.output import Output
 from forebay.store.mqtt import handshake, packets

@@ -8,11 +8,11 @@ from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.store.broker.table import Table
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import MemoryShares
+from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.queueing.publishing.router import with_log
-from forebay.store.quotas import Quotas
 
 DEVICE_SHARE = 50
 """One device of a fleet may use this part of the memory for sessions."""

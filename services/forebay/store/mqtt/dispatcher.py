@@ -9,7 +9,7 @@ from operator import itemgetter
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.topic_access import is_in_scope
 from forebay.store.broker.internal_queue import RunningQueue
-from forebay.store.intake import Intake
+from forebay.store.budgets.intake import Intake
 from forebay.store.mqtt.backlog_space import BacklogSpace
 from forebay.store.mqtt.context import Context, Drop
 from forebay.store.mqtt.feed import Delivery, Reader

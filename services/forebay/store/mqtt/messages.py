@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.proto_wire import varint
-from forebay.store.copy_keys import COPIES_HEADER
+from forebay.store.amqp_codec.copy_keys import COPIES_HEADER
 from forebay.store.mqtt.fields import (
     MAX_STRING_BYTES,
     P,

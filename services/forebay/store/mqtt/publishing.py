@@ -10,7 +10,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.proto_wire import field_header, varint
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
-from forebay.store.intake import Intake
+from forebay.store.budgets.intake import Intake
 from forebay.store.mqtt.acknowledger import Acknowledger
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.dispatcher import Dispatcher

@@ -4,11 +4,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import partial
 
+from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication
 from forebay.store.mqtt.topics import TopicTree
-from forebay.store.quotas import Quotas
 
 TOPIC_BYTES, LEVEL_BYTES = 1800, 200
 """Estimated memory of a retained message, and of each level of its topic."""

@@ -26,11 +26,10 @@ from forebay.runtime.errors import (
 )
 from forebay.runtime.memory import PROCESS, ProcessMemory, resident_bytes
 from forebay.runtime.tasks import Supervisor
-from forebay.store.alarms import Alarms, NullAlarms, PressureAlarms
 from forebay.store.backing.queue_directory import queue_path
-from forebay.store.intake import Intake
-from forebay.store.memory_shares import MemoryShares
-from forebay.store.minimum_replicas import MinimumReplicas
+from forebay.store.budgets.alarms import Alarms, NullAlarms, PressureAlarms
+from forebay.store.budgets.intake import Intake
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
 from forebay.store.queueing.live_queue import LiveQueue, MemoryHooks
@@ -43,6 +42,7 @@ from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 from forebay.store.queueing.queue_process import QueueProcess, not_found
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
+from forebay.store.replication.minimum_replicas import MinimumReplicas
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.storage import Storage, StoredQueue
 from forebay.util.qualified_names import qualify, split

@@ -8,10 +8,10 @@ from itertools import groupby
 
 from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.msgstore.queue_index.segment import MAX_DELIVERIES
+from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.backing.positions import REMOVE_MESSAGES, get_levels
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
-from forebay.store.incarnation import NOT_A_GAP
 from forebay.store.queueing.dead_letters import EXPIRED, REJECTED, Reason
 from forebay.store.queueing.queue_core import QueueCore
 

@@ -10,7 +10,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import finished
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.replication.candidate import Candidate
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.mirror import forwarding

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.store.alarms import PressureAlarms
+from forebay.store.budgets.alarms import PressureAlarms
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
 

@@ -6,8 +6,8 @@ import psutil
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore.queue_index import open_journals
-from forebay.store.alarms import PressureAlarms
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.alarms import PressureAlarms
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing import hub
 from forebay.store.queueing.memory import usage
 from support.store.hub import CONFIRMED, queue

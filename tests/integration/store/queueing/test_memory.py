@@ -5,9 +5,9 @@ import pytest
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.runtime import transfer_budget
 from forebay.runtime.memory import Pressure, ProcessMemory
-from forebay.store.alarms import PressureAlarms
 from forebay.store.backing.queue_reader import LOAD_BYTES
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.alarms import PressureAlarms
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing import hub
 from forebay.store.queueing.memory import usage
 from forebay.store.storage import CountedBodies

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import FailedPreconditionError, InvalidArgumentError
-from forebay.store import incarnation
+from forebay.store.backing import incarnation
 from support.common.environment import DATA
 from support.store.hub import RecordingConsumer, RecordingPublisher, message, queue
 

@@ -17,7 +17,7 @@ import structlog
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import ServiceError
-from forebay.store.ranges import held_by
+from forebay.store.backing.ranges import held_by
 from support.store.hub import CONFIRMED, DUPLICATE, RecordingConsumer, RecordingPublisher, message
 from support.store.simulation.loop import PROCESS, VirtualLoop
 from support.store.simulation.network import ApiServer, Network

@@ -6,7 +6,7 @@ from random import Random
 from typing import Any, Literal
 
 from forebay.runtime.memory import CLIENTS_SHARE, headroom
-from forebay.store.memory_shares import MESSAGE_COPIES, STREAM_BYTES
+from forebay.store.budgets.memory_shares import MESSAGE_COPIES, STREAM_BYTES
 from forebay.store.replication.mirror import forwarding
 
 MIB = 1 << 20

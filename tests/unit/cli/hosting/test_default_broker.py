@@ -11,7 +11,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.hosting.default_broker import DefaultBroker, Login, parse_host, parse_ports, read_login
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.summary import listener_addresses
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import MemoryShares
 from support.common.environment import CHECKOUT
 
 HOSTING = HostOptions(Path("unused"))

@@ -6,9 +6,9 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
+from forebay.store.budgets.intake import Intake
 from forebay.store.grpc import publish_stream
 from forebay.store.grpc.publish_stream import PublishStream
-from forebay.store.intake import Intake
 from forebay.store.queueing.publishing.messages import read_batch
 from support.common.eventually import eventually
 from support.common.fake_clock import settle

@@ -7,7 +7,7 @@ from pika.spec import BasicProperties, Queue
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError
-from forebay.store.copy_keys import record_copies
+from forebay.store.amqp_codec.copy_keys import record_copies
 from support.store.socketless import EVERYTHING
 from unit.store.grpc.streams import Requests
 from unit.store.permissions import table

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.runtime.memory import Pressure
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.replication.mirror.publish_relay import PublishRelay
 from support.common.eventually import eventually
 

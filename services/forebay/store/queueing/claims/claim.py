@@ -13,15 +13,15 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, invalid_field
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.response_size import BATCH_BYTES
+from forebay.store.backing.incarnation import NOT_A_GAP, OWNER_MARK, RESERVED_MARK, Incarnation, Periods
 from forebay.store.backing.positions import get_levels, merged, remove_before
 from forebay.store.backing.priority_queue import RANK
 from forebay.store.backing.protocol import get_damage
+from forebay.store.backing.ranges import intersect, subtract
 from forebay.store.backing.run import Run, Span
-from forebay.store.incarnation import NOT_A_GAP, OWNER_MARK, RESERVED_MARK, Incarnation, Periods
 from forebay.store.queueing.claims.expired_positions import MAX_BLOCKS, ExpiredPositions
 from forebay.store.queueing.claims.transient_backlog import TransientBacklog
 from forebay.store.queueing.queue_core import QueueCore
-from forebay.store.ranges import intersect, subtract
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -8,9 +8,9 @@ from struct import Struct
 from typing import NamedTuple
 
 from forebay.msgstore.queue_index.marks import REMOVED
+from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.backing.priority_queue import RANK
-from forebay.store.incarnation import NOT_A_GAP
-from forebay.store.ranges import intersect, subtract
+from forebay.store.backing.ranges import intersect, subtract
 
 EXPIRED_MARK = NOT_A_GAP + b"expired:"
 """Followed by the bounds of a block. The value is its count."""

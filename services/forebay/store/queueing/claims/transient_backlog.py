@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterable, Mapping
 
 from forebay.msgstore.queue_index.marks import REMOVED
+from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.backing.priority_queue import RANK
-from forebay.store.incarnation import NOT_A_GAP
 
 BACKLOG_MARK = NOT_A_GAP + b"backlog:"
 """Followed by the end of a range of positions. The value is its start."""

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 from forebay.msgstore.queue_index.marks import REMOVED
+from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run
-from forebay.store.incarnation import NOT_A_GAP
 
 UNCERTAIN_MARK = NOT_A_GAP + b"uncertain:"
 """Followed by one byte, the priority. The value is the next sequence number at the last crash or failover."""

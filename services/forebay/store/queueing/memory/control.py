@@ -7,8 +7,8 @@ from math import inf
 from forebay.runtime.clock import Clock
 from forebay.runtime.memory import Pressure, ProcessMemory
 from forebay.runtime.transfer_budget import TransferBudget
-from forebay.store.intake import Intake
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.intake import Intake
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.memory.usage import MemoryMonitor
 
 ALARM_SECONDS = 1.0

@@ -7,9 +7,9 @@ from itertools import chain, islice
 from math import inf
 from typing import NamedTuple
 
-from forebay.store.alarms import HYSTERESIS
 from forebay.store.backing.positions import get_levels
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.alarms import HYSTERESIS
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD
 from forebay.store.queueing.stored_bytes import StoredBytes

@@ -6,7 +6,7 @@ from operator import attrgetter
 from struct import Struct
 
 from forebay.msgstore.queue_index.marks import PINNED, REMOVED
-from forebay.store.incarnation import NOT_A_GAP
+from forebay.store.backing.incarnation import NOT_A_GAP
 
 MAX_GAPS = 10_000
 """Gaps of a queue, not counting each publisher's first. Beyond it old gaps merge, which can only admit duplicates."""

@@ -5,7 +5,6 @@ from operator import lt
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError, invalid_field
-from forebay.store.minimum_replicas import MinimumReplicas
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import (
@@ -18,6 +17,7 @@ from forebay.store.queueing.publishing.pending_confirm import (
     OutcomeRange,
     PendingConfirm,
 )
+from forebay.store.replication.minimum_replicas import MinimumReplicas
 
 MAX_SEQUENCE_NUMBER = (1 << 64) - 1
 MAX_PUBLISHER_LENGTH = 255

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.stream_monitor import COPIES, MIN_UNREAD
 from forebay.runtime.memory import PROCESS, ProcessMemory, headroom
-from forebay.store.intake import SMALL_BYTES
+from forebay.store.budgets.intake import SMALL_BYTES
 from forebay.store.replication.mirror.publish_relay import Box
 
 

@@ -10,8 +10,8 @@ from grpc.aio import AioRpcError
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.runtime.memory import PROCESS, Pressure, ProcessMemory
 from forebay.runtime.transfer_budget import LAPSE_SECONDS
-from forebay.store.intake import SMALL_BYTES, Intake
-from forebay.store.memory_shares import MemoryShares
+from forebay.store.budgets.intake import SMALL_BYTES, Intake
+from forebay.store.budgets.memory_shares import MemoryShares
 
 CHECK_SECONDS = 0.025
 """Interval between checks of the process's memory, while there are streams."""

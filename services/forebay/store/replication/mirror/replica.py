@@ -21,7 +21,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished, in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.loader import batch_to_run
-from forebay.store.ranges import chunks, held_by
+from forebay.store.backing.ranges import chunks, held_by
 from forebay.store.replication.primary.catch_up import find_index, message_id
 from forebay.store.replication.primary.changes import EMBEDDED_ID, marks_digest
 from forebay.store.replication.steps import ReceivedStep

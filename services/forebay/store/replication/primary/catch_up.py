@@ -11,9 +11,9 @@ from forebay.msgstore import QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing.loader import MessageLoader, batch_to_run
+from forebay.store.backing.ranges import Ranges, chunks, held_by, intersect, subtract
 from forebay.store.backing.run import Run, Span
 from forebay.store.backing.run_queue import RunQueue
-from forebay.store.ranges import Ranges, chunks, held_by, intersect, subtract
 from forebay.store.replication.primary import changes
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.link import Link, LinkError

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.msgstore.queue_index.records import ranges
-from forebay.store.ranges import chunks, intersect, subtract
+from forebay.store.backing.ranges import chunks, intersect, subtract
 
 NUMBERS = st.sets(st.integers(0, 40))
 

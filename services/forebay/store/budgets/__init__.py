@@ -1,0 +1,1 @@
+"""The budgets of a Store for memory and disk: their sizes, their use, and the alarms when one is exceeded."""
