@@ -20,7 +20,7 @@ from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.arguments import checked
 from forebay.store.broker.broker import Broker
-from forebay.store.broker.loop_pass import INPUT
+from forebay.store.queueing.loop_pass import INPUT
 
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
 _ACK_FIELDS = Struct(">4xQB")

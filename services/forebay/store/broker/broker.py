@@ -20,7 +20,6 @@ from forebay.store.broker.binding_owners import BindingOwners
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
-from forebay.store.broker.loop_pass import LoopPass
 from forebay.store.broker.mqtt_gateway import MqttGateway
 from forebay.store.broker.payloads import Payloads
 from forebay.store.broker.publish_gate import PublishGate
@@ -35,6 +34,7 @@ from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
+from forebay.store.queueing.loop_pass import LoopPass
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, MQTT_LOG

@@ -11,8 +11,8 @@ from operator import itemgetter
 from typing import NamedTuple, Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.broker.loop_pass import INPUT, LoopPass
 from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.loop_pass import INPUT, LoopPass
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 from forebay.store.queueing.publishing.session import HubPublisher

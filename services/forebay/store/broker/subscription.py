@@ -7,9 +7,9 @@ import structlog
 
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
-from forebay.store.broker.loop_pass import DELIVERY, LoopPass
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.delivery.uncertainty import earlier_deliveries
+from forebay.store.queueing.loop_pass import DELIVERY, LoopPass
 from forebay.store.queueing.queue_process import QueueProcess, Settlement
 
 log = structlog.stdlib.get_logger(__name__)

@@ -6,8 +6,8 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, PermissionDeniedError
-from forebay.store.broker.loop_pass import INPUT, OUTPUT, LoopPass
 from forebay.store.broker.shared_publisher import OnConfirm
+from forebay.store.queueing.loop_pass import INPUT, OUTPUT, LoopPass
 from support.store.broker import FakeUser
 from support.store.hub import restart_quickly
 
