@@ -243,9 +243,17 @@ class StoreService(BaseService[Store, Selection]):
     async def _open(self, spec: StoreSpec, queues: Sequence[QueueSpec]) -> ServingStore:
         followers = self._backend.followers
         storage = self._pod.volume.replica.storage if self._pod and followers else None
-        hub = await open_hub(self.directory, spec, queues, self._tasks, self._clock, followers, storage)
-        hub.require_replicas(self._minimum)
-        hub.on_blocked = self._servicer.block
+        hub = await open_hub(
+            self.directory,
+            spec,
+            queues,
+            self._tasks,
+            self._clock,
+            followers,
+            storage,
+            minimum=self._minimum,
+            on_blocked=self._servicer.block,
+        )
         self._servicer.block(hub.blocked)
         self._serving = ServingStore(
             self._identity[1], hub, self._lifecycle, self._connections, self._tasks, self._clock

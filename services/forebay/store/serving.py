@@ -73,6 +73,8 @@ class ServingStore:
             self._undo_copies,
             clock,
         )
+        # What a full virtual host may not store must not count against the limits of MQTT.
+        hub.router.rules += [self._disk, self.mqtt.admission]
         self._running: list[asyncio.Task[None]] = []
 
     async def load(self) -> None:
@@ -92,7 +94,7 @@ class ServingStore:
         if not self.started:
             self.started = True
             self.mqtt.start(self._tasks)
-            self.hub.memory.on_check = self._disk.check
+            self.hub.memory.check_listeners.append(self._disk.check)
             self._running.append(self._tasks.spawn("disk shares", self._disk.run))
             self._running.append(
                 self._tasks.spawn(

@@ -134,6 +134,7 @@ class BrokerHarness(HubHarness):
         self.broker = Broker(hub, self.lifecycle, self.clock, Quotas())
         self.routes = Routes(self.broker.topology)
         self.mqtt = MqttServer(self.broker, self.clock, lambda *_: FakeUser(), lambda *_: None)
+        hub.router.rules.append(self.mqtt.admission)
         await self.broker.load(self.tasks)
         await self.mqtt.load()
         hub.router.loading = False

@@ -55,11 +55,10 @@ class RecordingPublisher:
     """A publisher that records its confirms."""
 
     def __init__(self, hub: QueueHub, name: str = "", first: int = 1) -> None:
-        self.session = hub.publisher(name)
         self.next = first
         self.confirms: list[pb.Confirm] = []
         self.changed = asyncio.Event()
-        self.session.wake = self.changed.set
+        self.session = hub.publisher(name, self.changed.set)
 
     def send(self, messages: Sequence[pb.Message]) -> None:
         self.session.publish(self.next, Messages.of(messages))
@@ -84,14 +83,13 @@ class RecordingConsumer:
     """A consumer that reads its session as a gRPC stream does."""
 
     def __init__(self, hub: QueueHub, queue: str, *, credit: int = 1000, **start: Any) -> None:
-        self.session = attach(hub, queue, credit=credit, **start)
         self.received: list[pb.Delivery] = []
         self.used_bytes = 0
         self.settled: list[int] = []
         self.deferred: list[int] = []
         self.active: bool | None = None
         self.changed = asyncio.Event()
-        self.session.wake = self.changed.set
+        self.session = attach(hub, queue, self.changed.set, credit=credit, **start)
         self.poll()
 
     def poll(self) -> None:
@@ -148,6 +146,7 @@ class HubHarness:
         self.alarms: Alarms | None = None
         self.followers: Followers | None = None
         self.minimum: MinimumReplicas | None = None
+        self.blocked_changes: list[str] = []
         self.process = ProcessMemory()
         self.reserve: Callable[[Disk], Reserve | None] = lambda disk: None
         self.specs: list[QueueSpec] = []
@@ -157,10 +156,17 @@ class HubHarness:
         self.tasks = Supervisor(self.clock)
         storage = await Storage.open_on(self.disk, self.clock, checked=self.checked, reserve=self.reserve(self.disk))
         self.hub = await QueueHub.open(
-            storage, self.store, specs, self.tasks, self.clock, self.alarms, self.followers, self.process
+            storage,
+            self.store,
+            specs,
+            self.tasks,
+            self.clock,
+            self.alarms,
+            self.followers,
+            self.process,
+            minimum=self.minimum,
+            on_blocked=self.blocked_changes.append,
         )
-        if self.minimum:
-            self.hub.require_replicas(self.minimum)
         self.is_open = True
         return self.hub
 
@@ -236,5 +242,5 @@ def restart_quickly(monkeypatch: Any) -> None:
     monkeypatch.setattr(queue_process, "RESTART", FAST_BACKOFF)
 
 
-def attach(hub, queue, **start):
-    return StreamConsumer(hub.queue(queue), pb.ConsumeStart(queue=queue, **start), "test", hub.memory.deliveries)
+def attach(hub, queue, wake=lambda: None, **start):
+    return StreamConsumer(hub.queue(queue), pb.ConsumeStart(queue=queue, **start), "test", hub.memory.deliveries, wake)

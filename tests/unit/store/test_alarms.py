@@ -13,10 +13,8 @@ def clock():
 
 @pytest.fixture
 def alarms(clock):
-    """Alarms with limits of 1000 bytes of memory and 500 of disk; `changes` records the blocked reasons."""
+    """Alarms with limits of 1000 bytes of memory and 500 of disk."""
     alarms = PressureAlarms(clock)
-    alarms.changes = []
-    alarms.on_change = lambda: alarms.changes.append(alarms.blocked)
     alarms.set_limits(1000, 500)
     return alarms
 
@@ -27,12 +25,12 @@ def kinds(alarms):
 
 def test_no_alarm_is_raised_before_the_first_measurement(alarms):
     alarms.set_limits(10, 1 << 60)
-    assert (alarms.blocked, alarms.changes, kinds(alarms)) == ("", [], [])
+    assert (alarms.blocked, kinds(alarms)) == ("", [])
 
 
 def test_no_alarm_is_raised_exactly_at_the_limits(alarms):
     alarms.check(1000, 500)
-    assert (alarms.blocked, alarms.changes) == ("", [])
+    assert alarms.blocked == ""
 
 
 def test_memory_above_its_limit_raises_an_alarm_until_it_is_well_below(alarms):
@@ -57,13 +55,13 @@ def test_a_disk_below_its_limit_raises_an_alarm_until_it_is_well_above(alarms):
     assert kinds(alarms) == []
 
 
-def test_each_alarm_change_is_reported_once_with_usage_and_setting(alarms):
-    alarms.check(1200, 5000)
-    alarms.check(1300, 5000)
-    alarms.check(1300, 100)
-    alarms.check(1300, 5000)
-    alarms.check(0, 5000)
-    memory, both, again, cleared = alarms.changes
+def test_reason_names_usage_and_setting_and_changes_only_with_the_alarms(alarms):
+    reasons = []
+    for usage in (1200, 5000), (1300, 5000), (1300, 100), (1300, 5000), (0, 5000):
+        alarms.check(*usage)
+        reasons.append(alarms.blocked)
+    memory, unchanged, both, again, cleared = reasons
+    assert unchanged == memory
     assert memory.startswith("MEMORY: messages use 1200 bytes")
     assert "spec.memory.limit" in memory
     assert both.startswith(memory)

@@ -2,6 +2,7 @@
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from itertools import takewhile
 
 from forebay.runtime.errors import NotFoundError, ServiceError
@@ -10,11 +11,11 @@ from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.deliveries import DeliveryEncoder
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.frames import Method
+from forebay.store.broker.queue import Queue
 from forebay.store.broker.subscription import UNLIMITED, Subscription, SubscriptionFactory
 from forebay.store.listeners.output import CHUNK_BYTES
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
-from forebay.store.queueing.queue_process import QueueProcess
 
 MAX_CONSUMERS = 1000
 """Per channel."""
@@ -42,7 +43,7 @@ class Consuming:
         self._has_priorities = False
         self._holders: dict[Subscription, None] = {}
         """Those of `basic.get` and of cancelled consumers, while they have unsettled deliveries."""
-        self._getters: dict[QueueProcess, Subscription] = {}
+        self._getters: dict[Queue, Subscription] = {}
         self._encoders: dict[Subscription, DeliveryEncoder] = {}
         self._next_tag = 1
 
@@ -54,11 +55,12 @@ class Consuming:
         if len(self.consumers) >= MAX_CONSUMERS:
             raise AmqpError(Code.NOT_ALLOWED, f"a channel may have {MAX_CONSUMERS} consumers: open another")
 
-    def consume(self, queue: QueueProcess, tag: str, *, no_ack: bool, exclusive: bool, priority: int) -> None:
+    def consume(self, queue: Queue, tag: str, *, no_ack: bool, exclusive: bool, priority: int) -> None:
         """Start a consumer. Its deliveries begin in the next iteration of the event loop."""
         peer = self._link.client.peer
         prefetch = (not no_ack and self.prefetch) or UNLIMITED
-        consumer = Consumer(
+        consumer = partial(
+            Consumer,
             tag,
             peer,
             prefetch=prefetch,
@@ -73,11 +75,11 @@ class Consuming:
         self._has_priorities |= priority != 0
         self._encoders[subscription] = DeliveryEncoder(self._channel, self._link.frame_max, tag)
 
-    async def get(self, queue: QueueProcess, *, no_ack: bool) -> bool:
+    async def get(self, queue: Queue, *, no_ack: bool) -> bool:
         """Send the first message of a queue, and return whether it had one."""
         getter = None if no_ack else self._getters.get(queue)
         if getter is None or getter.consumer.left:
-            getter = self._subscribe(queue, Consumer("", self._link.client.peer, no_ack=no_ack), self)
+            getter = self._subscribe(queue, partial(Consumer, "", self._link.client.peer, no_ack=no_ack), self)
             self._holders[getter] = None
             if not no_ack:
                 self._getters[queue] = getter

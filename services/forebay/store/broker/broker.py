@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Set
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -21,25 +21,23 @@ from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.mqtt_gateway import MqttGateway
+from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.payloads import Payloads
 from forebay.store.broker.publish_gate import PublishGate
+from forebay.store.broker.queue import Queue
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
+from forebay.store.broker.shared_limits import GroupOwner, SharedLimits
 from forebay.store.broker.shared_publisher import SharedPublisher
-from forebay.store.broker.subscription import Receiver, Subscription
+from forebay.store.broker.subscription import ConsumerFactory, Receiver, Subscription
 from forebay.store.broker.table import Table
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quotas
 from forebay.store.policies.policy_set import PolicySet
-from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
-from forebay.store.queueing.loop_pass import LoopPass
-from forebay.store.queueing.publishing.admission import Admission
-from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
-from forebay.store.queueing.publishing.router import DELAYED, MQTT_LOG
+from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.session import HubPublisher
-from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.util.qualified_names import DEFAULT_HOST
@@ -74,8 +72,7 @@ class Broker:
         self.deliveries = hub.memory.deliveries
         """The memory for messages that are being sent."""
         self.hosts = {DEFAULT_HOST}
-        self.loop_pass = LoopPass()
-        hub.write_after_commits(self.loop_pass.write_now)
+        self.loop_pass = hub.loop_pass
         self.publisher = SharedPublisher(hub, self.loop_pass)
         """The publisher of the protocols other than gRPC."""
         self.gates = defaultdict[str, PublishGate](partial(PublishGate, self.publisher, lambda: hub.blocked))
@@ -91,6 +88,7 @@ class Broker:
         self.queues = DeclaredQueues(
             hub, self.table, self.exchanges, self.quorum_queues, lifecycle, clock, quotas.queues
         )
+        hub.listeners.unused.append(self.queues.on_unused)
         self._clock = clock
         self._delays: dict[str, RequeueDelays] = {}
         self._running: list[asyncio.Task[None]] = []
@@ -101,7 +99,7 @@ class Broker:
         configured = list(self._hub.router.queues.values())
         await self.table.load()
         self._delays = RequeueDelays.load(self.table)
-        self._hub.on_started = self._on_started
+        self._hub.listeners.started.append(self._on_started)
         for process in configured:
             if process.live:
                 self._on_started(process.live)
@@ -119,8 +117,7 @@ class Broker:
         """Apply policies to the exchanges and the declared queues. At a start, call it before `load`."""
         if policies is not self.policies:
             self.queues.policies = policies
-            self.topology.default_alternate = policies.alternate
-            self.topology.changed()
+            self.topology.set_default_alternates(policies.alternate)
             await self.queues.apply_policies()
 
     def set_hosts(self, names: Iterable[str]) -> None:
@@ -141,7 +138,6 @@ class Broker:
 
     def _on_started(self, live: LiveQueue) -> None:
         spec = live.core.spec
-        live.dispatcher.on_unused = partial(self.queues.on_unused, live)
         if spec.durable:
             live.dispatcher.redelivery.stored = self._delays.setdefault(spec.uid, RequeueDelays(self.table, spec.uid))
 
@@ -182,13 +178,9 @@ class Broker:
         return self._hub.max_message_bytes
 
     # Publishing and consuming
-    def screen_mqtt(self, screen: Callable[[IncomingBatch, Admission], Set[int]]) -> None:
-        """Set `MessageRouter.screen_mqtt`."""
-        self._hub.router.screen_mqtt = screen
-
-    def open_publisher(self) -> HubPublisher:
+    def open_publisher(self, wake: Callable[[], None]) -> HubPublisher:
         """Return a publisher for a client that sends batches of its own."""
-        return self._hub.publisher("")
+        return self._hub.publisher("", wake)
 
     async def last_number(self, publisher: str) -> int | None:
         """Return the highest number that a queue has durably accepted from a publisher, or None."""
@@ -202,13 +194,17 @@ class Broker:
         """Return the sorted names of all queues but the Store's own."""
         return sorted(self._hub.router.queues)
 
-    def queue(self, name: str) -> QueueProcess:
+    def queue(self, name: str) -> Queue:
         """Return a queue, without checking any permission. Raises `NotFoundError`."""
         return self._hub.queue(name)
 
-    def subscription(self, queue: QueueProcess, consumer: Consumer, receiver: Receiver) -> Subscription:
+    def subscription(self, queue: Queue, consumer: ConsumerFactory, receiver: Receiver) -> Subscription:
         """Return a subscription that has not started yet."""
         return Subscription(queue, consumer, receiver, self.deliveries, self.loop_pass)
+
+    def shared_limits(self, owner: GroupOwner) -> SharedLimits:
+        """Create the limits of shared subscriptions."""
+        return SharedLimits(owner, self.queues, self.mqtt_state, self._hub.listeners)
 
     # Inspection
     def snapshot(self) -> StoreSnapshot:
@@ -223,7 +219,7 @@ class Broker:
             status.settings.extend(self.policies.describe_queue(process.spec))
         return status
 
-    def describe_queue(self, queue: QueueProcess) -> pb.GetQueueResponse:
+    def describe_queue(self, queue: Queue) -> pb.GetQueueResponse:
         """Return the details of a queue."""
         response = queue.describe()
         if not self.with_declaration(response.status).settings:

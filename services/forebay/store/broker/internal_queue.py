@@ -66,7 +66,7 @@ class RunningQueue:
 
     def notify(self, on_unread: Callable[[], None]) -> None:
         """Call a function whenever new messages can be read."""
-        self._live.on_ready = on_unread
+        self._live.readers.append(on_unread)
 
     def skip_to(self, position: int) -> None:
         """Assign no lower position from now on."""

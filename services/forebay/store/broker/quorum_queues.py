@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import structlog
 
+from forebay.store.broker.queue import Queue
 from forebay.store.broker.table import Table
-from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 
 log = structlog.stdlib.get_logger(__name__)
@@ -24,7 +24,7 @@ class QuorumQueues:
         self._table = table
         self._configuring = asyncio.Lock()
 
-    async def declare(self, process: QueueProcess) -> None:
+    async def declare(self, process: Queue) -> None:
         """Make a StoreQueue a quorum queue, durably."""
         self.remember(process.spec.uid)
         await self._table.flush()

@@ -13,9 +13,9 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.arguments import describe
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.queue import Queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.store.queueing.queue_process import QueueProcess
 from forebay.util.qualified_names import qualify, split
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ class Session:
         return f"{quote(self.principal.name, safe='')}/{name}" if name and self.principal.restricted else name
 
     # Queues
-    def queue(self, name: str, permission: Permission | None = READ) -> QueueProcess:
+    def queue(self, name: str, permission: Permission | None = READ) -> Queue:
         """Return a queue that the client may use."""
         if permission:
             self.check(permission, "queue", name)
@@ -105,13 +105,13 @@ class Session:
             raise _locked(name, "is exclusive to another connection: use another name")
         return self.broker.queue(name)
 
-    def inspect(self, name: str) -> QueueProcess:
+    def inspect(self, name: str) -> Queue:
         """Like `queue`. An unrestricted client also gets exclusive queues, and that of the delayed messages."""
         if self.principal.restricted:
             return self.queue(name)
         return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
 
-    async def declare_queue(self, declaration: pb.QueueDeclaration) -> QueueProcess:
+    async def declare_queue(self, declaration: pb.QueueDeclaration) -> Queue:
         """Create a queue, or check that the existing one is equivalent. An empty name is replaced by a random one."""
         host, local = self._split(declaration.name)
         declaration.name = name = qualify(host, local or f"{RESERVED}gen-{secrets.token_urlsafe(16)}")
@@ -126,11 +126,11 @@ class Session:
             queues.add_defaults(declaration)
             await queues.create(declaration, self._owned if declaration.exclusive else None)
         process = self.queue(name, None)
-        if process.live:
+        if process.state == pb.QUEUE_STATE_RUNNING:
             process.use()
         return process
 
-    async def create_private_queue(self, name: str) -> QueueProcess:
+    async def create_private_queue(self, name: str) -> Queue:
         """Create a temporary queue for the protocol's own use, which needs no permission."""
         await self.broker.queues.create(pb.QueueDeclaration(name=name, exclusive=True, auto_delete=True), self._owned)
         return self.queue(name, None)
@@ -183,7 +183,7 @@ class Session:
         await asyncio.shield(queues.delete(queues.by_name[name], "deleted"))
         return status.ready
 
-    async def purge(self, queue: QueueProcess) -> int:
+    async def purge(self, queue: Queue) -> int:
         """Delete the ready messages of a queue from `queue` or `inspect`, and return their number."""
 
         async def purge_and_record() -> int:
@@ -244,8 +244,8 @@ class Session:
         else:
             queue = self.queue(binding.destination, None)
             durable = not queue.spec.temporary
-            if queue.live and binding not in exchanges.bindings:
-                queue.live.sequences.interrupt()
+            if binding not in exchanges.bindings:
+                queue.bindings_changed()
         exchanges.bind(binding, durable=durable and source.durable)
         if owned:
             self.broker.binding_owners.add(binding, self.principal)

@@ -91,9 +91,7 @@ class SharedPublisher:
     @cached_property
     def _session(self) -> HubPublisher:
         # Opened late, because the hub checks its memory more often while it has a publisher.
-        session = self._hub.publisher("")
-        session.wake = self._report
-        return session
+        return self._hub.publisher("", self._report)
 
     @property
     def congested(self) -> bool:

@@ -7,14 +7,22 @@ import structlog
 
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
-from forebay.store.queueing.delivery.consumers import Consumer
+from forebay.store.broker.queue import Queue
+from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.delivery.uncertainty import earlier_deliveries
 from forebay.store.queueing.loop_pass import DELIVERY, LoopPass
-from forebay.store.queueing.queue_process import QueueProcess, Settlement
 
 log = structlog.stdlib.get_logger(__name__)
 
 UNLIMITED = (1 << 32) - 1
+
+
+class ConsumerFactory(Protocol):
+    """`Consumer`, with the client's options filled in."""
+
+    def __call__(self, *, wake: Callable[[], None], send_now: Callable[[int], bool]) -> Consumer:
+        """Create the consumer."""
+        ...
 
 
 class Receiver(Protocol):
@@ -42,10 +50,15 @@ class Subscription:
     __slots__ = ("_budget", "_loop_pass", "_receiver", "_scheduled", "consumer", "queue", "started")
 
     def __init__(
-        self, queue: QueueProcess, consumer: Consumer, receiver: Receiver, budget: TransferBudget, loop_pass: LoopPass
+        self,
+        queue: Queue,
+        new_consumer: ConsumerFactory,
+        receiver: Receiver,
+        budget: TransferBudget,
+        loop_pass: LoopPass,
     ) -> None:
         self.queue = queue
-        self.consumer = consumer
+        self.consumer = consumer = new_consumer(wake=self.wake, send_now=self._send_now)
         self.started = False
         self._receiver = receiver
         self._budget = budget
@@ -55,16 +68,14 @@ class Subscription:
         consumer.receive_limit = UNLIMITED
         consumer.awaits_commits = False
         consumer.splits_bursts = True
-        consumer.wake = self.wake
 
     def start(self, *, immediate: bool = False) -> None:
-        """Start consuming. Raises like `QueueProcess.attach`.
+        """Start consuming. Raises like `Queue.attach`.
 
         With `immediate`, small batches reach the receiver from within the queue's call, so it must not call back.
         """
         self.queue.attach(self.consumer)
-        if immediate:
-            self.consumer.send_now = self._send_now
+        self.consumer.immediate = immediate
         self.started = True
         self.wake()
 
@@ -89,10 +100,10 @@ class Subscription:
             self._receiver.cancelled(self, failure)
             return
         # The receiver's other consumers must get to ask too, before this one's next batch fills its buffer.
-        send_now = self.consumer.send_now
-        self.consumer.send_now = None
+        immediate = self.consumer.immediate
+        self.consumer.immediate = False
         self.request()
-        self.consumer.send_now = send_now
+        self.consumer.immediate = immediate
 
     def request(self) -> None:
         """Ask the queue for the next batch now, if the receiver can take one."""
@@ -153,8 +164,7 @@ class Subscription:
         consumer.left = True
         consumer.batch = []
         consumer.failure = None
-        consumer.wake = lambda: None
-        consumer.send_now = None
+        consumer.disconnect()
         self._budget.release(consumer)
 
     def _on_queue(self, operation: Callable[..., None], *arguments: object) -> None:
@@ -166,4 +176,4 @@ class Subscription:
             return  # A queue that has crashed reports that through `failure`.
 
 
-SubscriptionFactory = Callable[[QueueProcess, Consumer, Receiver], Subscription]
+SubscriptionFactory = Callable[[Queue, ConsumerFactory, Receiver], Subscription]

@@ -31,8 +31,6 @@ class PressureAlarms:
     """Raises and clears `Alarms` by comparing memory use and free disk space, in bytes, with their limits."""
 
     def __init__(self, clock: Clock) -> None:
-        self.on_change: Callable[[], None] = lambda: None
-        """Called after each change of `blocked`."""
         self._clock = clock
         self._memory = self._memory_limit = 0
         self._disk_free = self._disk_limit = 0
@@ -74,14 +72,11 @@ class PressureAlarms:
                 self._evaluate()
 
     def _evaluate(self) -> None:
-        before = self.blocked
         margin = HYSTERESIS if "MEMORY" in self._raised else 0.0
         above = self._memory > self._memory_limit * (1 - margin)
         self._set("MEMORY", above or bool(self._process_problem), self._memory_message)
         margin = HYSTERESIS if "DISK" in self._raised else 0.0
         self._set("DISK", self._disk_free < self._disk_limit * (1 + margin), self._disk_message)
-        if self.blocked != before:
-            self.on_change()
 
     def _set(self, kind: Kind, on: bool, message: Callable[[], str]) -> None:
         known = self._raised.get(kind)
@@ -107,10 +102,7 @@ class PressureAlarms:
 
 
 class Alarms(Protocol):
-    """The interface through which the hub monitors memory and disk."""
-
-    on_change: Callable[[], None]
-    """Called after each change of `blocked`."""
+    """The interface through which the hub monitors memory and disk. Only these calls change `blocked`."""
 
     @property
     def blocked(self) -> str:
@@ -139,7 +131,6 @@ class NullAlarms:
 
     def __init__(self) -> None:
         self.blocked = ""
-        self.on_change: Callable[[], None] = lambda: None
 
     def check(self, memory: int, disk_free: int) -> None:
         """Do nothing."""

@@ -1,7 +1,7 @@
 """Server side of a Consume stream: sends deliveries and receives settlements."""
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
@@ -14,13 +14,13 @@ RETRY_SECONDS = 0.1
 class ConsumeStream:
     """Takes the next response from its session only after sending the last, so a slow client builds no backlog."""
 
-    def __init__(self, session: ConsumerSession) -> None:
-        self._session = session
+    def __init__(self, open_session: Callable[[Callable[[], None]], ConsumerSession]) -> None:
+        """`open_session` is given the function that wakes the stream."""
         self._wakeup = asyncio.Event()
         """Set when there is a response to send or the reader has finished."""
         self._ended = False
         self._reading: asyncio.Task[None] | None = None
-        session.wake = self._wakeup.set
+        self._session = open_session(self._wakeup.set)
 
     def end(self) -> None:
         """Stop delivering. The stream ends once all settlements are durable."""

@@ -7,9 +7,9 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.transfer_budget import TransferBudget
+from forebay.store.broker.queue import Queue
 from forebay.store.errors import UnknownDeliveryError
-from forebay.store.queueing.delivery.consumers import MAX_OUTSTANDING, Consumer
-from forebay.store.queueing.queue_process import QueueProcess, Settlement
+from forebay.store.queueing.delivery.consumers import MAX_OUTSTANDING, Consumer, Settlement
 
 _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJECT}
 
@@ -17,13 +17,16 @@ _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJE
 class StreamConsumer:
     """A `ConsumerSession` attached to one queue process."""
 
-    def __init__(self, queue: QueueProcess, start: pb.ConsumeStart, peer: str, budget: TransferBudget) -> None:
-        """Attach to the queue, or raise like `QueueProcess.attach`. A batch holds `budget` until it has been sent."""
+    def __init__(
+        self, queue: Queue, start: pb.ConsumeStart, peer: str, budget: TransferBudget, wake: Callable[[], None]
+    ) -> None:
+        """Attach to the queue, or raise like `Queue.attach`. A batch holds `budget` until it has been sent."""
         self._budget = budget
         self._queue = queue
         self._consumer = Consumer(
             start.consumer,
             peer,
+            wake=wake,
             credit=start.credit,
             prefetch=(1 << 32) - 1 if start.exclusive and start.unlimited_prefetch else start.prefetch,
             exclusive=start.exclusive,
@@ -35,15 +38,6 @@ class StreamConsumer:
         self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
         queue.attach(self._consumer)
-
-    @property
-    def wake(self) -> Callable[[], None]:
-        """See `ConsumerSession`."""
-        return self._consumer.wake
-
-    @wake.setter
-    def wake(self, wake: Callable[[], None]) -> None:
-        self._consumer.wake = wake
 
     @property
     def failure(self) -> ServiceError | None:
@@ -144,7 +138,7 @@ class StreamConsumer:
         """See `ConsumerSession`."""
         self.leave()
         self._budget.release(self._consumer)
-        self._consumer.wake = lambda: None
+        self._consumer.disconnect()
 
 
 def _invalid_settlement(index: int, field: str, problem: str) -> InvalidArgumentError:

@@ -1,7 +1,7 @@
 """Server side of a Publish stream: receives batches and sends confirms, with flow control."""
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
@@ -22,11 +22,12 @@ MAX_UNCONFIRMED_BYTES = 64 * 1024 * 1024
 class PublishStream:
     """Reads batches while the unconfirmed window has capacity, and sends the confirms that have accumulated."""
 
-    def __init__(self, session: PublisherSession, blocked: str, intake: Intake) -> None:
-        """`blocked` is the reason why publishing is currently blocked, or empty."""
-        self._session = session
+    def __init__(
+        self, open_session: Callable[[Callable[[], None]], PublisherSession], blocked: str, intake: Intake
+    ) -> None:
+        """`open_session` is given the function that wakes the stream. `blocked` is as for `block`."""
+        self._session = open_session(self._wake)
         self._intake = intake
-        session.wake = self._wake
         self._blocked = blocked
         self._reported_blocked = ""
         self._wakeup = asyncio.Event()

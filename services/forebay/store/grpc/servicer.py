@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextlib import aclosing, contextmanager
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -95,7 +96,7 @@ class StoreServicer(GeneratedServicer):
         if self._ending.is_set():
             raise shutdown_error()
         with counted_stream(self._connections, session.principal):
-            stream = PublishStream(session.broker.open_publisher(), self._blocked, session.broker.intake)
+            stream = PublishStream(session.broker.open_publisher, self._blocked, session.broker.intake)
             with _registered(self._publishing, stream):
                 async with aclosing(stream.run(CheckedBatches(requests, session))) as responses:
                     async for response in responses:
@@ -112,7 +113,9 @@ class StoreServicer(GeneratedServicer):
         start = first_request.start
         budget = session.broker.deliveries
         with counted_stream(self._connections, session.principal):
-            stream = ConsumeStream(StreamConsumer(session.queue(start.queue), start, peer_name(context), budget))
+            stream = ConsumeStream(
+                partial(StreamConsumer, session.queue(start.queue), start, peer_name(context), budget)
+            )
             with _registered(self._consuming, stream):
                 async with aclosing(stream.run(requests)) as responses:
                     async for response in responses:

@@ -1,6 +1,6 @@
 """Interfaces between the gRPC layer and the sessions of publishers, consumers and MQTT clients."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -11,10 +11,11 @@ from forebay.store.queueing.publishing.messages import Messages
 
 
 class PublisherSession(Protocol):
-    """The queue side of one Publish stream. Methods run on the event loop and never block."""
+    """The queue side of one Publish stream. Methods run on the event loop and never block.
 
-    wake: Callable[[], None]
-    """Called when `take` has outcomes or `unconfirmed_bytes` decreases. The stream sets it first."""
+    It wakes the stream when `take` has outcomes or `unconfirmed_bytes` decreases.
+    """
+
     unconfirmed_bytes: int
 
     def open(self, name: str) -> None:
@@ -39,10 +40,10 @@ class PublisherSession(Protocol):
 
 
 class ConsumerSession(Protocol):
-    """The queue side of one Consume stream. Methods run on the event loop and never block."""
+    """The queue side of one Consume stream. Methods run on the event loop and never block.
 
-    wake: Callable[[], None]
-    """Called when `take` has a response, or the session fails or becomes idle. The stream sets it."""
+    It wakes the stream when `take` has a response, and when it fails or becomes idle.
+    """
 
     @property
     def failure(self) -> ServiceError | None:

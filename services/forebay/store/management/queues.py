@@ -10,10 +10,10 @@ from forebay.runtime.errors import NotFoundError
 from forebay.store.access.principal import Permission
 from forebay.store.broker import arguments
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.queue import Queue
 from forebay.store.broker.subscription import UNLIMITED
 from forebay.store.management.rates import Rates
 from forebay.store.management.routes import Json, Request, Route
-from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import split
 
@@ -52,7 +52,7 @@ class QueueReports:
     async def _consumers(self, request: Request) -> list[Json]:
         return [one for each in await self._each(request, lambda queue: _consumers(request, queue)) for one in each]
 
-    async def _each(self, request: Request, describe: Callable[[QueueProcess], T]) -> list[T]:
+    async def _each(self, request: Request, describe: Callable[[Queue], T]) -> list[T]:
         found = []
         async with self._listing:
             for number, name in enumerate(self._broker.queue_names(), 1):
@@ -62,7 +62,7 @@ class QueueReports:
                     await asyncio.sleep(0)
         return found
 
-    def _describe(self, queue: QueueProcess) -> Json:
+    def _describe(self, queue: Queue) -> Json:
         status = self._broker.with_declaration(queue.status())
         host, name = split(status.name)
         declaration = status.declaration
@@ -95,7 +95,7 @@ class QueueReports:
         }
 
 
-def visible_queue(request: Request) -> QueueProcess:
+def visible_queue(request: Request) -> Queue:
     """Return the queue in a request's path. Raises `NotFoundError`."""
     broker = request.session.broker
     if not (request.shows(request.name()) and broker.has_queue(request.name())):
@@ -112,7 +112,7 @@ def _equivalent_arguments(spec: QueueSpec) -> Json:
     }
 
 
-def _consumers(request: Request, queue: QueueProcess) -> list[Json]:
+def _consumers(request: Request, queue: Queue) -> list[Json]:
     host, name = split(queue.spec.name)
     principal = request.session.principal
     if not (principal.may_monitor(host) or principal.may(Permission.READ, queue.spec.name)):

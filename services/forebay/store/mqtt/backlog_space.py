@@ -1,6 +1,5 @@
 """Holds up the publishers of a virtual host that would add to its backlogs when their space is used up."""
 
-from collections.abc import Set
 from functools import cache
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -81,8 +80,8 @@ class BacklogSpace:
     def _matching(self, exchange: str, address: str) -> list[Feed[ClientSession]]:
         return self._feeds.matching(split(exchange)[0], swap_separators(address))
 
-    def screen(self, incoming: IncomingBatch, admission: Admission) -> Set[int]:
-        """See `MessageRouter.screen_mqtt`. MQTT clients wait before they publish, so it refuses only the others."""
+    def review(self, incoming: IncomingBatch, admission: Admission) -> None:
+        """Change what the log has admitted. MQTT clients wait before they publish, so it refuses only the others."""
         messages = incoming.messages
         if self.full:
             foreign = (at for at in admission.kept if not (messages.targets and messages.read[at].HasField("mqtt")))
@@ -91,11 +90,13 @@ class BacklogSpace:
             }:
                 admission.refuse(refused)
         if messages.targets:
-            return frozenset()  # Only gRPC reports that nothing has stored a message.
+            return  # Only gRPC reports that nothing has stored a message.
 
         @cache
         def is_kept(exchange: str, address: str) -> bool:
             return any(feed.key.persistent and feed.key.acknowledged for feed in self._matching(exchange, address))
 
         read = messages.read
-        return {at for at in admission.kept if not (read[at].retain or is_kept(read[at].exchange, read[at].address))}
+        admission.passing = {
+            at for at in admission.kept if not (read[at].retain or is_kept(read[at].exchange, read[at].address))
+        }

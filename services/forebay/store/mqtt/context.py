@@ -7,12 +7,13 @@ from typing import Literal
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
+from forebay.store.broker.mqtt_log import with_log
 from forebay.store.broker.table import Table
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.messages import ClientKey
-from forebay.store.queueing.publishing.router import with_log
+from forebay.util.qualified_names import split
 
 DEVICE_SHARE = 50
 """One device of a fleet may use this part of the memory for sessions."""
@@ -92,6 +93,16 @@ class Context:
                 f"messages of the client {client.client_id!r} of {owner!r} were dropped, because {_REMEDIES[cause]}"
             )
             self.report("BACKLOG_FULL" if cause.endswith("limit") else "MESSAGES_DROPPED", problem, client.client_id)
+
+    def count_group_overflow(self, queue: str, count: int) -> None:
+        """See `GroupOwner`."""
+        self.drops["session-limit"] += count
+        problem = f"messages of the shared subscription {split(queue)[1]!r} were dropped, because its backlog is full"
+        self.report("BACKLOG_FULL", f"{problem}: raise spec.mqtt.maxSessionMessages or maxSessionBytes", queue)
+
+    def count_group_offline(self) -> None:
+        """See `GroupOwner`."""
+        self.drops["offline"] += 1
 
     def check_memory(self, client: ClientKey, size: int, sessions: int = 0) -> None:
         """Raise `MqttError` unless a client's state may grow by this many bytes and sessions."""

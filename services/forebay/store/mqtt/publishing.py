@@ -224,7 +224,7 @@ class Publishing:
             self._has_logged = True
         targets = envelope.targets
         if envelope.groups:
-            targets += tuple(filter(self._routes.groups.admits_qos_0, envelope.groups))
+            targets += tuple(filter(self._routes.groups.limits.admits_qos_0, envelope.groups))
         if targets:
             self._unconfirmed.append((0, 0))
             self._publisher.publish(self, envelope.message, content, targets)

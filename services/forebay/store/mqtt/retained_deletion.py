@@ -5,10 +5,10 @@ from collections.abc import Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
+from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.session import Session
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.mqtt.topics import swap_separators
-from forebay.store.queueing.publishing.router import MQTT_LOG
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.util.qualified_names import qualify
 

@@ -3,11 +3,11 @@
 from dataclasses import dataclass
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.broker.mqtt_log import MQTT_LOG, with_log
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.queueing.publishing.resends import AllOrNone, AllOrNoneIfItFits
-from forebay.store.queueing.publishing.router import MQTT_LOG, with_log
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 
 MAX_RECENT_ROUTES = 16

@@ -1,7 +1,7 @@
 """Starts, runs and stops the MQTT state of a Store."""
 
 import asyncio
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from itertools import count
 
@@ -13,6 +13,7 @@ from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import CLOSE_SECONDS, Broker
 from forebay.store.broker.internal_queue import RunningQueue
+from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.acknowledger import Acknowledger
 from forebay.store.mqtt.backlog_space import BacklogSpace
@@ -21,6 +22,7 @@ from forebay.store.mqtt.default_hosts import default_host
 from forebay.store.mqtt.dispatcher import Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feeds import Feeds
+from forebay.store.mqtt.log_admission import LogAdmission
 from forebay.store.mqtt.messages import ClientKey, sender_of
 from forebay.store.mqtt.presence import Presence, check_not_reserved
 from forebay.store.mqtt.receipts import Receipts
@@ -31,8 +33,7 @@ from forebay.store.mqtt.subscriptions import Subscriptions
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN
 from forebay.store.mqtt.wills import Wills
-from forebay.store.queueing.publishing.admission import Admission
-from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.topology import Subscribers
 
 SAVE_SECONDS, SAVES_PER_SWEEP = 0.5, 120
 """Interval at which the acknowledgements of QoS 1 are stored."""
@@ -52,10 +53,11 @@ class MqttServer:
     ) -> None:
         """`report` is that of `Context`."""
         context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report, broker.quotas)
-        groups = SharedGroups(context, broker.queues, broker.topology.changed)
+        groups = SharedGroups(context, broker)
         feeds = Feeds(broker.topology.changed)
         self.context = context
         self.space = BacklogSpace(context, feeds)
+        self.admission = LogAdmission(self.space, self._check_retained)
         self.acknowledger = Acknowledger()
         self.routes = Routes(context, broker.topology, groups)
         self._users_changed = True
@@ -93,27 +95,11 @@ class MqttServer:
     def _use(self) -> None:
         if not self.in_use.is_set():
             self.in_use.set()
-            self._broker.topology.subscribers = self.sessions.subscriptions.targets
-            self._broker.topology.changed()
-            self._broker.screen_mqtt(self._screen)
+            self.admission.active = True
+            self._broker.topology.set_subscribers(Subscribers(self.sessions.subscriptions.targets, MQTT_LOG))
 
-    def _screen(self, incoming: IncomingBatch, admission: Admission) -> Set[int]:
-        """Like `BacklogSpace.screen`, and also apply the limits of retained messages to gRPC and AMQP."""
-        passing = self.space.screen(incoming, admission)
-        read = incoming.messages.read
-        retained = (at for at in admission.kept if read[at].retain)
-        if refused := {at: why for at in retained if (why := self._retain_refusal(incoming.contents[at]))}:
-            admission.refuse(refused)
-        return passing
-
-    def _retain_refusal(self, content: bytes) -> str:
-        message = pb.Message.FromString(content)
-        try:
-            if message.body:
-                self.sessions.dispatcher.check_retained(message, len(content))
-        except MqttError as error:
-            return str(error)
-        return ""
+    def _check_retained(self, message: pb.Message, size: int) -> None:
+        self.sessions.dispatcher.check_retained(message, size)
 
     def start(self, tasks: Supervisor) -> None:
         """Start serving, once all queues are bound."""
@@ -212,7 +198,7 @@ class MqttServer:
         Session(self._broker, self._permissions(sender)).check_publish(sender.exchange, message.address)
         check_not_reserved(self.context, message)
         if message.mqtt.retain and message.body:
-            self.sessions.dispatcher.check_retained(message, message.ByteSize())
+            self._check_retained(message, message.ByteSize())
 
     def stored_bytes(self) -> Mapping[str, int]:
         """Return the size of the stored MQTT messages, by virtual host."""

@@ -2,17 +2,18 @@
 
 from collections import deque
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
+from forebay.store.broker.queue import Queue
+from forebay.store.broker.shared_limits import SharedLimits
 from forebay.store.broker.subscription import Subscription, SubscriptionFactory
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import Publication
-from forebay.store.mqtt.shared_limits import SharedLimits
 from forebay.store.queueing.delivery.consumers import Consumer
-from forebay.store.queueing.queue_process import QueueProcess
 
 
 class SharedDelivery(NamedTuple):
@@ -42,10 +43,10 @@ class SharedConsumer:
         self._cancelled: list[Subscription] = []
         """Those that still wait for acknowledgements."""
 
-    def start(self, name: str, queue: QueueProcess) -> None:
+    def start(self, name: str, queue: Queue) -> None:
         """Consume for a filter, which becomes the consumer's name. Raises `ServiceError`."""
         if name not in self._active:
-            consumer = Consumer(name, self._link.client.peer, prefetch=self._prefetch)
+            consumer = partial(Consumer, name, self._link.client.peer, prefetch=self._prefetch)
             subscription = self._subscribe(queue, consumer, self)
             self._limits.members_change(queue, 1)
             subscription.start()

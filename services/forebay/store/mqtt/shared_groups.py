@@ -2,16 +2,14 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable
 from contextlib import suppress
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.broker.declared_queues import DeclaredQueues
+from forebay.store.broker.broker import Broker
+from forebay.store.broker.queue import Queue
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError
-from forebay.store.mqtt.shared_limits import SharedLimits
 from forebay.store.mqtt.topics import SHARE, Filter, TopicTree
-from forebay.store.queueing.queue_process import QueueProcess, not_found
 from forebay.util.qualified_names import qualify, split
 
 PREFIX = "amq.share."
@@ -25,13 +23,14 @@ def queue_name(host: str, shared: Filter) -> str:
 class SharedGroups:
     """Routes to the queues, and counts their members."""
 
-    def __init__(self, context: Context, queues: DeclaredQueues, routes_changed: Callable[[], None]) -> None:
+    def __init__(self, context: Context, broker: Broker) -> None:
         self.names: set[str] = set()
         """The queues that have members."""
-        self.limits = SharedLimits(context)
+        self.limits = broker.shared_limits(context)
         self._context = context
-        self._queues = queues
-        self._routes_changed = routes_changed
+        self._broker = broker
+        self._queues = broker.queues
+        self._routes_changed = broker.topology.changed
         self._tree: TopicTree[Counter[str]] = TopicTree()
         self._recovered: list[tuple[str, Filter]] = []
 
@@ -57,12 +56,7 @@ class SharedGroups:
     def reconfigure(self) -> None:
         """Have the limits of all queues follow new settings."""
         for name in self.names:
-            if queue := self._queues.by_name.get(name):
-                self.limits.watch(queue.process)
-
-    def admits_qos_0(self, name: str) -> bool:
-        """See `SharedLimits`."""
-        return name in self._queues.by_name and self.limits.admits_qos_0(self._queues.by_name[name].process)
+            self.limits.watch(name)
 
     def matching(self, host: str, topic: str) -> list[str]:
         """Return the queues that take a topic."""
@@ -90,7 +84,7 @@ class SharedGroups:
                 if queue := self._queues.by_name.get(name):
                     self._queues.delete(queue, "auto-delete")
 
-    async def open(self, host: str, shared: Filter) -> QueueProcess:
+    async def open(self, host: str, shared: Filter) -> Queue:
         """Return the queue, creating it if necessary. Raises `ServiceError`."""
         name = queue_name(host, shared)
         self.join(host, shared)  # If the session ends meanwhile, this removes the new queue.
@@ -98,9 +92,7 @@ class SharedGroups:
             await self._queues.idle(name)
             if name not in self._queues.by_name:
                 await self._queues.create(pb.QueueDeclaration(name=name, durable=True))
-            if queue := self._queues.by_name.get(name):
-                self.limits.watch(queue.process)
-                return queue.process
-            raise not_found(name)
+            self.limits.watch(name)
+            return self._broker.queue(name)
         finally:
             self.leave(host, shared)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
 from forebay.store.access.scope import Scope
+from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feeds import Feeds
@@ -14,7 +15,6 @@ from forebay.store.mqtt.packets import Options
 from forebay.store.mqtt.session import ClientSession, Grant, TopicSubscription
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.mqtt.topics import Filter, is_topic, swap_separators
-from forebay.store.queueing.publishing.router import MQTT_LOG
 
 PREFIX = "filter/"
 """A key continues with the session's ID and the filter. Its value is a JSON array of `since` and the options."""

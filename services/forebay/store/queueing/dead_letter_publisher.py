@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence, Set
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import structlog
 
@@ -21,13 +21,11 @@ from forebay.store.queueing.parked_letters import (
     ParkedLetters,
     Rejection,
 )
+from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.route_watch import RouteWatch
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.stored_rejections import StoredRejections
-
-if TYPE_CHECKING:
-    from forebay.store.queueing.publishing.topology import Topology
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -80,15 +78,24 @@ class DeadLetterPublisher:
     Letters are sent in the order of `_front`, `_backlog` and `_batches`. Whatever has to wait is parked on disk.
     """
 
-    def __init__(self, core: QueueCore, forward: Forward, guarded: Callable[[Callable[[], None]], None]) -> None:
+    def __init__(
+        self,
+        core: QueueCore,
+        forward: Forward,
+        topology: Topology,
+        guarded: Callable[[Callable[[], None]], None],
+        *,
+        on_expired: Callable[[Sequence[Span]], None],
+    ) -> None:
+        """`on_expired` receives expired messages just before they are removed."""
         self.problem = ""
         """Reason why dead letters are blocked; empty if they are not."""
-        self.topology: Topology
-        """Set before the queue serves."""
         self.unrouted = ParkedLetters(core)
         """Letters without a target, which count towards the queue's length limits."""
         self._core = core
         self._forward = forward
+        self._topology = topology
+        self._on_expired = on_expired
         self._guarded = guarded
         self._front: list[LetterBatch] = []
         self._backlog = ParkedLetters(core)
@@ -342,7 +349,7 @@ class DeadLetterPublisher:
         self._report(batches, problem)
 
     def _park_unrouted(self, batches: Sequence[LetterBatch], letters: Sequence[pb.Message], problem: str) -> None:
-        self._watch = self._watch or RouteWatch(self.topology, self._core.wake)
+        self._watch = self._watch or RouteWatch(self._topology, self._core.wake)
         for letter in letters:
             self._watch.add(letter)
         self._store_rejections(batches)
@@ -386,10 +393,9 @@ class DeadLetterPublisher:
             self._refused_seconds = MIN_RETRY_SECONDS
 
     def _remove(self, spans: Sequence[Span], reason: Reason) -> None:
-        core = self._core
-        if core.on_expired and reason == dead_letters.EXPIRED:
-            core.on_expired(spans)
-        core.ack(spans)
+        if reason == dead_letters.EXPIRED:
+            self._on_expired(spans)
+        self._core.ack(spans)
 
     def _release_unreadable(self, batch: LetterBatch, readable: Sequence[int]) -> None:
         lost = sorted(set(range(batch.span.first, batch.span.first + batch.span.count)).difference(readable))

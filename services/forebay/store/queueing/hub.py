@@ -32,7 +32,8 @@ from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
-from forebay.store.queueing.live_queue import LiveQueue, MemoryHooks
+from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
+from forebay.store.queueing.loop_pass import LoopPass
 from forebay.store.queueing.memory.control import MemoryControl
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
@@ -71,25 +72,32 @@ class QueueHub:
         alarms: Alarms,
         followers: Followers | None = None,
         process: ProcessMemory = PROCESS,
+        *,
+        minimum: MinimumReplicas,
+        on_blocked: Callable[[str], None],
     ) -> None:
-        self.on_blocked: Callable[[str], None] = lambda _: None
-        """Called with `blocked` after each change."""
+        """Publishers get confirms only while `minimum` is met. `on_blocked` receives `blocked` after each change."""
+        self.listeners = QueueListeners()
+        self.loop_pass = LoopPass()
+        self._on_blocked = on_blocked
         self._storage = storage
         self._tasks = tasks
         self._clock = clock
         self._alarms = alarms
-        self._minimum = MinimumReplicas(clock)
+        self._minimum = minimum
         self._full = {False: "", True: ""}
         """The disk error of the other queues' commits, and of the temporary queues'."""
         self._blocked = ""
         self._committer = GroupCommitter(storage, clock, fsync_policy(spec), followers)
         self._followers = followers
         self._committer.on_full = partial(self._on_disk_full, False)
+        self._committer.write_output = self.loop_pass.write_now
         self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
         self._temporary_committer: GroupCommitter | None = None
         self.router = MessageRouter(self._committer_of)
-        self.on_started: Callable[[LiveQueue], None] = lambda _: None
-        """Called at each start of a queue, before it serves."""
+        memory = self.memory
+        hooks = MemoryHooks(memory.queues.changed, memory.grew, memory.deliveries, memory.process.expect)
+        self._links = HubLinks(self._forward, self.router.topology, hooks, self.listeners)
         self.unmanaged: set[str] = set()
         """UIDs of the queues from `add`, which `apply` leaves alone unless it lists them."""
         self._bindings: list[Binding] = []
@@ -102,7 +110,7 @@ class QueueHub:
         self._publishers: dict[HubPublisher, None] = {}
         self._running: list[asyncio.Task[None]] = []
         self._apply_settings(spec)
-        alarms.on_change = self._update_blocked
+        minimum.on_change = self._minimum_changed
 
     @classmethod
     async def open(
@@ -115,9 +123,22 @@ class QueueHub:
         alarms: Alarms | None = None,
         followers: Followers | None = None,
         process: ProcessMemory = PROCESS,
+        *,
+        minimum: MinimumReplicas | None = None,
+        on_blocked: Callable[[str], None] = lambda _: None,
     ) -> "QueueHub":
         """Recover all queues. One that fails to open is retried while the others run."""
-        hub = cls(storage, spec, tasks, clock, alarms or NullAlarms(), followers, process)
+        hub = cls(
+            storage,
+            spec,
+            tasks,
+            clock,
+            alarms or NullAlarms(),
+            followers,
+            process,
+            minimum=minimum or MinimumReplicas(clock),
+            on_blocked=on_blocked,
+        )
         start_gate = asyncio.Event()
         hub._start(queues, start_gate)
         await hub._recount()
@@ -164,10 +185,11 @@ class QueueHub:
         """The budget within which Publish streams read."""
         return self.memory.intake
 
-    def publisher(self, name: str) -> HubPublisher:
+    def publisher(self, name: str, wake: Callable[[], None]) -> HubPublisher:
         """Open a publisher session. An empty name disables deduplication."""
         session = HubPublisher(
             name,
+            wake,
             self.router.publish,
             self._parse_batch,
             lambda closed: self._publishers.pop(closed, None),
@@ -205,16 +227,6 @@ class QueueHub:
         if highest is not None and (problem := self._minimum.problem):
             raise UnavailableError(problem, reason="TOO_FEW_REPLICAS", retry_after=1.0)
         return highest
-
-    def write_after_commits(self, write: Callable[[], None]) -> None:
-        """Set `GroupCommitter.write_output`."""
-        self._committer.write_output = write
-
-    def require_replicas(self, minimum: MinimumReplicas) -> None:
-        """Confirm only while enough replicas are in sync. Call it before the first publisher opens."""
-        self._minimum = minimum
-        minimum.on_change = self._minimum_changed
-        self._update_blocked()
 
     def _minimum_changed(self) -> None:
         self._update_blocked()
@@ -397,14 +409,18 @@ class QueueHub:
         levels = len(self._queues) + sum(queue.max_priority + 1 for queue in queues)
         preload = min(PRELOAD_MESSAGES, self.memory.shares.cache // EMBED_BELOW)
         environment = replace(self._storage.environment, preload=max(MIN_PRELOAD, preload // max(levels, 1)))
-        memory = self.memory
-        hooks = MemoryHooks(memory.queues.changed, memory.grew, memory.deliveries, memory.process.expect)
         for queue in queues:
             self._detached.pop(queue.uid, None)
             own = self._storage.temporary_environment() if queue.temporary else environment
-            process = QueueProcess(queue, own, self._committer_of(queue), self._forward, hooks, self._followers)
-            process.on_started = partial(self._queue_started, process)
-            process.start_gate = start_gate
+            process = QueueProcess(
+                queue,
+                own,
+                self._committer_of(queue),
+                self._links,
+                self._followers,
+                on_started=self._queue_started,
+                start_gate=start_gate,
+            )
             self._queues[queue.uid] = process
             process.start(self._tasks)
 
@@ -413,8 +429,8 @@ class QueueHub:
             epoch = self._followers.epoch if self._followers else 0
             crashed = bool(process.reason) or not (epoch or self._storage.persistent.report.clean)
             live.dispatcher.restore(crashed=crashed, epoch=epoch)
-        live.dead_letters.topology = self.router.topology
-        self.on_started(live)
+        for listener in self.listeners.started:
+            listener(live)
 
     async def _bind_when_ready(self) -> None:
         for process in self._configured().values():
@@ -442,6 +458,7 @@ class QueueHub:
         self.max_message_bytes = min(spec.messages.max_size, self.memory.shares.largest_message)
         self.memory.check_process()
         self._alarms.set_limits(self.memory.shares.messages, spec.storage.free_limit)
+        self._update_blocked()
 
     # Memory and disk
     async def _watch(self) -> None:
@@ -457,10 +474,12 @@ class QueueHub:
             await self._clock.sleep(PUBLISHING_SECONDS if self._publishers else PROCESS_SECONDS)
             self.memory.check_process()
             self._alarms.check_process(self.memory.problem)
+            self._update_blocked()
 
     def _check_resources(self) -> None:
         """Update rates and memory targets, and evaluate the alarms."""
         self._alarms.check(self.memory.check(), self._storage.disk.free_bytes())
+        self._update_blocked()
 
     def _on_disk_full(self, temporary: bool, problem: str) -> None:
         self._full[temporary] = f"DISK: {problem}" if problem else ""
@@ -471,7 +490,7 @@ class QueueHub:
         blocked = "; ".join(filter(None, (self._alarms.blocked or full, self._minimum.blocked)))
         if blocked != self._blocked:
             self._blocked = blocked
-            self.on_blocked(blocked)
+            self._on_blocked(blocked)
 
     # Shutdown
     def prepare_handover(self) -> None:
@@ -493,7 +512,7 @@ class QueueHub:
     async def close(self) -> None:
         """Flush and close all queues. All sessions must have been closed."""
         await self.flush()
-        self.memory.check_due = lambda: None
+        self.memory.stop()
         self._storage.logged.stopping = True
         await asyncio.gather(*(process.stop() for process in self._queues.values()))
         for task in self._running:
@@ -545,10 +564,15 @@ async def open_hub(
     clock: Clock,
     followers: Followers | None = None,
     storage: Storage | None = None,
+    *,
+    minimum: MinimumReplicas,
+    on_blocked: Callable[[str], None],
 ) -> QueueHub:
     """Open and recover the queues in a directory. Background tasks run under the supervisor.
 
     A mirror that becomes the primary passes its `followers` and its open `storage`.
     """
     storage = storage or await Storage.open(directory, clock, spec.index)
-    return await QueueHub.open(storage, spec, queues, tasks, clock, PressureAlarms(clock), followers)
+    return await QueueHub.open(
+        storage, spec, queues, tasks, clock, PressureAlarms(clock), followers, minimum=minimum, on_blocked=on_blocked
+    )

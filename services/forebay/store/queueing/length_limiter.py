@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.backing.run import total
+from forebay.store.backing.run import Run, total
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing import limits
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
@@ -19,8 +19,16 @@ SAMPLE_BYTES = 256 << 10
 class LengthLimiter:
     """Drops or dead-letters the oldest messages of a queue that exceeds its limits."""
 
-    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, demand: Callable[[int, int], int]) -> None:
-        """`demand` is that of `DeliveryDispatcher`."""
+    def __init__(
+        self,
+        core: QueueCore,
+        dead_letters: DeadLetterPublisher,
+        demand: Callable[[int, int], int],
+        *,
+        on_overflow: Callable[[Sequence[Run]], None],
+    ) -> None:
+        """`demand` is that of `DeliveryDispatcher`. `on_overflow` receives the messages that are dropped."""
+        self._on_overflow = on_overflow
         self._demand = demand
         self._core = core
         self._dead_letters = dead_letters
@@ -39,7 +47,7 @@ class LengthLimiter:
                 return
             runs = core.backing.drop(count)
             core.counters.dropped += total(runs)
-            core.on_overflow(runs)
+            self._on_overflow(runs)
             self._dead_letters.discard(runs, dead_letters_module.MAXLEN)
             if not runs:
                 break

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence, Set
+from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 from typing import NamedTuple
@@ -38,6 +39,7 @@ from forebay.store.queueing.publishing.pending_confirm import (
     ConfirmWaiter,
     PendingConfirm,
 )
+from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
@@ -64,6 +66,27 @@ class MemoryHooks(NamedTuple):
     """Called with the size of a message that is about to be sent; see `ProcessMemory.expect`."""
 
 
+@dataclass(frozen=True)
+class QueueListeners:
+    """The functions to call at each event of any queue. The queue crashes if one of them raises."""
+
+    started: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
+    """At each start, before the queue serves."""
+    unused: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
+    """When its last consumer has gone."""
+    overflowed: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
+    """When a length limit drops messages."""
+
+
+class HubLinks(NamedTuple):
+    """What all queues of a hub share."""
+
+    forward: Forward
+    topology: Topology
+    memory: MemoryHooks
+    listeners: QueueListeners
+
+
 class LiveQueue:
     """One queue from startup until it stops or crashes. It is a `CommitParticipant`.
 
@@ -78,16 +101,16 @@ class LiveQueue:
         counters: QueueCounters,
         clock: Clock,
         committer: GroupCommitter,
-        forward: Forward,
-        memory: MemoryHooks,
+        links: HubLinks,
     ) -> None:
-        self.on_ready: Callable[[], None] | None = None
-        """Called when messages have become ready, for a reader that is not a consumer."""
+        self.readers: list[Callable[[], None]] = []
+        """Called when messages have become ready. A queue with readers of its own serves no consumers."""
         self.logged = spec.implementation == BUILT_IN and not spec.temporary
         """See `CommitParticipant`."""
         levels = get_levels(backing) if spec.implementation == BUILT_IN else ()
         self._built_in_levels = [level for level in levels if isinstance(level, VariableQueue)]
-        self._memory = memory
+        self._memory = links.memory
+        self._listeners = links.listeners
         self._committer = committer
         self._wakeup = asyncio.Event()
         self._failure: Exception | None = None
@@ -114,15 +137,24 @@ class LiveQueue:
             on_change=partial(committer.add, self),
             on_lazy_change=partial(committer.add_lazy, self),
             on_wake=self._wakeup.set,
-            deliveries=memory.deliveries,
+            deliveries=links.memory.deliveries,
             on_growth=self._grew,
         )
-        self.dead_letters = DeadLetterPublisher(self.core, forward, self._guarded)
-        self._limiter = LengthLimiter(self.core, self.dead_letters, lambda *ready: self.dispatcher.demand(*ready))
-        self.dispatcher: DeliveryDispatcher = DeliveryDispatcher(
-            self.core, self.dead_letters, self._limiter.trim, self._guarded, committer.followers
-        )
         self.claim = QueueClaim(self.core)
+        self.dead_letters = DeadLetterPublisher(
+            self.core, links.forward, links.topology, self._guarded, on_expired=self.claim.note_expired
+        )
+        self._limiter = LengthLimiter(
+            self.core, self.dead_letters, lambda *ready: self.dispatcher.demand(*ready), on_overflow=self._overflowed
+        )
+        self.dispatcher: DeliveryDispatcher = DeliveryDispatcher(
+            self.core,
+            self.dead_letters,
+            self._limiter.trim,
+            self._guarded,
+            committer.followers,
+            on_unused=partial(self._notify, links.listeners.unused),
+        )
 
     async def recover(self) -> None:
         """Restore the deduplication state and the claim from disk."""
@@ -152,6 +184,14 @@ class LiveQueue:
     def _grew(self, size: int) -> None:
         self._memory.changed(self)
         self._memory.grew(size)
+
+    def _overflowed(self, runs: Sequence[Run]) -> None:
+        self.claim.note_overflow(runs)
+        self._notify(self._listeners.overflowed)
+
+    def _notify(self, listeners: "Sequence[Callable[[LiveQueue], None]]") -> None:
+        for listener in listeners:
+            listener(self)
 
     def change(self, spec: QueueSpec) -> None:
         """Apply new settings. Existing messages keep their expiry."""
@@ -353,7 +393,10 @@ class LiveQueue:
 
     def dispatch(self) -> None:
         """See `CommitParticipant`."""
-        self._guarded(self.on_ready or self._dispatch)
+        if not self.readers:
+            self._guarded(self._dispatch)
+        for reader in self.readers:
+            self._guarded(reader)
 
     def settle_removals(self, batch: Batch) -> None:
         """See `CommitParticipant`."""

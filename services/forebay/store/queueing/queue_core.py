@@ -64,10 +64,6 @@ class QueueCore:
         self.uncommitted_bytes = 0
         self.may_expire = len(backing) > 0 or spec.implementation != BUILT_IN
         """False for as long as no message can have an expiry."""
-        self.on_expired: Callable[[Sequence[Span]], None] | None = None
-        """Called with expired messages just before they are removed."""
-        self.on_overflow: Callable[[Sequence[Run]], None] = lambda _: None
-        """Called with the messages that a length limit drops."""
 
     @property
     def now_ms(self) -> int:

@@ -21,11 +21,10 @@ from forebay.store.backing.registry import QueueEnvironment
 from forebay.store.backing.run import Run
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing import prequeue, queue_status
-from forebay.store.queueing.dead_letter_publisher import Forward
-from forebay.store.queueing.delivery.consumers import Consumer
+from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.delivery.responses import deliveries
 from forebay.store.queueing.group_committer import GroupCommitter
-from forebay.store.queueing.live_queue import LiveQueue, MemoryHooks
+from forebay.store.queueing.live_queue import HubLinks, LiveQueue
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
@@ -40,9 +39,6 @@ log = structlog.stdlib.get_logger(__name__)
 
 RESTART = BackoffSettings(first=0.1, max_delay=30.0)
 RETRY_SECONDS = 1.0
-
-Settlement = tuple[range, int, int]
-"""Delivery numbers, their `Disposition`, and the delay of a requeue in milliseconds."""
 
 
 class _CrashGuard:
@@ -77,10 +73,16 @@ class QueueProcess:
         spec: QueueSpec,
         environment: QueueEnvironment,
         committer: GroupCommitter,
-        forward: Forward,
-        memory: MemoryHooks,
-        followers: Followers | None = None,
+        links: HubLinks,
+        followers: Followers | None,
+        *,
+        on_started: "Callable[[QueueProcess, LiveQueue], None]",
+        start_gate: asyncio.Event | None = None,
     ) -> None:
+        """`on_started` is called at each start, before the queue serves.
+
+        With a `start_gate`, the queue runs only after that event, so that all references are recounted first.
+        """
         self.spec = spec
         self.live: LiveQueue | None = None
         """None while the queue is not running."""
@@ -95,19 +97,17 @@ class QueueProcess:
         """The error of the last crash; empty while running."""
         self._environment = environment
         self._committer = committer
-        self._forward = forward
-        self._memory = memory
+        self._links = links
+        self._memory = links.memory
+        self._on_started = on_started
+        self._start_gate = start_gate
         self._followers = followers
         self._task: asyncio.Task[None] | None = None
         self._restarting = asyncio.Lock()
         """Held while files are opened, or closed after a crash. Cancelling that would leave a thread writing them."""
         self._calls: set[asyncio.Future[None]] = set()
         """One future for each unary call in progress."""
-        self.start_gate: asyncio.Event | None = None
-        """If present, the queue runs only after this event, so that all references are recounted first."""
         self.backing: BackingQueue | None = None
-        self.on_started: Callable[[LiveQueue], None] = lambda _: None
-        """Called at each start, before the queue serves."""
 
     def start(self, tasks: Supervisor) -> None:
         """Start the queue, and restart it after each crash."""
@@ -132,16 +132,14 @@ class QueueProcess:
         self.backing = await prequeue.open_backing(role, self.spec, self._environment, self._followers)
 
     async def _work(self) -> None:
-        if self.start_gate:
-            await self.start_gate.wait()
+        if self._start_gate:
+            await self._start_gate.wait()
         backing = self.backing
         assert backing is not None  # noqa: S101 - it was opened
-        live = LiveQueue(
-            self.spec, backing, self.counters, self._environment.clock, self._committer, self._forward, self._memory
-        )
+        live = LiveQueue(self.spec, backing, self.counters, self._environment.clock, self._committer, self._links)
         try:
             await live.recover()
-            self.on_started(live)
+            self._on_started(self, live)
             await live.dead_letters.recover()
             live.change(self.spec)
             self.live, self.reason = live, ""
@@ -247,6 +245,11 @@ class QueueProcess:
                 if spec.inherits and (spec.expires_ms or spec.delete_after_ms) != before:
                     live.use()  # As in RabbitMQ, a policy does not count the idle time before it.
                 live.change(spec)
+
+    def bindings_changed(self) -> None:
+        """See `PublisherSequences.interrupt`."""
+        if self.live:
+            self.live.sequences.interrupt()
 
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:

@@ -43,6 +43,8 @@ class DiskShares:
         """The Store's `storage.freeLimit`."""
         self.full: dict[str, str] = {}
         """The reason for each virtual host whose publishers are stopped."""
+        self.active = False
+        """See `AdmissionRule`."""
         self._hub = hub
         self._quota = quota
         self._gates = gates
@@ -92,7 +94,7 @@ class DiskShares:
         for host in {*hosts, *self.full}:
             if bool(problem := self._problem(host, reserves)) != (host in self.full):
                 self._set_full(host, problem)
-        self._hub.router.screen = self._screen if self.full else None
+        self.active = bool(self.full)
 
     def _measure(self) -> None:
         storage = self._hub.storage
@@ -130,7 +132,8 @@ class DiskShares:
             log.info("a virtual host may publish again", virtual_host=host)
             asyncio.get_running_loop().call_soon(gate.resume)
 
-    def _screen(self, incoming: IncomingBatch, admitted: Admitted) -> None:
+    def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
+        """Refuse the messages of full virtual hosts; see `AdmissionRule`."""
         # AMQP and MQTT route their own messages, and wait at the gate. A gRPC stream can serve several hosts.
         if not incoming.messages.targets:
             for queue, admission in admitted:

@@ -24,8 +24,7 @@ async def alarmed():
 
 async def test_growing_queue_is_paged_to_disk_without_raising_an_alarm(alarmed):
     await alarmed.open(queue("q"))
-    changes = []
-    alarmed.hub.on_blocked = changes.append
+    changes = alarmed.blocked_changes
     source = RecordingPublisher(alarmed.hub)
     for _ in range(60):
         source.send([message("q", bytes(1000)) for _ in range(1000)])
@@ -38,8 +37,7 @@ async def test_growing_queue_is_paged_to_disk_without_raising_an_alarm(alarmed):
 
 async def test_messages_that_cannot_be_paged_out_raise_the_memory_alarm_until_they_are_committed(alarmed):
     await alarmed.open(queue("q"))
-    changes = []
-    alarmed.hub.on_blocked = changes.append
+    changes = alarmed.blocked_changes
     source = RecordingPublisher(alarmed.hub)
     source.send([message("q", bytes(MEBIBYTE)) for _ in range(14)])
     await source.outcomes(14)

@@ -61,8 +61,7 @@ class TestFullDisk:
     async def test_full_disk_blocks_publishers_and_loses_no_confirmed_message(self, timed):
         timed.disk = PowerLossDisk()
         await timed.open(queue("q"), queue("o", bindings=("q",)))
-        changes = []
-        timed.hub.on_blocked = changes.append
+        changes = timed.blocked_changes
         await timed.publish("q", b"0")
         timed.disk.limit = timed.disk.used()
         source = RecordingPublisher(timed.hub)

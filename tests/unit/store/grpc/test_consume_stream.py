@@ -24,6 +24,10 @@ class FakeConsumerSession:
         self.failure = None
         self.wake = None
 
+    def connect(self, wake):
+        self.wake = wake
+        return self
+
     def put(self, *numbers):
         self.ready += numbers
         self.wake()
@@ -78,7 +82,7 @@ async def requests():
 
 @pytest.fixture
 async def stream(session):
-    return ConsumeStream(session)
+    return ConsumeStream(session.connect)
 
 
 @pytest.fixture

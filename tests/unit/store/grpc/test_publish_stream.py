@@ -25,6 +25,10 @@ class FakePublisherSession:
         self.closed = False
         self.wake = None
 
+    def connect(self, wake):
+        self.wake = wake
+        return self
+
     def open(self, name):
         self.name = name
 
@@ -62,7 +66,7 @@ async def requests():
 
 @pytest.fixture
 async def stream(session):
-    return PublishStream(session, "", Intake(1 << 20, 1 << 20))
+    return PublishStream(session.connect, "", Intake(1 << 20, 1 << 20))
 
 
 @pytest.fixture
@@ -179,7 +183,7 @@ async def test_blocked_stream_accepts_no_messages_and_notifies_the_client(reader
 
 
 async def test_stream_opened_while_the_store_is_blocked_is_notified_immediately(session, requests):
-    reader = Reader(PublishStream(session, "MEMORY", Intake(1 << 20, 1 << 20)).run(requests))
+    reader = Reader(PublishStream(session.connect, "MEMORY", Intake(1 << 20, 1 << 20)).run(requests))
     await settle()
     assert [response.blocked for response in reader.received] == ["MEMORY"]
     reader.task.cancel()
@@ -220,7 +224,7 @@ async def test_client_disconnect_closes_the_publisher_session(reader, requests, 
 async def test_no_request_is_read_while_the_memory_budget_is_exhausted(session, requests):
     intake = Intake(1000, 1000)
     intake.pin(1000)
-    reader = Reader(PublishStream(session, "", intake).run(requests))
+    reader = Reader(PublishStream(session.connect, "", intake).run(requests))
     requests.send(batch(1))
     await settle()
     assert requests.read == 0
@@ -237,7 +241,7 @@ async def test_no_request_is_read_while_the_memory_budget_is_exhausted(session, 
 )
 async def test_memory_pressure_ends_only_streams_that_may_hold_large_requests(session, requests, body, reading, ended):
     intake = Intake(1 << 20, 1 << 20)
-    reader = Reader(PublishStream(session, "DISK", intake).run(requests))
+    reader = Reader(PublishStream(session.connect, "DISK", intake).run(requests))
     if body:
         requests.send(batch(1, body=body))
     await settle()
@@ -253,11 +257,11 @@ async def test_memory_pressure_ends_only_streams_that_may_hold_large_requests(se
 async def test_client_that_does_not_read_confirms_does_not_block_other_publishers(session, requests, monkeypatch):
     monkeypatch.setattr(publish_stream, "MAX_UNCONFIRMED", 1)
     intake, other = Intake(1000, 1000), FakePublisherSession()
-    stuck = Reader(PublishStream(session, "", intake).run(requests))
+    stuck = Reader(PublishStream(session.connect, "", intake).run(requests))
     for first in (1, 2):
         requests.send(batch(first, body=bytes(2000)))
     await settle()
-    served = Reader(PublishStream(other, "", intake).run(Requests(batch(1))))
+    served = Reader(PublishStream(other.connect, "", intake).run(Requests(batch(1))))
     await settle()
     assert (session.batches, other.batches) == ([(1, 1)], [(1, 1)])
     stuck.task.cancel()
@@ -275,8 +279,8 @@ async def test_a_large_request_ends_the_other_large_reads_if_they_cannot_fit(fit
 
 async def test_a_large_request_is_published_only_after_the_streams_that_it_displaces_have_ended(session, requests):
     intake = Intake(1 << 30, 1 << 20, lambda _: False)
-    displaced = Reader(PublishStream(FakePublisherSession(), "", intake).run(Requests()))
-    reader = Reader(PublishStream(session, "", intake).run(requests))
+    displaced = Reader(PublishStream(FakePublisherSession().connect, "", intake).run(Requests()))
+    reader = Reader(PublishStream(session.connect, "", intake).run(requests))
     ended_at_publish = []
     session.publish = lambda *_: ended_at_publish.append(displaced.task.done())
     await settle()

@@ -56,7 +56,7 @@ class QueueClaim:
         self._periods = Periods(core.backing.mark, {})
         self._expired = ExpiredPositions(core.backing.mark, self._occupied)
         self._backlog = TransientBacklog(core.backing.mark, {})
-        core.on_overflow = self._note_overflow
+        self._records_expiries = False
         self._has_had_transients = False
         self._token = 0
         self.owner = ""
@@ -75,7 +75,7 @@ class QueueClaim:
         self._incarnation = Incarnation(self._core.backing.mark, marks)
         self._periods = Periods(self._core.backing.mark, marks)
         if self._levels and (RECORDING_MARK in marks or self.owner or any(self._reserved)):
-            self._core.on_expired = self._add_expired
+            self._records_expiries = True
             self._expired.restore(marks)
             self._backlog = TransientBacklog(self._core.backing.mark, marks)
             # What the restart has dropped counts as expired, unless damage may have taken it.
@@ -86,7 +86,7 @@ class QueueClaim:
             for priority, level in enumerate(self._levels):
                 level.skip_to(self._expired.end_of_level(base := self._base(priority)) - base)
 
-    def _note_overflow(self, runs: Sequence[Run]) -> None:
+    def note_overflow(self, runs: Sequence[Run]) -> None:
         """Keep a restart from taking these messages for transient ones, which would hide their loss."""
         for run in runs if self._backlog.ranges else ():
             self._backlog.forget_before(self._base(run.level) + run.last + 1)
@@ -199,9 +199,9 @@ class QueueClaim:
 
     def _record_expiries(self) -> None:
         """Start to record expired messages. It costs marks, so a queue without such a reader does not."""
-        if self._core.on_expired:
+        if self._records_expiries:
             return
-        self._core.on_expired = self._add_expired
+        self._records_expiries = True
         self._core.backing.mark(RECORDING_MARK, 1)
         # What left before the first reader came is no loss to it, also if there are too many gaps to list.
         for priority, level in enumerate(self._levels):
@@ -209,9 +209,11 @@ class QueueClaim:
             if len(occupied) > MAX_LISTED_GAPS + 1:
                 self._expired.add(range(one.stop, other.start) for one, other in pairwise(occupied))
 
-    def _add_expired(self, spans: Sequence[Span]) -> None:
-        position = self._core.backing.position
-        self._expired.add(range(start := position(span), start + span.count) for span in spans)
+    def note_expired(self, spans: Sequence[Span]) -> None:
+        """Record expired messages just before they are removed, if the queue has had a reader."""
+        if self._records_expiries:
+            position = self._core.backing.position
+            self._expired.add(range(start := position(span), start + span.count) for span in spans)
 
     async def read(self, request: pb.ReadRangeRequest) -> bytes:
         """Return a serialized response with the leading messages of a range, within the size limit but at least one."""

@@ -2,21 +2,16 @@
 
 import heapq
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, count
 from math import inf
-from typing import TYPE_CHECKING
 
+from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
 from forebay.runtime.grpc.response_size import receive_limit
 from forebay.store.backing.run import Run
 from forebay.store.queueing.delivery.outstanding import OutstandingDeliveries
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-from forebay.runtime.clock import Clock
 
 MAX_BATCH_MESSAGES = 200
 """Maximum number of messages that a consumer receives before the next one is served."""
@@ -29,6 +24,9 @@ MAX_OUTSTANDING = 65_535
 SENDING_SECONDS = 1.0
 """Time for which a consumer keeps its claim on further messages while its batch is being sent."""
 
+Settlement = tuple[range, int, int]
+"""Delivery numbers, their `Disposition`, and the delay of a requeue in milliseconds."""
+
 
 class Consumer:
     """Server-side state of a consumer. It receives nothing more until its assigned `batch` has been sent."""
@@ -38,6 +36,8 @@ class Consumer:
         name: str,
         peer: str = "",
         *,
+        wake: Callable[[], None] = lambda: None,
+        send_now: Callable[[int], bool] = lambda _: False,
         credit: int = 0,
         prefetch: int = 0,
         exclusive: bool = False,
@@ -57,10 +57,12 @@ class Consumer:
         self.no_ack = no_ack
         self.priority = priority
         self.receive_limit = receive_limit(max_response_bytes)
-        self.wake: Callable[[], None] = lambda: None
+        self.wake = wake
         """Called when there is something to send to the consumer."""
-        self.send_now: Callable[[int], bool] | None = None
+        self.send_now = send_now
         """Tries to send `batch`, given its size. Returns True if it did so, and could send the next one too."""
+        self.immediate = False
+        """Whether `send_now` may be called."""
         self.active = False
         """False while another consumer is the single active consumer."""
         self.turns = 1
@@ -98,6 +100,12 @@ class Consumer:
         if self.shared and self.shared.limit:
             capacity = min(capacity, self.shared.free)
         return capacity if capacity > 0 else 0
+
+    def disconnect(self) -> None:
+        """Stop calling its connection, and let go of it."""
+        self.immediate = False
+        self.wake = lambda: None
+        self.send_now = lambda _: False
 
     def wait_for_turn(self) -> None:
         """Line up at its shared limit, if that is why it has no capacity."""

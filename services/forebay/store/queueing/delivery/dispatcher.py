@@ -84,7 +84,10 @@ class DeliveryDispatcher:
         returned: Callable[[], None],
         guarded: Callable[[Callable[[], object]], None],
         followers: Followers | None,
+        *,
+        on_unused: Callable[[], None],
     ) -> None:
+        """`on_unused` is called when the last consumer has gone."""
         self._followers = followers
         self._core = core
         self._dead_letters = dead_letters
@@ -99,8 +102,7 @@ class DeliveryDispatcher:
         self.consumers = ConsumerSet(single=core.spec.single_active_consumer)
         self.holders: dict[Consumer, None] = {}
         """Consumers that get no more batches, but may still settle what they have."""
-        self.on_unused: Callable[[], None] = lambda: None
-        """Called when the last consumer has gone."""
+        self._on_unused = on_unused
         self._guarded = guarded
         self.capacity = ConsumerCapacity(core.clock)
         self._uncertain_below: Sequence[int] = ()
@@ -236,7 +238,7 @@ class DeliveryDispatcher:
         core = self._core
         count = len(arrivals.ids)
         consumer = self.consumers.next()
-        if not (consumer and consumer.no_ack and consumer.send_now and core.deliveries.available):
+        if not (consumer and consumer.no_ack and consumer.immediate and core.deliveries.available):
             return False
         if len(self.consumers) > 1 or (count > 1 and count > consumer.capacity):
             return False
@@ -303,7 +305,7 @@ class DeliveryDispatcher:
 
     def _send(self, consumer: Consumer, size_bytes: int) -> None:
         """Send a consumer's batch at once, or else leave it to the consumer, which then asks for the next."""
-        if consumer.send_now and consumer.send_now(size_bytes):
+        if consumer.immediate and consumer.send_now(size_bytes):
             self.consumers.rotate(consumer)
             return
         core = self._core
@@ -371,7 +373,7 @@ class DeliveryDispatcher:
         before = len(self.consumers)
         self.consumers.remove(consumer)
         if before and not len(self.consumers):
-            self.on_unused()
+            self._on_unused()
 
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
         """Remove a consumer and take back what it holds. last_seen: as in ConsumeRequest; None if unknown."""

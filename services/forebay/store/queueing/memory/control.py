@@ -25,9 +25,8 @@ class MemoryControl:
     def __init__(
         self, shares: MemoryShares, process: ProcessMemory, clock: Clock, check_due: Callable[[], None]
     ) -> None:
-        self.check_due = check_due
         self.queues = MemoryMonitor()
-        self.on_check: Callable[[], None] = lambda: None
+        self.check_listeners: list[Callable[[], None]] = []
         """Called at each check, so that a burst cannot outrun the limits of its virtual host."""
         self.intake = Intake(shares.intake, shares.largest_message, process.can_receive)
         self.deliveries = TransferBudget(shares.deliveries)
@@ -35,6 +34,8 @@ class MemoryControl:
         self.process = process
         self.problem = ""
         """Describes lasting pressure, for the alarm; empty if there is none."""
+        self._check_due = check_due
+        self._stopped = False
         self._clock = clock
         self._grown = 0
         self._changes_at = inf
@@ -47,15 +48,20 @@ class MemoryControl:
             asyncio.get_running_loop().call_soon(self._check_if_due)
 
     def _check_if_due(self) -> None:
-        if self._grown >= self.shares.check_after:
-            self.check_due()
+        if self._grown >= self.shares.check_after and not self._stopped:
+            self._check_due()
+
+    def stop(self) -> None:
+        """Ask for no more checks, because the queues are closing."""
+        self._stopped = True
 
     def check(self) -> int:
         """Enforce the shares, and return the bytes that messages use."""
         self._grown = 0
         self._shrink_at = 0.0  # A few large loads within one interval would fill the remaining memory.
         self.check_process()
-        self.on_check()
+        for listener in self.check_listeners:
+            listener()
         used = self.queues.check(self.shares)
         # The queues of a fanout share one body, which the intake has counted once.
         return used - max(0, self.queues.uncommitted - self.intake.pinned)

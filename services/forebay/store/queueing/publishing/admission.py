@@ -30,6 +30,8 @@ class Admission:
     """The virtual host may store no more, so nothing that is refused becomes a dead letter."""
     overdue: Set[int] = frozenset()
     """Those of `kept` that have expired on arrival. They are stored so that their dead letters cannot be lost."""
+    passing: Set[int] = frozenset()
+    """Those of `kept` that the queue only passes on to connected subscribers, so that they do not count as stored."""
 
     def refuse(self, reasons: Mapping[int, str]) -> None:
         """Refuse some of `kept` after all, given by their positions."""

@@ -1,10 +1,11 @@
 """Routes batches of messages to the queues that their exchanges select, storing each body once."""
 
 import os
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import repeat
 from struct import Struct
+from typing import Protocol
 
 from forebay.msgstore import Put
 from forebay.msgstore.queue_index.marks import MAX_MARKS
@@ -26,17 +27,22 @@ from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 
-MQTT_LOG = "amq.mqtt.messages"
-"""Name of the queue that holds the messages of MQTT subscribers, and the retained ones."""
 _ID = Struct(">8sQ")
 """Message ID: a random prefix chosen at startup, and a counter."""
 
+Shares = list[tuple[QueueProcess, Sequence[int]]]
 Admitted = Sequence[tuple[QueueProcess, Admission]]
 
 
-def with_log(targets: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the queues of a retained message, which `MQTT_LOG` takes even without subscribers."""
-    return targets if MQTT_LOG in targets else (*targets, MQTT_LOG)
+class AdmissionRule(Protocol):
+    """Sees what the queues have admitted from a publisher, and may refuse more."""
+
+    active: bool
+    """While it is False, the rule is skipped and costs nothing."""
+
+    def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
+        """Change the admissions, before any message has entered a queue."""
+        ...
 
 
 class MessageRouter:
@@ -52,10 +58,8 @@ class MessageRouter:
         self.reconfiguring = True
         """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
         self.delayed_bytes = DelayedBytes()
-        self.screen: Callable[[IncomingBatch, Admitted], None] | None = None
-        """Sees what the queues have admitted from a publisher, and may refuse more."""
-        self.screen_mqtt: Callable[[IncomingBatch, Admission], Set[int]] | None = None
-        """Like `screen`, for `MQTT_LOG`. Returns the messages that it only passes on to connected subscribers."""
+        self.rules: list[AdmissionRule] = []
+        """Applied in order, after the limits of each queue. They do not apply to dead letters."""
         self._committer = committer
         self._start = os.urandom(8)
         self._ids = 0
@@ -69,26 +73,32 @@ class MessageRouter:
         """
         incoming.ids = self._new_ids(len(incoming.contents))
         shares = self._shares(incoming)
-        if oversized := incoming.oversized:
-            shares = [(queue, [at for at in positions if at not in oversized]) for queue, positions in shares]
-            for at, reason in oversized.items():
-                confirm.note([at], TOO_LARGE, reason)
+        if incoming.oversized:
+            shares = _without_oversized(shares, incoming.oversized, confirm)
         admitted = [(queue, queue.admit(incoming, positions, name, confirm.first)) for queue, positions in shares]
-        if self.screen:
-            self.screen(incoming, admitted)
-        passing = self._apply_mqtt_rules(incoming, admitted, confirm) if self.screen_mqtt else None
+        for rule in self.rules:
+            if rule.active:
+                rule.review(incoming, admitted)
+        passing: list[int] = []
+        has_refusals = False
+        for _, admission in admitted:
+            passing += admission.passing
+            has_refusals |= bool(admission.refused)
+        if has_refusals and incoming.messages.targets:
+            withdraw_refused(incoming.messages.targets, admitted, confirm)
         targets = fanouts(shares, len(incoming.contents))
         if name:
-            if 0 in (takers := _takers(targets, admitted, passing or ())):
+            if 0 in (takers := _takers(targets, admitted, passing)):
                 # A queue may be bound to that address later, and must not take the message for a duplicate then.
                 numbers = incoming.numbers or range(confirm.first, confirm.first + len(incoming.contents))
                 incoming.untaken = [number for number, count in zip(numbers, takers, strict=True) if not count]
-            taken_from = stream_first
-            if incoming.numbers:
-                refused = (incoming.numbers[each.refused[-1]] for _, each in admitted if each.refused)
-                taken_from = self._origin_first(name, sorted([*incoming.untaken[-1:], *refused]))
+            taken_from = (
+                self._origin_first(name, incoming.numbers, incoming.untaken, admitted)
+                if incoming.numbers
+                else stream_first
+            )
             for queue, admission in admitted:
-                taken = _without(admission, passing) if passing and queue.spec.name == MQTT_LOG else admission
+                taken = _without_passing(admission) if admission.passing else admission
                 queue.record_sequences(name, confirm.first, taken_from, taken, incoming)
         self._enter(incoming, confirm, admitted, targets)
         if passing:
@@ -96,26 +106,12 @@ class MessageRouter:
         confirm.close()
         return incoming.untaken[-1] + 1 if incoming.untaken and not incoming.numbers else stream_first
 
-    def _apply_mqtt_rules(
-        self, incoming: IncomingBatch, admitted: Admitted, confirm: PendingConfirm
-    ) -> Set[int] | None:
-        """Apply `screen_mqtt` and `withdraw_refused`, and return the result of the former."""
-        passing = None
-        refused = False
-        for queue, admission in admitted:
-            if queue.spec.name == MQTT_LOG and self.screen_mqtt:
-                passing = self.screen_mqtt(incoming, admission)
-            if admission.refused:
-                refused = True
-        if refused and incoming.messages.targets:
-            withdraw_refused(incoming.messages.targets, admitted, confirm)
-        return passing
-
-    def _origin_first(self, name: bytes, untaken: Sequence[int]) -> int:
+    def _origin_first(self, name: bytes, numbers: Sequence[int], untaken: Sequence[int], admitted: Admitted) -> int:
         """Return the `stream_first` of an origin, whose batches may come in any streams, and note it for the next."""
         first = self._origins.get(name, 0)
-        if untaken:
-            self._origins[name] = max(self._origins.pop(name, 0), untaken[-1] + 1)
+        refused = (numbers[each.refused[-1]] for _, each in admitted if each.refused)
+        if last_untaken := [*untaken[-1:], *refused]:
+            self._origins[name] = max(self._origins.pop(name, 0), max(last_untaken) + 1)
             if len(self._origins) > MAX_MARKS:
                 del self._origins[next(iter(self._origins))]
         return first
@@ -188,7 +184,7 @@ class MessageRouter:
         targets = delayed_routes.release(self.topology, message)
         return self.route(message) if targets is None else targets
 
-    def _shares(self, incoming: IncomingBatch) -> list[tuple[QueueProcess, Sequence[int]]]:
+    def _shares(self, incoming: IncomingBatch) -> Shares:
         """Return each target queue with the positions of its messages, in order."""
         messages = incoming.messages
         if messages.targets:
@@ -220,10 +216,11 @@ class MessageRouter:
         if exchange is not None and (copies := copies_of(message)):
             further = (name for key in copies for name in self.topology.route(exchange, key, message))
             targets = tuple(dict.fromkeys((*targets, *further)))
-        if message.retain:
-            return with_log(targets)
-        if targets == (MQTT_LOG,) and message.deaths:
-            return ()  # A dead letter waits for a queue, whoever is watching its topic.
+        if subscribers := self.topology.subscribers:
+            if message.retain:
+                return targets if subscribers.log in targets else (*targets, subscribers.log)
+            if targets == (subscribers.log,) and message.deaths:
+                return ()  # A dead letter waits for a queue, whoever is watching its topic.
         return (DELAYED,) if targets and message.delay_ms else targets
 
     def _enter(
@@ -331,8 +328,15 @@ def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[
     return numbers
 
 
-def _without(admission: Admission, positions: Set[int]) -> Admission:
-    return replace(admission, kept=[at for at in admission.kept if at not in positions])
+def _without_oversized(shares: Shares, reasons: Mapping[int, str], confirm: PendingConfirm) -> Shares:
+    """Refuse the messages that exceed the Store's size limit."""
+    for at, reason in reasons.items():
+        confirm.note([at], TOO_LARGE, reason)
+    return [(queue, [at for at in positions if at not in reasons]) for queue, positions in shares]
+
+
+def _without_passing(admission: Admission) -> Admission:
+    return replace(admission, kept=[at for at in admission.kept if at not in admission.passing])
 
 
 def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int]) -> list[int]:

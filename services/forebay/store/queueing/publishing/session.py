@@ -42,6 +42,7 @@ class HubPublisher:
     def __init__(
         self,
         name: str,
+        wake: Callable[[], None],
         publish: Publish,
         read: Callable[[Messages, str, int], IncomingBatch],
         closed: Callable[["HubPublisher"], None],
@@ -52,7 +53,8 @@ class HubPublisher:
 
         `pin` is called with the memory of each batch, and with its negative once the batch has its outcomes.
         """
-        self.wake: Callable[[], None] = lambda: None
+        self.wake = wake
+        """Called when `take` has outcomes or `unconfirmed_bytes` decreases."""
         self.unconfirmed_bytes = 0
         self._name = name
         self._publish = publish

@@ -37,6 +37,19 @@ class Trace(NamedTuple):
     """Whether that depends on nothing but the exchange and the routing key."""
 
 
+class Subscribers(NamedTuple):
+    """Clients that receive from `amq.topic` without a binding."""
+
+    targets: Callable[[str, str], list[str]]
+    """Returns their queues for a virtual host and an address."""
+    log: str
+    """The one of those that keeps a message only for as long as a subscriber needs it, or if it is retained."""
+
+
+def _no_alternate(_exchange: str, /) -> str | None:
+    return None
+
+
 class Topology:
     """A Store's exchanges and bindings. A binding whose source or destination is missing has no effect meanwhile."""
 
@@ -45,13 +58,12 @@ class Topology:
         self.exchanges: dict[str, ExchangeSpec] = {}
         self.bindings: Counter[Binding] = Counter()
         """Each binding with the number of its owners: a resource and a client can both define it."""
-        self.subscribers: Callable[[str, str], list[str]] | None = None
-        """Returns further queues for a virtual host and an address on its `amq.topic`."""
-        self.default_alternate: Callable[[str], str | None] = lambda _: None
-        """Returns the alternate exchange of one that names none itself."""
+        self.subscribers: Subscribers | None = None
+        """None until the Store has had any."""
         self.version = 0
         """Increases whenever a route may have changed."""
         self._queues = queues
+        self._default_alternate = _no_alternate
         self._configured: Counter[Binding] = Counter()
         """The part of `bindings` that resources own."""
         self._watchers: list[Callable[[], None]] = []
@@ -72,6 +84,16 @@ class Topology:
     def watch(self, on_change: Callable[[], None]) -> None:
         """Call a function once, when a route may have changed."""
         self._watchers.append(on_change)
+
+    def set_subscribers(self, subscribers: Subscribers) -> None:
+        """Route to subscribers too."""
+        self.subscribers = subscribers
+        self.changed()
+
+    def set_default_alternates(self, alternate_of: Callable[[str], str | None]) -> None:
+        """Change the alternate exchanges of the exchanges that name none themselves."""
+        self._default_alternate = alternate_of
+        self.changed()
 
     def add_host(self, virtual_host: str) -> None:
         """Create the built-in exchanges of a virtual host, unless they exist."""
@@ -166,7 +188,7 @@ class Topology:
         return False
 
     def _alternate(self, spec: ExchangeSpec) -> str | None:
-        return self.default_alternate(spec.name) if spec.alternate is None else spec.alternate
+        return self._default_alternate(spec.name) if spec.alternate is None else spec.alternate
 
     def trace(self, exchange: str | None, key: str, message: pb.Message, *, delay: bool = True) -> Trace:
         """Like `route`, with details and without the cache. Without `delay`, no exchange holds the message back."""
@@ -195,7 +217,7 @@ class Topology:
             pending += [each.destination for each in bindings if each.to_exchange]
             queues.update({each.destination: None for each in bindings if not each.to_exchange})
             if local == TOPIC_EXCHANGE and self.subscribers:
-                queues.update(dict.fromkeys(self.subscribers(host, key)))
+                queues.update(dict.fromkeys(self.subscribers.targets(host, key)))
             if not bindings and (alternate := self._alternate(spec)) is not None:
                 pending.append(alternate)
         return Trace(tuple(queues), delayed_by, cacheable)

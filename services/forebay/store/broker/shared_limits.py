@@ -3,21 +3,35 @@
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from math import inf
-from typing import TYPE_CHECKING
+from typing import Protocol
 
+from forebay.api.v1alpha1 import MqttSettings
 from forebay.runtime.errors import UnavailableError
-from forebay.store.mqtt.context import Context
+from forebay.store.broker.declared_queues import DeclaredQueues
+from forebay.store.broker.queue import Queue
+from forebay.store.broker.table import Table
+from forebay.store.queueing.live_queue import LiveQueue, QueueListeners
 from forebay.store.queueing.queue_process import QueueProcess
-from forebay.util.qualified_names import split
-
-if TYPE_CHECKING:
-    from forebay.store.queueing.live_queue import LiveQueue
 
 PREFIX = "share/"
 """A key continues with the name of the queue. Its value is the number and size of the messages in the allowance."""
 BURST_FACTOR = 10
 """A connected group may exceed a low limit by this factor, since a burst is queued before any member has its turn."""
 MAX_BURST = 100_000
+
+
+class GroupOwner(Protocol):
+    """The side of the protocol that has shared subscriptions."""
+
+    settings: MqttSettings
+
+    def count_group_overflow(self, queue: str, count: int) -> None:
+        """Count messages that were dropped because a group's queue is full."""
+        ...
+
+    def count_group_offline(self) -> None:
+        """Count a message that was dropped because no member of a group is connected."""
+        ...
 
 
 @dataclass(slots=True)
@@ -35,39 +49,33 @@ class SharedLimits:
     one can be larger, which keeps the backlog of a release without limits.
     """
 
-    def __init__(self, context: Context) -> None:
-        self._context = context
+    def __init__(self, owner: GroupOwner, queues: DeclaredQueues, table: Table, listeners: QueueListeners) -> None:
+        self._owner = owner
+        self._queues = queues
+        self._table = table
         self._groups: dict[str, _Group] = {}
         self._changed: set[str] = set()
         """The queues that have started, dropped messages or got new settings."""
+        listeners.started.append(self._note_change)
+        listeners.overflowed.append(self._note_change)
 
-    def watch(self, queue: QueueProcess) -> None:
-        """Limit a queue from the next `update` on."""
-        name = queue.spec.name
-        self._changed.add(name)
-        if name in self._groups and self._groups[name].queue is queue:
-            return
-        self._groups[name] = _Group(queue)
-        on_started = queue.on_started
-
-        def watch_drops(live: "LiveQueue") -> None:
-            live.core.on_overflow = lambda _: self._changed.add(name)
-
-        def started(live: "LiveQueue") -> None:
-            on_started(live)
-            watch_drops(live)
+    def watch(self, name: str) -> None:
+        """Limit a queue from the next `update` on, if it exists."""
+        if declared := self._queues.by_name.get(name):
             self._changed.add(name)
+            if name not in self._groups or self._groups[name].queue is not declared.process:
+                self._groups[name] = _Group(declared.process)
 
-        queue.on_started = started
-        if queue.live:
-            watch_drops(queue.live)
+    def _note_change(self, live: LiveQueue) -> None:
+        if live.core.spec.name in self._groups:
+            self._changed.add(live.core.spec.name)
 
     def forget(self, name: str) -> None:
         """Handle the removal of a queue."""
         self._groups.pop(name, None)
-        self._context.table.delete(PREFIX + name)
+        self._table.delete(PREFIX + name)
 
-    def members_change(self, queue: QueueProcess, difference: int) -> None:
+    def members_change(self, queue: Queue, difference: int) -> None:
         """Call it before a member joins (1) or leaves (-1), because the messages that it returns need room."""
         group = self._groups.get(queue.spec.name)
         if group and group.queue is queue:
@@ -83,7 +91,7 @@ class SharedLimits:
 
     @property
     def _burst(self) -> int:
-        limit = self._context.settings.max_session_messages
+        limit = self._owner.settings.max_session_messages
         return max(limit, min(BURST_FACTOR * limit, MAX_BURST))
 
     def _apply(self, group: _Group, joining: int = 0) -> None:
@@ -95,7 +103,7 @@ class SharedLimits:
         if not group.is_measured:
             self._measure(spec.name, queue.live)
             group.is_measured = True
-        settings = self._context.settings
+        settings = self._owner.settings
         count, size = self._allowance(spec.name)
         is_connected = len(queue.live.dispatcher.consumers) + joining > 0
         max_length = max(count + settings.max_session_messages, self._burst if is_connected else 0)
@@ -105,34 +113,32 @@ class SharedLimits:
                 queue.change(spec)
         if dropped := queue.counters.dropped - group.dropped:
             group.dropped += dropped
-            self._count_drops(spec.name, dropped)
+            self._owner.count_group_overflow(spec.name, dropped)
 
-    def _measure(self, name: str, live: "LiveQueue") -> None:
+    def _measure(self, name: str, live: LiveQueue) -> None:
         depth = live.core.depth
         count = depth.ready + depth.unacked
         size = depth.ready_bytes + depth.unacked_bytes
-        if PREFIX + name in self._context.table.values:
+        if PREFIX + name in self._table.values:
             last_count, last_size = self._allowance(name)
             count = min(count, max(last_count, self._burst + depth.unacked))
-            size = min(size, max(last_size, self._context.settings.max_session_bytes + depth.unacked_bytes))
-        self._context.table.put(PREFIX + name, b"%d %d" % (count, size))
+            size = min(size, max(last_size, self._owner.settings.max_session_bytes + depth.unacked_bytes))
+        self._table.put(PREFIX + name, b"%d %d" % (count, size))
 
     def _allowance(self, name: str) -> list[int]:
-        return [int(each) for each in self._context.table.values[PREFIX + name].split()]
+        return [int(each) for each in self._table.values[PREFIX + name].split()]
 
-    def admits_qos_0(self, queue: QueueProcess) -> bool:
+    def admits_qos_0(self, name: str) -> bool:
         """Return whether a member is connected and the queue is less than half full. Otherwise count a drop."""
+        if name not in self._queues.by_name:
+            return False
+        queue = self._queues.by_name[name].process
         if not (queue.live and len(queue.live.dispatcher.consumers)):
-            self._context.drops["offline"] += 1
+            self._owner.count_group_offline()
             return False
         spec = queue.spec
         backing = queue.live.core.backing
         if 2 * len(backing) >= (spec.max_length or inf) or 2 * backing.octets >= (spec.max_bytes or inf):
-            self._count_drops(spec.name, 1)
+            self._owner.count_group_overflow(spec.name, 1)
             return False
         return True
-
-    def _count_drops(self, name: str, count: int) -> None:
-        self._context.drops["session-limit"] += count
-        problem = f"messages of the shared subscription {split(name)[1]!r} were dropped, because its backlog is full"
-        self._context.report("BACKLOG_FULL", f"{problem}: raise spec.mqtt.maxSessionMessages or maxSessionBytes", name)
