@@ -8,7 +8,7 @@ from forebay.msgstore import reclaimer
 from forebay.msgstore.reserve import Reserve
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.grpc.servicer import store_status
-from forebay.store.queueing import group_committer
+from forebay.store.queueing.commit import group_committer
 from support.common.ballast import FakeBallast, fill
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, REJECT, HubHarness, RecordingConsumer, RecordingPublisher, message, queue

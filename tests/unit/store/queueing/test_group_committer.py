@@ -6,7 +6,7 @@ import pytest
 
 from forebay.msgstore import JournalPosition
 from forebay.store.backing.protocol import Batch
-from forebay.store.queueing.group_committer import FsyncPolicy, GroupCommitter
+from forebay.store.queueing.commit.group_committer import FsyncPolicy, GroupCommitter
 from forebay.store.storage import Storage
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk

@@ -14,12 +14,12 @@ from forebay.runtime.grpc.response_size import exceeds_receive_limit
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.queueing import dead_letters as dead_letters_module
+from forebay.store.queueing.commit.group_committer import Followers
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.consumers import SENDING_SECONDS, Consumer, ConsumerCapacity, ConsumerSet
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
-from forebay.store.queueing.group_committer import Followers
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 
 log = structlog.stdlib.get_logger(__name__)

@@ -13,8 +13,8 @@ from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.copy_keys import copies_of
 from forebay.store.queueing import dead_letters
+from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
-from forebay.store.queueing.group_committer import GroupCommitter
 from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.delayed_bytes import DelayedBytes

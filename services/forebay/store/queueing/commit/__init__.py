@@ -1,0 +1,1 @@
+"""Group commit: when the changes of the queues are written, replicated and confirmed."""
