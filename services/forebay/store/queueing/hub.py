@@ -88,10 +88,15 @@ class QueueHub:
         self._full = {False: "", True: ""}
         """The disk error of the other queues' commits, and of the temporary queues'."""
         self._blocked = ""
-        self._committer = GroupCommitter(storage, clock, fsync_policy(spec), followers)
+        self._committer = GroupCommitter(
+            storage,
+            clock,
+            fsync_policy(spec),
+            followers,
+            on_full=partial(self._on_disk_full, False),
+            write_output=self.loop_pass.write_now,
+        )
         self._followers = followers
-        self._committer.on_full = partial(self._on_disk_full, False)
-        self._committer.write_output = self.loop_pass.write_now
         self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
         self._temporary_committer: GroupCommitter | None = None
         self.router = MessageRouter(self._committer_of)
@@ -269,8 +274,8 @@ class QueueHub:
             persistent=self._storage.persistent.stats,
             transient=self._storage.transient.stats,
             index_writes=self._committer.writes,
-            index_syncs=self._committer.syncs + logged.syncs,
-            index_sync_seconds=self._committer.sync_seconds + logged.sync_seconds,
+            index_syncs=self._committer.unlogged.syncs + logged.syncs,
+            index_sync_seconds=self._committer.unlogged.sync_seconds + logged.sync_seconds,
             unconfirmed=sum(publisher.unconfirmed for publisher in self._publishers),
             disk_free=self._storage.disk.free_bytes(),
             disk_limit=self._spec.storage.free_limit,
@@ -350,8 +355,13 @@ class QueueHub:
         if not queue.temporary:
             return self._committer
         if self._temporary_committer is None:
-            self._temporary_committer = GroupCommitter(self._storage, self._clock, FsyncPolicy("none"), uses_log=False)
-            self._temporary_committer.on_full = partial(self._on_disk_full, True)
+            self._temporary_committer = GroupCommitter(
+                self._storage,
+                self._clock,
+                FsyncPolicy("none"),
+                on_full=partial(self._on_disk_full, True),
+                uses_log=False,
+            )
             self._running.append(self._tasks.spawn("commit of temporary queues", self._temporary_committer.run))
         return self._temporary_committer
 

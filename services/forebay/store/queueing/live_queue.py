@@ -22,7 +22,8 @@ from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.backing.variable_queue import VariableQueue
 from forebay.store.queueing import dead_letters, limits
 from forebay.store.queueing.claims.claim import QueueClaim
-from forebay.store.queueing.commit.group_committer import CommitWaiter, FutureWaiter, GroupCommitter, RemovalFuture
+from forebay.store.queueing.commit.group_committer import GroupCommitter
+from forebay.store.queueing.commit.waiters import CommitWaiter, FutureWaiter, RemovalFuture
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher, Forward
 from forebay.store.queueing.delivery.dispatcher import DeliveryDispatcher
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES

@@ -7,7 +7,8 @@ from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.registry import BUILT_IN
 from forebay.store.backing.run import Run, Span, total
-from forebay.store.queueing.commit.group_committer import SETTLEMENT_SECONDS, CommitWaiter
+from forebay.store.queueing.commit.schedule import SETTLEMENT_SECONDS
+from forebay.store.queueing.commit.waiters import CommitWaiter
 from forebay.store.queueing.limits import QueueDepth
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec

@@ -8,7 +8,7 @@ from forebay.msgstore import reclaimer
 from forebay.msgstore.reserve import Reserve
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.grpc.servicer import store_status
-from forebay.store.queueing.commit import group_committer
+from forebay.store.queueing.commit import full_disk
 from support.common.ballast import FakeBallast, fill
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, REJECT, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
@@ -20,7 +20,7 @@ COUNT = 100
 @pytest.fixture
 async def queues(monkeypatch):
     monkeypatch.setattr(reclaimer, "ROUND_SECONDS", 0.02)
-    monkeypatch.setattr(group_committer, "RETRY_SECONDS", 0.02)
+    monkeypatch.setattr(full_disk, "RETRY_SECONDS", 0.02)
     queues = HubHarness(PowerLossDisk(limit=100 << 20))
     queues.ballast = FakeBallast(queues.disk)
     queues.reserve = lambda disk: Reserve(queues.ballast)
@@ -129,7 +129,7 @@ async def test_a_shutdown_neither_awaits_nor_records_a_message_whose_body_does_n
 
 
 async def test_postponed_messages_do_not_cause_one_checkpoint_after_another(queues, monkeypatch):
-    monkeypatch.setattr(group_committer, "RETRY_SECONDS", 1000)
+    monkeypatch.setattr(full_disk, "RETRY_SECONDS", 1000)
     monkeypatch.setattr("forebay.msgstore.queue_index.index.JOURNAL_LIMIT", 10)
     await queues.open(queue("q"), queue("other"))
     await queues.publish("other", *[b"x"] * 50)

@@ -77,7 +77,7 @@ async def test_transient_message_reaches_a_waiting_consumer_without_a_commit(cor
     await peer.call(Basic.Consume(0, "orders", "worker", no_ack=no_ack))
     await core.hub.flush()
     with monkeypatch.context() as patch:
-        patch.setattr(core.hub._committer, "_request", lambda: None)
+        patch.setattr(core.hub._committer._schedule, "request", lambda: None)
         peer.publish(b"x", delivery_mode=1)
         assert (await peer.receive()).body == b"x"
     counters = core.hub.queue("orders").counters

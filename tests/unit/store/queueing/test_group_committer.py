@@ -46,7 +46,7 @@ class FakeQueue:
 @pytest.fixture
 async def committer():
     storage = await Storage.open_on(PowerLossDisk(), FakeClock())
-    committer = GroupCommitter(storage, FakeClock(), FsyncPolicy())
+    committer = GroupCommitter(storage, FakeClock(), FsyncPolicy(), on_full=pytest.fail)
     running = asyncio.ensure_future(committer.run())
     yield committer
     running.cancel()

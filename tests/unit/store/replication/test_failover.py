@@ -277,7 +277,7 @@ async def test_a_message_resent_after_a_failover_is_stored_once_even_if_its_queu
     old = world.primary
     live = old.hub._queues["uid-plain"].live
     live.logged = False  # like a plug-in, whose commits wait for its checkpoints
-    old.hub._committer._checkpoints[live] = None  # one that never ends
+    old.hub._committer._checkpoints.running[live] = None  # one that never ends
     sending = asyncio.ensure_future(world.publish_numbered(old, "both", 3))
     await asyncio.sleep(1)
     await failover_seconds(world, Node.kill)

@@ -51,14 +51,14 @@ async def test_a_stalled_primary_hands_over_and_is_not_elected_again(world, busy
 
 def delay_index_writes(process, seconds):
     """Delay the primary's own writes, but not its test syncs."""
-    committer = process.hub._committer
-    write = committer._write
+    writer = process.hub._committer._writer
+    write = writer.write
 
-    async def delayed(batches):
+    async def delayed(batches, **options):
         await asyncio.sleep(seconds)
-        return await write(batches)
+        return await write(batches, **options)
 
-    committer._write = delayed
+    writer.write = delayed
 
 
 @scenario

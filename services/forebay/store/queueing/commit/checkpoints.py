@@ -1,0 +1,52 @@
+"""Runs the checkpoints that queues ask for after a commit, in the background."""
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import Executor
+from math import inf
+
+from forebay.runtime.clock import Clock
+from forebay.store.queueing.commit import full_disk
+from forebay.store.queueing.commit.participant import CommitParticipant
+
+
+class Checkpoints:
+    """At most one checkpoint per queue. `on_finished` receives the queue, and the error if there was one."""
+
+    def __init__(
+        self, pool: Executor, clock: Clock, on_finished: Callable[[CommitParticipant, Exception | None], None]
+    ) -> None:
+        self.running: dict[CommitParticipant, asyncio.Task[None]] = {}
+        self._pool = pool
+        self._clock = clock
+        self._on_finished = on_finished
+        self._paused_until = -inf
+
+    def start(self, participant: CommitParticipant) -> None:
+        """Start a queue's checkpoint, unless it has one running or checkpoints are paused."""
+        if participant not in self.running and self._clock.monotonic() >= self._paused_until:
+            self.running[participant] = asyncio.ensure_future(self._run(participant))
+
+    def pause(self) -> None:
+        """Start no checkpoint until it is time to try a full disk again."""
+        self._paused_until = self._clock.monotonic() + full_disk.RETRY_SECONDS
+
+    async def wait_for(self, participant: CommitParticipant) -> None:
+        """Wait until a queue's running checkpoint, if any, has finished."""
+        if task := self.running.get(participant):
+            await asyncio.wait([task])
+
+    async def wait_for_all(self) -> None:
+        """Wait until the running checkpoints have finished."""
+        if self.running:
+            await asyncio.wait(self.running.values())
+
+    async def _run(self, participant: CommitParticipant) -> None:
+        error: Exception | None = None
+        try:
+            await asyncio.get_running_loop().run_in_executor(self._pool, participant.checkpoint)
+        except Exception as failure:  # noqa: BLE001 - passed on
+            error = failure
+        finally:
+            del self.running[participant]
+        self._on_finished(participant, error)

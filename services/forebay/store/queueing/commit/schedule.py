@@ -1,0 +1,79 @@
+"""Decides when the next commit starts, and which queues it includes."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from math import inf
+
+from forebay.store.queueing.commit.participant import CommitParticipant
+
+LAZY_COMMIT_SECONDS = 0.01
+"""Maximum delay of a change that nobody waits for, so that it can share a commit."""
+SETTLEMENT_SECONDS = 0.003
+"""The same for a settlement that is reported to its consumer."""
+
+
+class CommitSchedule:
+    """Runs one commit at a time. Changes made meanwhile accumulate for the next, so batches grow with load."""
+
+    def __init__(self) -> None:
+        self.changed: dict[CommitParticipant, None] = {}
+        """The participants of the next commit, which removes them."""
+        self._loop = asyncio.get_running_loop()
+        self._requested = False
+        self._idle: asyncio.Future[None] = self._loop.create_future()
+        """What `run` waits for while no commit is requested."""
+        self._lazy_delay = inf
+        """The shortest delay that was asked for since the last commit began."""
+        self._lazy_deadline = inf
+        self._timer_deadline = inf
+        self._lazy_timer: asyncio.TimerHandle | None = None
+
+    def add(self, participant: CommitParticipant) -> None:
+        """Include a changed queue in the next commit, and start that commit."""
+        self.changed[participant] = None
+        if not self._requested:
+            self.request()
+
+    def request(self) -> None:
+        """Start a commit as soon as the current one, if any, has finished."""
+        self._requested = True
+        if not self._idle.done():
+            self._idle.set_result(None)
+
+    def add_lazy(self, participant: CommitParticipant, seconds: float = LAZY_COMMIT_SECONDS) -> None:
+        """Include a changed queue in a commit that starts within some time."""
+        self.changed[participant] = None
+        if seconds < self._lazy_delay and not self._requested:
+            self._lazy_delay = seconds
+            self._lazy_deadline = min(self._lazy_deadline, self._loop.time() + seconds)
+            if self._lazy_deadline < self._timer_deadline:
+                self._set_timer()
+
+    def _set_timer(self) -> None:
+        """Set the timer. Commits leave it running, because replacing it costs more than a needless call."""
+        if self._lazy_timer:
+            self._lazy_timer.cancel()
+        self._timer_deadline = self._lazy_deadline
+        if self._lazy_deadline < inf:
+            self._lazy_timer = self._loop.call_at(self._lazy_deadline, self._on_timer)
+
+    def _on_timer(self) -> None:
+        if self._lazy_deadline <= self._timer_deadline:
+            self._lazy_deadline = inf
+            self.request()
+        self._set_timer()
+
+    async def run(self, commit: Callable[[], Awaitable[None]]) -> None:
+        """Call `commit` whenever one is due, until cancelled."""
+        while True:
+            if not self._requested:
+                self._idle = self._loop.create_future()
+                await self._idle
+            self._requested = False
+            self._lazy_delay = self._lazy_deadline = inf
+            await commit()
+
+    def close(self) -> None:
+        """Cancel the timer."""
+        if self._lazy_timer:
+            self._lazy_timer.cancel()
