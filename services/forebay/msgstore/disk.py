@@ -2,12 +2,14 @@
 
 import errno
 import os
+from abc import ABC, abstractmethod
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
 from forebay.msgstore.disk_observers import OBSERVERS
-from forebay.util.os_features import UNSUPPORTED, read_into, sync_data, write_vector
+from forebay.util.os_features import UNSUPPORTED, drop_cache, read_into, sync_data, write_vector
 
 Buffer = bytes | bytearray | memoryview
 """A bytes-like object with one-byte items."""
@@ -126,7 +128,66 @@ def replace(disk: Disk, name: str, data: Buffer) -> None:
     disk.sync_folder(name.rpartition("/")[0])
 
 
-class RealFile:
+class CachedFile(ABC):
+    """Base of a `File` behind a page cache, with the rule for a failed sync.
+
+    The kernel counts the pages of a failed sync as written. They stay readable, even for the next process, and later
+    syncs succeed without writing them. So they are written again at once, and recovery begins with `settle`.
+    """
+
+    _synced_bytes = 0
+    """The size at the last successful sync through this handle."""
+
+    def datasync(self) -> None:
+        """See `File`. After an error, the next sync covers the same content again."""
+        size = self.size()
+        try:
+            self._flush()
+        except OSError:
+            with suppress(OSError):  # `settle` then reveals what the disk lacks.
+                self._write_again()
+            raise
+        self._synced_bytes = size
+
+    def _write_again(self) -> None:
+        for offset in range(self._synced_bytes, self.size(), COPY_BLOCK):
+            self._overwrite(self.pread(COPY_BLOCK, offset), offset)
+
+    def truncate(self, size: int) -> None:
+        """See `File`."""
+        self._truncate(size)
+        self._synced_bytes = min(self._synced_bytes, size)
+
+    @abstractmethod
+    def size(self) -> int:
+        """See `File`."""
+
+    @abstractmethod
+    def pread(self, size: int, offset: int) -> bytes:
+        """See `File`."""
+
+    @abstractmethod
+    def drop_cache(self) -> None:
+        """Forget the pages that count as written."""
+
+    @abstractmethod
+    def _flush(self) -> None: ...
+
+    @abstractmethod
+    def _overwrite(self, data: bytes, offset: int) -> None: ...
+
+    @abstractmethod
+    def _truncate(self, size: int) -> None: ...
+
+
+def settle(file: File) -> None:
+    """Prepare a file for recovery after an unclean stop: afterwards, whatever is read from it is durable."""
+    file.datasync()
+    if isinstance(file, CachedFile):
+        file.drop_cache()
+
+
+class RealFile(CachedFile):
     """A `File` backed by a file descriptor."""
 
     def __init__(self, path: Path, name: str, flags: int) -> None:
@@ -228,16 +289,23 @@ class RealFile:
             return self.pread_into(buffer, offset, wait=True)
         return done if done == len(buffer) or offset + done >= self._end else None
 
-    def datasync(self) -> None:
-        """Call `fdatasync`."""
+    def drop_cache(self) -> None:
+        """See `CachedFile`."""
+        drop_cache(self._fd)
+
+    def _flush(self) -> None:
         sync_data(self._fd)
+
+    def _overwrite(self, data: bytes, offset: int) -> None:
+        done = 0
+        while done < len(data):
+            done += os.pwrite(self._fd, data[done:], offset + done)
 
     def size(self) -> int:
         """Return the file size in bytes."""
         return self._end
 
-    def truncate(self, size: int) -> None:
-        """Truncate the file. The next append starts at the new end."""
+    def _truncate(self, size: int) -> None:
         with OBSERVERS.truncating(self._path, size):
             os.ftruncate(self._fd, size)
         self._end = size

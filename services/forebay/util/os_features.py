@@ -31,6 +31,13 @@ def sync_data(descriptor: int) -> None:
     getattr(os, "fdatasync", os.fsync)(descriptor)
 
 
+def drop_cache(descriptor: int) -> None:
+    """Ask the kernel to forget the pages of a file that it counts as written, so that reads come from the disk."""
+    if hasattr(os, "posix_fadvise"):
+        with suppress(OSError):
+            os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def allocate(descriptor: int, size: int) -> None:
     """Extend an empty file to `size` zero bytes without leaving a hole. Raises `OSError` if the disk is full."""
     if hasattr(os, "posix_fallocate"):

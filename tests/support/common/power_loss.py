@@ -5,7 +5,7 @@ import random
 from collections.abc import Callable, Sequence
 from threading import RLock
 
-from forebay.msgstore.disk import Buffer, File
+from forebay.msgstore.disk import Buffer, CachedFile, File
 
 
 class PowerLoss(OSError):  # noqa: N818 - an event, not a kind of error
@@ -21,14 +21,30 @@ class Inode:
     def __init__(self, durable: bytes = b"") -> None:
         self.data = bytearray(durable)
         self.durable = durable
+        self.dropped: set[int] = set()
+        """The offsets whose write has failed. As in Linux, they count as written, and only the cache has them."""
+
+    def written(self) -> bytes:
+        """Return what the disk holds once everything that the cache counts as unwritten has been written."""
+        if not self.dropped:
+            return bytes(self.data)
+        content = bytearray(self.data)
+        for offset in self.dropped:
+            content[offset] = 0
+        return bytes(content)
+
+    def fail_writes(self) -> None:
+        """Drop everything that a sync would write."""
+        start = len(self.durable) if self.data.startswith(self.durable) else 0
+        self.dropped.update(range(start, len(self.data)))
 
     def survivor(self, chance: random.Random | None) -> bytes:
         """Return the content after a power loss: the synced part, and randomly a torn or zeroed part of the rest."""
         if chance is None or self.data == self.durable:
             return self.durable
         if not self.data.startswith(self.durable):
-            return chance.choice([self.durable, bytes(self.data)])
-        rest = bytes(self.data[len(self.durable) :])
+            return chance.choice([self.durable, self.written()])
+        rest = self.written()[len(self.durable) :]
         cut = chance.randrange(len(rest) + 1)
         return self.durable + chance.choice([b"", rest, rest[:cut], bytes(cut), bytes(cut) + rest[cut:]])
 
@@ -38,13 +54,17 @@ class PowerLossDisk:
 
     `crash_at` is the number of the operation (from 1) at which power is lost, or None for never. An interrupted
     append writes part of its data. `limit` is the capacity in bytes. `sync_errors` is the number of upcoming syncs
-    that fail.
+    that fail, and `fail_at` the number of a single one (from 1, as `syncs` counts). A failed sync drops its pages.
+    With `killed_in_sync`, the process ends before it sees the error.
     """
 
     def __init__(self, *, crash_at: int | None = None, limit: int = 1 << 40) -> None:
         self.crash_at = crash_at
         self.limit = limit
         self.sync_errors = 0
+        self.syncs = 0
+        self.fail_at: int | None = None
+        self.killed_in_sync = False
         self.operations = 0
         self.crashed = False
         self.before: PowerLossDisk | None = None
@@ -83,6 +103,7 @@ class PowerLossDisk:
     def settle(self) -> None:
         """Make everything durable, the damage done to `contents` included."""
         for inode in self._names.values():
+            inode.dropped.clear()
             inode.durable = bytes(inode.data)
         self._durable = dict(self._names)
         self._pending.clear()
@@ -174,12 +195,18 @@ class PowerLossDisk:
         with self.lock:
             return max(self.limit - self.used(), 0)
 
-    def sync_step(self) -> None:
-        """Count a sync, which fails when the test asked for it."""
+    def sync_step(self, *inodes: Inode) -> None:
+        """Sync these files, or fail if the test asked for it."""
         self.checked_step()
-        if self.sync_errors:
-            self.sync_errors -= 1
+        self.syncs += 1
+        if self.sync_errors or self.syncs == self.fail_at:
+            self.sync_errors = max(0, self.sync_errors - 1)
+            self.crashed = self.killed_in_sync
+            for inode in inodes:
+                inode.fail_writes()
             raise OSError(errno.EIO, "sync failed")
+        for inode in inodes:
+            inode.durable = inode.written()
 
     def _change(self, change: Callable[[dict[str, Inode]], None]) -> None:
         change(self._names)
@@ -197,7 +224,7 @@ class PowerLossDisk:
             raise FileNotFoundError(errno.ENOENT, name) from None
 
 
-class PowerLossFile:
+class PowerLossFile(CachedFile):
     """A file of a `PowerLossDisk`."""
 
     def __init__(self, disk: PowerLossDisk, name: str, inode: Inode) -> None:
@@ -235,18 +262,29 @@ class PowerLossFile:
         buffer[: len(data)] = data
         return len(data)
 
-    def datasync(self) -> None:
+    def drop_cache(self) -> None:
         with self._disk.lock:
-            self._disk.sync_step()
-            self._inode.durable = bytes(self._inode.data)
+            self._inode.data[:] = self._inode.written()
+            self._inode.dropped.clear()
+
+    def _flush(self) -> None:
+        with self._disk.lock:
+            self._disk.sync_step(self._inode)
+
+    def _overwrite(self, data: bytes, offset: int) -> None:
+        with self._disk.lock:
+            self._disk.checked_step()
+            self._inode.data[offset : offset + len(data)] = data
+            self._inode.dropped.difference_update(range(offset, offset + len(data)))
 
     def size(self) -> int:
         return len(self._inode.data)
 
-    def truncate(self, size: int) -> None:
+    def _truncate(self, size: int) -> None:
         with self._disk.lock:
             self._disk.checked_step()
             del self._inode.data[size:]
+            self._inode.dropped = {offset for offset in self._inode.dropped if offset < size}
 
     def close(self) -> None:
         pass

@@ -256,3 +256,24 @@ def test_replaced_file_in_new_directories_is_whole_and_survives_a_power_loss(tmp
             replace(disk, "a/b/file", content)
             assert syncs.durable() == {"a": None, "a/b": None, "a/b/file": content}
         assert syncs.versions("a/b/file") == {None, b"old", b"new"}
+
+
+def test_failed_sync_writes_the_unsynced_part_again(tmp_path, monkeypatch):
+    file = RealDisk(tmp_path).create("f")
+    file.append([b"synced"])
+    file.datasync()
+    file.append([b" and new"])
+    writes = []
+    write = os.pwrite
+
+    def fail(descriptor):
+        raise OSError(errno.EIO, "sync failed")
+
+    monkeypatch.setattr(os, "fdatasync", fail)
+    monkeypatch.setattr(os, "pwrite", lambda *arguments: writes.append(arguments[1:]) or write(*arguments))
+    with pytest.raises(OSError, match="sync failed"):
+        file.datasync()
+    assert writes == [(b" and new", 6)]
+    assert file.append([b"."]) == 14
+    file.close()
+    assert (tmp_path / "f").read_bytes() == b"synced and new."

@@ -3,7 +3,7 @@ import random
 
 import pytest
 
-from forebay.msgstore.disk import replace
+from forebay.msgstore.disk import replace, settle
 from support.common.power_loss import PowerLoss, PowerLossDisk
 
 
@@ -91,6 +91,31 @@ def test_injected_sync_error_fails_exactly_one_sync():
     with pytest.raises(OSError, match="sync failed"):
         file.datasync()
     file.datasync()
+
+
+def failed_sync(*, killed):
+    disk = PowerLossDisk()
+    file = written(disk, "f")
+    file.append([b"more"])
+    disk.sync_errors, disk.killed_in_sync = 1, killed
+    with pytest.raises(OSError, match="sync failed"):
+        file.datasync()
+    return disk.after_kill()
+
+
+def test_failed_sync_drops_its_pages_although_they_stay_readable_and_the_next_sync_succeeds():
+    disk = failed_sync(killed=True)
+    disk.open("f").datasync()
+    assert content(disk, "f") == b"datamore"
+    assert content(disk.after_power_loss(), "f") == b"data\0\0\0\0"
+
+
+@pytest.mark.parametrize(("killed", "expected"), [(False, b"datamore"), (True, b"data\0\0\0\0")])
+def test_after_a_failed_sync_a_settled_file_reads_as_the_disk_has_it(killed, expected):
+    disk = failed_sync(killed=killed)
+    settle(disk.open("f"))
+    assert content(disk, "f") == expected
+    assert content(disk.after_power_loss(), "f") == expected
 
 
 @pytest.mark.parametrize("crash_at", range(1, 7))

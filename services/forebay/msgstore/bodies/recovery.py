@@ -14,7 +14,7 @@ from forebay.msgstore.bodies.index import OFFSET_BITS, OFFSET_MASK, FileUsage, I
 from forebay.msgstore.bodies.message_file import MessageFile
 from forebay.msgstore.bodies.shared_state import SharedState
 from forebay.msgstore.bodies.writer import file_name
-from forebay.msgstore.disk import Disk, File
+from forebay.msgstore.disk import Disk, File, settle
 from forebay.msgstore.record import (
     FILE_HEAD_SIZE,
     HEAD_SIZE,
@@ -152,8 +152,8 @@ class Recovery:
         for number, file in sorted(self._shared.files.items()):
             self._shared.pin_files([file])
             try:
+                settle(file.opened)
                 self._read_file(file, heads[number], codec)
-                file.opened.datasync()
             finally:
                 self._shared.unpin([file])
         self._disk.sync_folder(self._directory)

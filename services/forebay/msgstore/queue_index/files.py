@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import NamedTuple
 
-from forebay.msgstore.disk import Disk, File
+from forebay.msgstore.disk import Disk, File, settle
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, FileHead, decode_file_head, encode_file_head, new_marker
 from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Damage, ScannedRecord, Scanner, guess_marker
@@ -94,6 +94,7 @@ class IndexDirectory:
         """
         handle = self.disk.open(self.name(file.kind, file.number))
         try:
+            settle(handle)
             report.files += 1
             report.size_bytes += handle.size()
             if file.head is None:
@@ -104,7 +105,7 @@ class IndexDirectory:
             report.add(scanner.damages)
             if scanner.damages and scanner.damages[-1].torn:
                 handle.truncate(scanner.damages[-1].offset)
-            handle.datasync()
+                handle.datasync()
             if file.kind is Kind.SEGMENT:
                 self.resize(file.number, handle.size())
         finally:

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from forebay.msgstore.bodies.deferred import DeferredBodies
 from forebay.msgstore.bodies.flying_writes import Put
-from forebay.msgstore.disk import Disk, File
+from forebay.msgstore.disk import Disk, File, settle
 from forebay.msgstore.errors import StoreClosedError
 from forebay.msgstore.queue_index.journal import DiskHealth, JournalPosition, Removals, Urgent, coalesce
 from forebay.msgstore.queue_index.records import ACKNOWLEDGE, DELIVER
@@ -97,6 +97,7 @@ class WriteAheadLog:
                 yield from self._recover_file(file, LogFile(number))
 
     def _recover_file(self, file: File, found: LogFile) -> Iterator[Commit]:
+        settle(file)
         reader = LogReader(file)
         previous = self.files[-1] if self.files else None
         # Otherwise the records before this file may have been deleted, because they were no longer needed.
@@ -115,7 +116,7 @@ class WriteAheadLog:
         self.report.add(reader.damages)
         if reader.damages and reader.damages[-1].torn:
             file.truncate(reader.damages[-1].offset)
-        file.datasync()
+            file.datasync()
         found.size = found.synced_bytes = file.size()
         self.files = [*self.files, found]
 
