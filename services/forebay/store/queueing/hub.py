@@ -30,11 +30,11 @@ from forebay.store.backing.queue_directory import queue_path
 from forebay.store.budgets.alarms import Alarms, NullAlarms, PressureAlarms
 from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
+from forebay.store.queueing.accounting.memory_control import MemoryControl
 from forebay.store.queueing.commit.group_committer import FsyncPolicy, GroupCommitter
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
 from forebay.store.queueing.loop_pass import LoopPass
-from forebay.store.queueing.memory.control import MemoryControl
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.router import DELAYED, MessageRouter

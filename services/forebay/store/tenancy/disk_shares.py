@@ -11,11 +11,11 @@ from forebay.store.broker.publish_gate import PublishGate
 from forebay.store.broker.table import Table
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import Quota, Reserves
+from forebay.store.queueing.accounting.stored_bytes import size_of
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, Admitted
-from forebay.store.queueing.stored_bytes import size_of
 from forebay.store.tenancy.undo_copies import UndoCopies
 from forebay.util.qualified_names import split
 

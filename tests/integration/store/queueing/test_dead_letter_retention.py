@@ -8,7 +8,7 @@ from forebay.api.v1alpha1 import StoreSpec
 from forebay.store.backing.index_pager import MAX_COUNTED
 from forebay.store.backing.run import Span
 from forebay.store.queueing import dead_letters
-from forebay.store.queueing.memory.usage import QueueMemory
+from forebay.store.queueing.accounting.memory_usage import QueueMemory
 from support.common.eventually import eventually
 from support.store.hub import CONFIRMED, REFUSED, REJECT, REQUEUE, RecordingConsumer, queue
 

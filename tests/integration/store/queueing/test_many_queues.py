@@ -9,7 +9,7 @@ from forebay.msgstore.queue_index import open_journals
 from forebay.store.budgets.alarms import PressureAlarms
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing import hub
-from forebay.store.queueing.memory import usage
+from forebay.store.queueing.accounting import memory_usage
 from support.store.hub import CONFIRMED, queue
 
 NAMES = [f"q{number}" for number in range(20)]
@@ -39,11 +39,11 @@ async def test_startup_preloading_respects_the_shared_message_budget(volatile, m
 
 
 async def test_a_memory_check_visits_the_changed_queues_and_a_few_others(volatile, monkeypatch):
-    monkeypatch.setattr(usage, "ROTATION", 2)
+    monkeypatch.setattr(memory_usage, "ROTATION", 2)
     await volatile.open(*map(queue, NAMES))
     await volatile.pass_time(hub.TICK_SECONDS)
     await volatile.publish(NAMES[10], bytes(1000))
-    with patch.object(usage.QueueMemory, "of", wraps=usage.QueueMemory.of) as measure:
+    with patch.object(memory_usage.QueueMemory, "of", wraps=memory_usage.QueueMemory.of) as measure:
         assert volatile.hub.snapshot().memory > 1000
     assert measure.call_count <= 3
 
@@ -71,7 +71,9 @@ async def test_many_small_backlogs_are_paged_out(volatile):
 
 
 async def test_metadata_of_one_queue_does_not_block_publishers_permanently(volatile, monkeypatch):
-    monkeypatch.setattr(usage, "RUN_OVERHEAD", 1 << 20)  # stands for thousands of messages that arrive one by one
+    monkeypatch.setattr(
+        memory_usage, "RUN_OVERHEAD", 1 << 20
+    )  # stands for thousands of messages that arrive one by one
     volatile.alarms = PressureAlarms(volatile.clock)
     volatile.store = StoreSpec.model_validate({"memory": {"limit": "128MiB", "highWatermark": 0.1}})
     await volatile.open(queue("q"))

@@ -9,7 +9,7 @@ from forebay.store.backing.queue_reader import LOAD_BYTES
 from forebay.store.budgets.alarms import PressureAlarms
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing import hub
-from forebay.store.queueing.memory import usage
+from forebay.store.queueing.accounting import memory_usage
 from forebay.store.storage import CountedBodies
 from support.common.fake_clock import settle
 from support.store.hub import (
@@ -129,7 +129,7 @@ async def test_a_message_that_the_memory_limit_cannot_hold_is_too_large(small):
 
 @pytest.fixture
 def _costly_messages(monkeypatch):
-    monkeypatch.setattr(usage, "MESSAGE_OVERHEAD", SHARES.held // 10)  # stands for tens of thousands
+    monkeypatch.setattr(memory_usage, "MESSAGE_OVERHEAD", SHARES.held // 10)  # stands for tens of thousands
 
 
 @pytest.mark.usefixtures("_costly_messages")

@@ -4,8 +4,8 @@ from math import inf
 
 import pytest
 
+from forebay.store.queueing.accounting import memory_usage
 from forebay.store.queueing.delivery.consumers import ConsumerCapacity
-from forebay.store.queueing.memory import usage
 from forebay.store.queueing.prequeue import Role, decide
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import MAX_DELAY, Timer
@@ -62,15 +62,15 @@ class TestTimer:
 
 class TestMemoryTarget:
     def test_memory_target_is_unlimited_below_the_threshold(self):
-        assert usage.target_duration(499, 500, [5.0]) == inf
+        assert memory_usage.target_duration(499, 500, [5.0]) == inf
 
     def test_memory_target_shrinks_as_usage_exceeds_the_threshold(self):
-        assert usage.target_duration(1000, 500, [4.0, 2.0, inf]) == pytest.approx(1.5)
-        assert usage.target_duration(2000, 500, [4.0, 2.0]) == pytest.approx(0.75)
+        assert memory_usage.target_duration(1000, 500, [4.0, 2.0, inf]) == pytest.approx(1.5)
+        assert memory_usage.target_duration(2000, 500, [4.0, 2.0]) == pytest.approx(0.75)
 
     def test_memory_target_is_zero_for_idle_queues_above_the_threshold(self):
-        assert usage.target_duration(600, 500, [inf]) == 0.0
-        assert usage.target_duration(600, 500, []) == 0.0
+        assert memory_usage.target_duration(600, 500, [inf]) == 0.0
+        assert memory_usage.target_duration(600, 500, []) == 0.0
 
 
 @pytest.mark.parametrize(

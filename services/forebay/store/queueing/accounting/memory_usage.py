@@ -10,9 +10,9 @@ from typing import NamedTuple
 from forebay.store.backing.positions import get_levels
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.memory_shares import MemoryShares
+from forebay.store.queueing.accounting.stored_bytes import StoredBytes
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD
-from forebay.store.queueing.stored_bytes import StoredBytes
 
 HELD_RUN_OVERHEAD = 900
 """Estimated bytes per run of held messages, including its entry with a consumer or in the redelivery schedule."""

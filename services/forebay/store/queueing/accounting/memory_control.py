@@ -9,7 +9,7 @@ from forebay.runtime.memory import Pressure, ProcessMemory
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
-from forebay.store.queueing.memory.usage import MemoryMonitor
+from forebay.store.queueing.accounting.memory_usage import MemoryMonitor
 
 ALARM_SECONDS = 1.0
 """Time for which the pressure must last before it raises the alarm, or be absent before it clears it."""

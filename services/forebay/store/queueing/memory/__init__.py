@@ -1,1 +1,0 @@
-"""Keeps a Store within its memory limit."""
