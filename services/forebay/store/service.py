@@ -3,12 +3,12 @@
 import asyncio
 import os
 import sys
-from collections.abc import Iterable, Iterator, Sequence, Sized
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 import grpc
 import structlog
@@ -60,6 +60,9 @@ from forebay.store.replication.primary.role import Primary
 from forebay.store.serving import ServingStore
 from forebay.store.storage import INDEXES
 
+if TYPE_CHECKING:
+    from forebay.runtime.grpc.open_calls import OpenCalls
+
 log = structlog.stdlib.get_logger(__name__)
 
 CONNECTIONS_SHARE = 0.5
@@ -102,7 +105,7 @@ class StoreService(BaseService[Store, Selection]):
         self._lifecycle = LifecycleManager(directory, self.resource, self._backend, self._clock, self.data_changed)
         self._authenticator = Authenticator(self._clock)
         self._callers = GrpcCallers(self._authenticator, cluster.certified if cluster else "")
-        self._connections = Connections(self._authenticator, self._connection_budget, self._clock)
+        self._connections = Connections(self._authenticator, self._connection_budget, self._clock, self._stream_budget)
         self._servicer = StoreServicer(
             lambda: self._require_serving().broker,
             lambda: self._require_serving().mqtt_administration,
@@ -110,7 +113,8 @@ class StoreService(BaseService[Store, Selection]):
             self._connections,
             self._members,
         )
-        self._streams: Sized = ()
+        self._calls: OpenCalls | None = None
+        """Set once the gRPC server listens."""
         relay = None
         if cluster and (pod := self._pod):
             relay = Relay(cluster, lambda: pod.forwarder.primary)
@@ -121,8 +125,7 @@ class StoreService(BaseService[Store, Selection]):
         """See `SocketService`."""
         self._callers.attach(server)
         self._listeners.grpc = server.settings
-        self._streams = server.guard.calls.streams
-        self._connections.quotas.streams.budget = lambda: server.guard.calls.stream_limit
+        self._calls = server.guard.calls
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Add the gRPC services, and return their names."""
@@ -370,7 +373,11 @@ class StoreService(BaseService[Store, Selection]):
     def _connection_budget(self) -> int:
         """Return the memory for idle connections. gRPC streams can take all but a fifth of it."""
         share = int(headroom(self.memory_limit()) * CONNECTIONS_SHARE)
-        return max(share // 5, share - len(self._streams) * STREAM_BYTES)
+        streams = len(self._calls.streams) if self._calls else 0
+        return max(share // 5, share - streams * STREAM_BYTES)
+
+    def _stream_budget(self) -> int:
+        return self._calls.stream_limit if self._calls else 0
 
     def access(self) -> Sequence[AccessRule]:
         """Return the Store's access rules, extended so that its pods may call each other."""

@@ -16,7 +16,6 @@ from forebay.store.amqp.connection import AmqpConnection
 from forebay.store.amqp.routes import Routes
 from forebay.store.broker.binding_owners import describe_suspended
 from forebay.store.broker.broker import Broker
-from forebay.store.broker.exchanges import RECORD_BYTES
 from forebay.store.broker.imports import Imports
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import Connections
@@ -24,9 +23,7 @@ from forebay.store.management.api import management_api
 from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
 from forebay.store.mqtt.gateway import Gateway
-from forebay.store.mqtt.retained import TOPIC_BYTES
 from forebay.store.mqtt.server import MqttServer
-from forebay.store.mqtt.sessions import SESSION_BYTES
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.service_metrics import service_metrics
 from forebay.store.tenancy.disk_shares import DiskShares
@@ -59,15 +56,11 @@ class ServingStore:
         self._lifecycle = lifecycle
         self._tasks = tasks
         self._connections = connections
-        quotas = connections.quotas
-        quotas.definitions.item_cost = RECORD_BYTES
-        quotas.sessions.item_cost = SESSION_BYTES
-        quotas.retained.item_cost = TOPIC_BYTES
         self._undo_copies = UndoCopies(lifecycle, hub.inspect, clock)
         self._disk = DiskShares(
             hub,
             self.broker.table,
-            quotas.stored_bytes,
+            connections.quotas,
             self.broker.gates,
             self.mqtt.stored_bytes,
             self._undo_copies,

@@ -4,7 +4,7 @@ import asyncio
 from contextlib import asynccontextmanager
 from itertools import count
 from types import SimpleNamespace
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
@@ -114,7 +114,7 @@ class SocketlessStore:
         """Start the service, with the data of its previous run."""
         with patch.multiple("forebay.store.service", Listeners=FakeListeners, GrpcCallers=FakeCallers):
             self.service = StoreService((NAMESPACE, "main"), self._directory, self.clock)
-        self.service._connections.quotas.streams.budget = lambda: MAX_STREAMS
+        self.service._calls = Mock(streams=(), stream_limit=MAX_STREAMS)
         tasks = Supervisor(self.clock)
         await self.service.start(tasks)
         try:

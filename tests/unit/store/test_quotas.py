@@ -13,9 +13,7 @@ BUDGET = 120
 
 
 def quota_of(hosts):
-    quota = Quota(Tenants(frozenset(hosts)), "items", "")
-    quota.budget = lambda: BUDGET
-    return quota
+    return Quota(Tenants(frozenset(hosts)), "items", lambda: BUDGET)
 
 
 def take(quota, host, amount=BUDGET):

@@ -18,7 +18,7 @@ from forebay.store.access.principal import Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.binding_owners import BindingOwners
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
-from forebay.store.broker.exchanges import Exchanges
+from forebay.store.broker.exchanges import RECORD_BYTES, Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.mqtt_gateway import MqttGateway
 from forebay.store.broker.mqtt_log import MQTT_LOG
@@ -32,7 +32,7 @@ from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.subscription import ConsumerFactory, Receiver, Subscription
 from forebay.store.broker.table import Table
 from forebay.store.budgets.memory_shares import MemoryShares
-from forebay.store.budgets.quotas import Quotas
+from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
@@ -83,11 +83,15 @@ class Broker:
         self.mqtt_state = Table(InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged), clock)
         self.mqtt_log = InternalQueue(hub, MQTT_LOG_QUEUE, lifecycle.allow_unmanaged)
         self.quorum_queues = QuorumQueues(self.table)
-        self.exchanges = Exchanges(hub, self.table, quotas.definitions)
-        self.binding_owners = BindingOwners(self.exchanges, self.topology)
-        self.queues = DeclaredQueues(
-            hub, self.table, self.exchanges, self.quorum_queues, lifecycle, clock, quotas.queues
+        levels = Quota(quotas.tenants, "queues", lambda: self.shares.declared_levels, setting="max_queues")
+        definitions = Quota(
+            quotas.tenants, "exchanges and bindings", lambda: self.shares.definitions, item_cost=RECORD_BYTES
         )
+        quotas.add(levels)
+        quotas.add(definitions)
+        self.exchanges = Exchanges(hub, self.table, definitions)
+        self.binding_owners = BindingOwners(self.exchanges, self.topology)
+        self.queues = DeclaredQueues(hub, self.table, self.exchanges, self.quorum_queues, lifecycle, clock, levels)
         hub.listeners.unused.append(self.queues.on_unused)
         self._clock = clock
         self._delays: dict[str, RequeueDelays] = {}

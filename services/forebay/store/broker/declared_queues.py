@@ -113,7 +113,6 @@ class DeclaredQueues:
         self._opening: set[asyncio.Event] = set()
         self._quota = quota
         """A queue costs its priority levels, which is what its memory depends on."""
-        quota.budget = lambda: hub.memory.shares.declared_levels
 
     async def load(self, configured: Sequence[QueueSpec]) -> None:
         """Start the durable queues in the table."""

@@ -40,7 +40,6 @@ class Exchanges:
         self._table = table
         self._configured: dict[str, ConfiguredExchange] = {}
         self._quota = quota
-        quota.budget = lambda: hub.memory.shares.definitions
 
     def load(self) -> None:
         """Restore the durable declarations from the table."""

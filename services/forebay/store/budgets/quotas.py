@@ -25,12 +25,21 @@ class Tenants:
 class Quota:
     """One resource. A limit applies to the count of its items, and a reserve to their cost in the budget."""
 
-    def __init__(self, tenants: Tenants, subject: str, setting: str, enlarge: str = "raise spec.memory.limit") -> None:
+    def __init__(
+        self,
+        tenants: Tenants,
+        subject: str,
+        budget: Callable[[], int],
+        *,
+        setting: str = "",
+        item_cost: int = 1,
+        enlarge: str = "raise spec.memory.limit",
+    ) -> None:
         """`setting` is an attribute of `VirtualHostLimits`, or empty. `enlarge` says how the budget grows."""
         self.subject = subject
-        self.budget: Callable[[], int] = lambda: 0
-        """Set by the owner of the resource, which also enforces it for the Store as a whole."""
-        self.item_cost = 1
+        self.budget = budget
+        """The owner of the resource enforces it for the Store as a whole."""
+        self.item_cost = item_cost
         """The usual cost of an item, for estimates."""
         self.counts: Counter[str] = Counter()
         self.costs: Counter[str] = Counter()
@@ -123,19 +132,16 @@ class Reserves:
 
 
 class Quotas:
-    """The quotas of a Store."""
+    """The quotas that a Store reports. The owner of each resource adds its own."""
 
     def __init__(self) -> None:
-        self.tenants = tenants = Tenants()
-        self.connections = Quota(tenants, "connections", "max_connections")
-        self.descriptors = Quota(tenants, "connections", "", "raise the limit of open files")
-        self.streams = Quota(tenants, "gRPC streams", "")
-        self.queues = Quota(tenants, "queues", "max_queues")
-        self.definitions = Quota(tenants, "exchanges and bindings", "")
-        self.stored_bytes = Quota(tenants, "stored bytes", "max_stored_bytes", "expand the volume")
-        self.sessions = Quota(tenants, "sessions", "max_sessions")
-        self.retained = Quota(tenants, "retained messages", "max_retained_messages")
-        self.retained_bytes = Quota(tenants, "retained bytes", "", "raise spec.mqtt.maxRetainedBytes")
+        self.tenants = Tenants()
+        self._quotas: list[Quota] = []
+
+    def add(self, quota: Quota) -> Quota:
+        """Report a quota from now on, and return it."""
+        self._quotas.append(quota)
+        return quota
 
     def __iter__(self) -> Iterator[Quota]:
-        return (each for each in vars(self).values() if isinstance(each, Quota))
+        return iter(self._quotas)

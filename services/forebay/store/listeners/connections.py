@@ -32,7 +32,7 @@ from forebay.runtime.security.peer_certificates import PeerCertificate
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, PasswordHash, User
-from forebay.store.budgets.quotas import Quotas
+from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
@@ -40,6 +40,7 @@ from forebay.store.listeners.usage import ConnectionUsage
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context
     from forebay.store.listeners.client import ClientProtocol
+    from forebay.store.listeners.relay_probe import Relaying
 
 HANDSHAKE_SECONDS = 10.0
 CLOSE_SECONDS = 10.0
@@ -92,7 +93,7 @@ class Connection(asyncio.Protocol):
         """Prepares the socket, until there is a transport."""
         self.protocol: ClientProtocol
         self.transport: asyncio.Transport | None = None
-        self.relay_probe: Callable[[], asyncio.Future[bool]] | None = None
+        self.relayed_by: Relaying | None = None
         self._owner = owner
         self._names: tuple[str, ...] = ()
         self._fleet: tuple[bytes, str] | None = None
@@ -208,7 +209,7 @@ class Connection(asyncio.Protocol):
 
     def check_relay(self) -> asyncio.Future[bool] | None:
         """See `Client`."""
-        return self.relay_probe() if self.relay_probe else None
+        return self.relayed_by.check() if self.relayed_by else None
 
     def count_channels(self, count: int) -> None:
         """See `Client`."""
@@ -306,21 +307,34 @@ class Connection(asyncio.Protocol):
             raise UnavailableError("the listener requires a client certificate", reason="CERTIFICATE_UNTRUSTED")
 
 
-class Connections:
-    """Tracks connections from their acceptance. `budget` returns the memory that idle ones may use."""
+def _descriptor_budget() -> int:
+    return int(connection_limit() * OPEN_FILES)
 
-    def __init__(self, authenticator: Authenticator, budget: Callable[[], int], clock: Clock) -> None:
+
+class Connections:
+    """Tracks connections from their acceptance. `budget` returns the memory that idle ones may use.
+
+    `stream_budget` returns the number of gRPC streams that clients may have.
+    """
+
+    def __init__(
+        self,
+        authenticator: Authenticator,
+        budget: Callable[[], int],
+        clock: Clock,
+        stream_budget: Callable[[], int] = lambda: 0,
+    ) -> None:
         self.authenticator = authenticator
         self.refusals = Refusals(clock, DEGRADATIONS)
         self.events = ClientEvents()
         self.pending: dict[Connection, None] = {}
         """Connections in their handshake, oldest first."""
         self.reserved_bytes = 0
-        self.quotas = Quotas()
-        self.quotas.connections.budget = budget
-        self.quotas.connections.item_cost = PLAIN_BYTES
-        self.quotas.descriptors.budget = lambda: int(connection_limit() * OPEN_FILES)
-        self.usage = ConnectionUsage(self.quotas)
+        self.quotas = quotas = Quotas()
+        memory = Quota(quotas.tenants, "connections", budget, setting="max_connections", item_cost=PLAIN_BYTES)
+        descriptors = Quota(quotas.tenants, "connections", _descriptor_budget, enlarge="raise the limit of open files")
+        self.usage = ConnectionUsage(quotas.add(memory), quotas.add(descriptors))
+        self.stream_quota = quotas.add(Quota(quotas.tenants, "gRPC streams", stream_budget))
         self._requests: set[Connection] = set()
         """The open connections that use one of the `SPARE_REQUESTS`."""
         self._budget = budget

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from hashlib import sha256
+from typing import NamedTuple
 
 RUN_BYTES = 8
 UNKNOWN_RUN = bytes(RUN_BYTES)
@@ -48,3 +49,14 @@ class RelayProbe:
         if offer and (question := questions.pop(run_of(offer), None)):
             question.set_result(True)
         return bool(offer)
+
+
+class Relaying(NamedTuple):
+    """The process that relays a connection."""
+
+    probe: RelayProbe
+    run: bytes
+
+    def check(self) -> asyncio.Future[bool]:
+        """See `RelayProbe.check`."""
+        return self.probe.check(self.run)

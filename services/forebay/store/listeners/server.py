@@ -24,6 +24,7 @@ from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.store.listeners.connections import HANDSHAKE_SECONDS, MANAGEMENT, Connection, Connections
 from forebay.store.listeners.relay import Relay, RelayedConnection, allow_sleep, prepare
+from forebay.store.listeners.relay_probe import Relaying
 from forebay.store.listeners.tls import ListenerTls
 from forebay.store.listeners.websocket import WebSocket
 
@@ -160,7 +161,7 @@ class Listeners:
             relay = self._relay
             if relay and connection.listener == RELAY:
                 connection.listener, connection.address, run = await relay.accept(accepted)
-                connection.relay_probe = partial(relay.probe.check, run)
+                connection.relayed_by = Relaying(relay.probe, run)
                 connection.peer, relay = str(connection.address), None  # It is never relayed a second time.
             if not await self._find_primary(connection, accepted, relay):
                 await self._serve(connection, accepted)

@@ -4,18 +4,18 @@ from collections import Counter
 
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.store.access.user import User
-from forebay.store.budgets.quotas import Quotas
+from forebay.store.budgets.quotas import Quota
 
 
 class ConnectionUsage:
     """Methods that add raise `ResourceExhaustedError` at a limit, and then change nothing."""
 
-    def __init__(self, quotas: Quotas) -> None:
+    def __init__(self, memory: Quota, descriptors: Quota) -> None:
         self.connections: Counter[str] = Counter()
         """By login name, like `channels`."""
         self.channels: Counter[str] = Counter()
-        self._memory = quotas.connections
-        self._descriptors = quotas.descriptors
+        self._memory = memory
+        self._descriptors = descriptors
         self._charged: dict[object, tuple[str, str, int]] = {}
 
     def add(self, connection: object, host: str, user: User, size: int) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from importlib.metadata import version
 
+from forebay.api.v1alpha1.store import VirtualHostLimits
 from forebay.runtime.errors import NotFoundError
 from forebay.store.broker.broker import Broker
 from forebay.store.management.clients import ClientReports
@@ -51,11 +52,9 @@ class Overview:
 
     async def limits(self, request: Request) -> list[Json]:
         """Describe those limits of virtual hosts that RabbitMQ has too."""
-        quotas = {"max-connections": self._broker.quotas.connections, "max-queues": self._broker.quotas.queues}
+        stated = {host: self._broker.quotas.tenants.limits.get(host) for host in covered_hosts(request)}
         return [
-            {"vhost": host, "value": stated}
-            for host in covered_hosts(request)
-            if (stated := {name: each.limit(host) for name, each in quotas.items() if each.limit(host) is not None})
+            {"vhost": host, "value": value} for host, limits in stated.items() if limits and (value := _limits(limits))
         ]
 
     async def _overview(self, request: Request) -> Json:
@@ -134,3 +133,8 @@ def describe_host(request: Request, host: str) -> Json:
 
 def _totals(queues: Sequence[Json]) -> Json:
     return {key: sum(each[key] for each in queues) for key in ("messages", "messages_ready", "messages_unacknowledged")}
+
+
+def _limits(limits: VirtualHostLimits) -> Json:
+    values = {"max-connections": limits.max_connections, "max-queues": limits.max_queues}
+    return {name: value for name, value in values.items() if value is not None}

@@ -32,10 +32,11 @@ class BacklogSpace:
         self._used = 0.0
         """The fraction of the disk space or of the memory, whichever is higher."""
         self._used_when_full = 0.0
-        self._disk = Quota(context.quotas.tenants, "backlog bytes", "")
-        self._disk.budget = lambda: context.settings.max_backlog_bytes
-        self._memory = Quota(context.quotas.tenants, "bytes of backlog positions", "")
-        self._memory.budget = lambda: int(context.shares().mqtt_messages * INDEX_SHARE)
+        tenants = context.quotas.tenants
+        self._disk = Quota(tenants, "backlog bytes", lambda: context.settings.max_backlog_bytes)
+        self._memory = Quota(
+            tenants, "bytes of backlog positions", lambda: int(context.shares().mqtt_messages * INDEX_SHARE)
+        )
 
     def measure(self, log: MessageLog) -> dict[str, str]:
         """Return the new value for `full`."""

@@ -13,6 +13,7 @@ from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.messages import ClientKey
+from forebay.store.mqtt.quotas import MqttQuotas
 from forebay.util.qualified_names import split
 
 DEVICE_SHARE = 50
@@ -43,10 +44,7 @@ class Context:
         report: Callable[[str, str, str], None],
         quotas: Quotas,
     ) -> None:
-        self.quotas = quotas
-        quotas.sessions.budget = lambda: shares().mqtt_sessions
-        quotas.retained.budget = lambda: shares().mqtt_messages
-        quotas.retained_bytes.budget = lambda: self.settings.max_retained_bytes
+        self.quotas = MqttQuotas(quotas, shares, lambda: self.settings.max_retained_bytes)
         self.table = table
         self.shares = shares
         self.clock = clock

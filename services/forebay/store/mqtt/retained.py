@@ -4,14 +4,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication
+from forebay.store.mqtt.quotas import LEVEL_BYTES, TOPIC_BYTES, MqttQuotas
 from forebay.store.mqtt.topics import TopicTree
-
-TOPIC_BYTES, LEVEL_BYTES = 1800, 200
-"""Estimated memory of a retained message, and of each level of its topic."""
 
 
 @dataclass(slots=True, eq=False)
@@ -32,7 +29,7 @@ class RetainedTopic:
 class RetainedMessages:
     """The index is rebuilt from the log at each start."""
 
-    def __init__(self, log: MessageLog, quotas: Quotas) -> None:
+    def __init__(self, log: MessageLog, quotas: MqttQuotas) -> None:
         self.count = self.size_bytes = self.memory_bytes = 0
         self._log = log
         self._topics: dict[tuple[str, str], RetainedTopic] = {}

@@ -13,6 +13,7 @@ from forebay.store.mqtt.feeds import set_offline, set_online
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.outbox import Outbox, Progress
 from forebay.store.mqtt.presence import Presence
+from forebay.store.mqtt.quotas import SESSION_BYTES
 from forebay.store.mqtt.receipts import Receipts
 from forebay.store.mqtt.session import ClientSession, SessionConnection
 from forebay.store.mqtt.subscriptions import Subscriptions
@@ -20,8 +21,6 @@ from forebay.store.mqtt.wills import Wills
 
 PREFIX = "session/"
 """A key continues with the `ClientKey` as a JSON array. Its value is an array of the ID, `expiry` and `ends_ms`."""
-SESSION_BYTES = 4000
-"""Estimated memory of a session."""
 INTERRUPTIONS = ("RELAY_LOST", "USER_CHANGED", "QUEUE_CRASHED")
 """The reasons for which the Store ends the connection of a healthy client, and expects it back."""
 

@@ -10,7 +10,7 @@ from forebay.runtime.clock import Clock
 from forebay.store.broker.publish_gate import PublishGate
 from forebay.store.broker.table import Table
 from forebay.store.budgets.alarms import HYSTERESIS
-from forebay.store.budgets.quotas import Quota, Reserves
+from forebay.store.budgets.quotas import Quota, Quotas, Reserves
 from forebay.store.queueing.accounting.stored_bytes import size_of
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
@@ -33,7 +33,7 @@ class DiskShares:
         self,
         hub: QueueHub,
         table: Table,
-        quota: Quota,
+        quotas: Quotas,
         gates: Mapping[str, PublishGate],
         mqtt_bytes: Callable[[], Mapping[str, int]],
         undo_copies: UndoCopies,
@@ -46,7 +46,9 @@ class DiskShares:
         self.active = False
         """See `AdmissionRule`."""
         self._hub = hub
-        self._quota = quota
+        self._quota = quotas.add(
+            Quota(quotas.tenants, "stored bytes", self._budget, setting="max_stored_bytes", enlarge="expand the volume")
+        )
         self._gates = gates
         self._mqtt_bytes = mqtt_bytes
         self._undo_copies = undo_copies
@@ -55,7 +57,9 @@ class DiskShares:
         self._delayed = hub.router.delayed_bytes
         self._free = 0
         self._reserved = 0
-        quota.budget = lambda: quota.total_cost + max(0, self._free - self.free_limit)
+
+    def _budget(self) -> int:
+        return self._quota.total_cost + max(0, self._free - self.free_limit)
 
     def shortage(self) -> int:
         """Return the bytes that must be freed to clear the disk alarm and to cover all reserves."""

@@ -14,7 +14,7 @@ RETRY_SECONDS = 1.0
 @contextmanager
 def counted_stream(connections: Connections, principal: Principal) -> Iterator[None]:
     """Enclose a stream. That of an unrestricted caller belongs to no virtual host. Raises `ResourceExhaustedError`."""
-    quota = connections.quotas.streams
+    quota = connections.stream_quota
     host = principal.default_host if principal.restricted else ""
     if host and (problem := quota.refusal(host, 1, 1)):
         connections.refusals.record("TOO_MANY_STREAMS", problem, current_client()[1])
