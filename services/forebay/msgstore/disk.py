@@ -8,7 +8,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
+from forebay.msgstore.barrier import Barrier, FileSystemBarrier
 from forebay.msgstore.disk_observers import OBSERVERS
+from forebay.util.file_system_sync import can_sync_file_system
 from forebay.util.os_features import UNSUPPORTED, drop_cache, read_into, sync_data, write_vector
 
 Buffer = bytes | bytearray | memoryview
@@ -323,6 +325,7 @@ class RealDisk:
     def __init__(self, path: str | Path) -> None:
         self.path = Path(path)
         self.make_folder("")
+        self.has_barrier = can_sync_file_system(self.path)
 
     def create(self, name: str) -> File:
         """Create a file with O_EXCL and mode 0600."""
@@ -373,6 +376,10 @@ class RealDisk:
     def sync_folder(self, folder: str = "") -> None:
         """Call `fsync` on a directory."""
         _sync(self.path / folder)
+
+    def barrier(self) -> Barrier:
+        """See `BarrierDisk`."""
+        return FileSystemBarrier(self.path)
 
     def free_bytes(self) -> int:
         """Return the space available to an unprivileged process."""

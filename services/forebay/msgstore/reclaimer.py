@@ -7,8 +7,9 @@ from time import monotonic
 
 from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
-from forebay.msgstore.errors import DiskFullError, MessageStoreError
-from forebay.msgstore.queue_index.usage import IndexUsage
+from forebay.msgstore.errors import DiskFullError, StoreFailedError
+from forebay.msgstore.queue_index.checkpoint_group import checkpoint_group
+from forebay.msgstore.queue_index.usage import IndexUsage, Reclaim
 from forebay.msgstore.reserve import Reserve
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished, in_thread
@@ -25,16 +26,26 @@ log = LibraryLogger(__name__)
 
 
 class Reclaimer:
-    """Runs `reclaim` every `ROUND_SECONDS` between `start` and `stop`."""
+    """Runs `reclaim` every `ROUND_SECONDS` between `start` and `stop`.
 
-    def __init__(self, disk: Disk, stores: Sequence[MessageStore], indexes: IndexUsage, reserve: Reserve) -> None:
+    The stores share one `DiskFault`. `after_round` is called on the event loop, with whether space is low.
+    """
+
+    def __init__(
+        self,
+        disk: Disk,
+        stores: Sequence[MessageStore],
+        indexes: IndexUsage,
+        reserve: Reserve,
+        after_round: Callable[[bool], None] = lambda _: None,
+    ) -> None:
         self.low_space_bytes = LOW_SPACE_BYTES
         """Free space below which all garbage is reclaimed at once."""
-        self.after_round: Callable[[bool], None] = lambda _: None
-        """Called on the event loop after each round, with whether space is low."""
+        self._after_round = after_round
         self._low_space = False
         self._disk = disk
         self._stores = stores
+        self._fault = stores[0].fault
         self._indexes = indexes
         self._reserve = reserve
         self._task: asyncio.Task[None] | None = None
@@ -56,7 +67,7 @@ class Reclaimer:
                 await finished(in_thread(self.reclaim))
             except OSError as error:
                 log.error("cannot reclaim disk space", error=str(error))
-            self.after_round(self._low_space)
+            self._after_round(self._low_space)
 
     def reclaim(self) -> None:
         """Run one round. Blocks."""
@@ -65,12 +76,14 @@ class Reclaimer:
         self._low_space = low_space
         for store in self._stores:
             store.reclaim(low_space=low_space)
+        with suppress(StoreFailedError):  # The `DiskFault` has it, and ends the service.
+            self._checkpoint(self._indexes.due(low_space=low_space, limit=None if low_space else MAX_CHECKPOINTS))
+
+    def _checkpoint(self, due: Sequence[Reclaim]) -> None:
         deadline = monotonic() + MAX_WORK_SECONDS
-        for checkpoint in self._indexes.due(low_space=low_space, limit=None if low_space else MAX_CHECKPOINTS):
-            try:
+        with checkpoint_group(self._disk, self._fault, len(due), lambda _: None) as group:
+            for checkpoint in due:
                 with suppress(DiskFullError):
-                    checkpoint()
-            except MessageStoreError as error:  # the queue's next write raises it too
-                log.error("cannot reclaim disk space", error=str(error))
-            if monotonic() > deadline:
-                return
+                    checkpoint(group)
+                if monotonic() > deadline:
+                    break

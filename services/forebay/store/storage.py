@@ -26,6 +26,7 @@ from forebay.msgstore import (
     SlabIndex,
 )
 from forebay.msgstore.bodies.store import UNCOUNTED
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.queue_index.files import Kind
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reclaimer import Reclaimer
@@ -112,6 +113,7 @@ class Storage:
     wal: WriteAheadLog
     logged: LoggedIndexes
     trimmer: LogTrimmer
+    fault: DiskFault
     writer: Worker = field(default_factory=lambda: Worker("store-commit"))
     """Appends to the log."""
 
@@ -165,16 +167,16 @@ class Storage:
         """Like `open`, on any `Disk`. If `checked`, queues verify their invariants after each operation."""
         spare = reserve or Reserve()
         await in_thread(lambda: spare.retry(lambda: disk.make_folder(queue_directory.QUEUES)))
-        persistent = await in_thread(lambda: MessageStore.open(disk, index=lambda: index("persistent"), reserve=spare))
-        transient = await in_thread(
-            lambda: MessageStore.open(disk, transient=True, index=lambda: index("transient"), reserve=spare)
-        )
+        fault = DiskFault()
+        open_store = partial(MessageStore.open, disk, reserve=spare, fault=fault)
+        persistent = await in_thread(lambda: open_store(index=lambda: index("persistent")))
+        transient = await in_thread(lambda: open_store(transient=True, index=lambda: index("transient")))
         if not spare.size:
             await in_thread(lambda: spare.adjust(persistent.size_bytes))
         usage = IndexUsage()
         try:
-            wal = await in_thread(lambda: WriteAheadLog(disk, persistent.deferred, spare))
-            logged = LoggedIndexes(disk, wal, persistent, usage, spare)
+            wal = await in_thread(lambda: WriteAheadLog(disk, persistent.deferred, spare, fault))
+            logged = LoggedIndexes(disk, wal, persistent, usage, spare, fault)
             preloaded: dict[str, QueueIndex] = {**await in_thread(logged.recover)}
         except Exception:
             persistent.hold(UNCOUNTED)
@@ -187,18 +189,29 @@ class Storage:
 
         bodies = CountedBodies(persistent)
         environment = QueueEnvironment(disk, "", bodies, transient, clock, checked, open_index)
-        trimmer = LogTrimmer(disk, wal, logged, persistent, usage, spare)
+        trimmer = LogTrimmer(disk, wal, logged, persistent, usage, spare, fault)
         trimmer.report_usage()
-        reclaimer = Reclaimer(disk, (persistent, transient), usage, spare)
-        reclaimer.after_round = trimmer.run_round
+        reclaimer = Reclaimer(disk, (persistent, transient), usage, spare, trimmer.run_round)
         reclaimer.start(clock)
         return cls(
-            disk, persistent, transient, bodies, environment, preloaded, usage, spare, reclaimer, wal, logged, trimmer
+            disk,
+            persistent,
+            transient,
+            bodies,
+            environment,
+            preloaded,
+            usage,
+            spare,
+            reclaimer,
+            wal,
+            logged,
+            trimmer,
+            fault,
         )
 
     def temporary_environment(self) -> QueueEnvironment:
         """Return the environment of a new temporary queue."""
-        open_index = partial(QueueIndex, usage=self.indexes, reserve=self.reserve)
+        open_index = partial(QueueIndex, usage=self.indexes, reserve=self.reserve, fault=self.fault)
         return replace(self.environment, disk=ScratchDisk(self.disk), open_index=open_index)
 
     def configure(self, spec: StoreSpec) -> None:
@@ -292,7 +305,7 @@ class Storage:
 
     async def close(self) -> None:
         """Commit pending contents, empty the log and stop the threads."""
-        self.logged.stopping = True
+        self.logged.begin_stop()
         try:
             await in_thread(self.writer.close)
             await self.reclaimer.stop()

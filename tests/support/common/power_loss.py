@@ -59,6 +59,7 @@ class PowerLossDisk:
     """
 
     def __init__(self, *, crash_at: int | None = None, limit: int = 1 << 40) -> None:
+        self.has_barrier = True
         self.crash_at = crash_at
         self.limit = limit
         self.sync_errors = 0
@@ -191,6 +192,16 @@ class PowerLossDisk:
             self._durable = dict(self._names)
             self._pending.clear()
 
+    def barrier(self) -> "PowerLossBarrier":
+        return PowerLossBarrier(self)
+
+    def sync_all(self) -> None:
+        """Sync all files and names at once."""
+        with self.lock:
+            self.sync_step(*self._names.values())
+            self._durable = dict(self._names)
+            self._pending.clear()
+
     def free_bytes(self) -> int:
         with self.lock:
             return max(self.limit - self.used(), 0)
@@ -222,6 +233,16 @@ class PowerLossDisk:
             return self._names[name]
         except KeyError:
             raise FileNotFoundError(errno.ENOENT, name) from None
+
+
+class PowerLossBarrier:
+    """A `Barrier` of a `PowerLossDisk`."""
+
+    def __init__(self, disk: PowerLossDisk) -> None:
+        self.sync = disk.sync_all
+
+    def close(self) -> None:
+        pass
 
 
 class PowerLossFile(CachedFile):

@@ -161,7 +161,7 @@ def test_compaction_uses_the_reserve_on_a_full_disk(disk):
 
 def reclaim(usage, *, low_space=False):
     for checkpoint in usage.due(low_space=low_space):
-        checkpoint()
+        checkpoint(None)
 
 
 def test_an_idle_journal_is_reclaimed(disk):

@@ -136,7 +136,7 @@ class Collector:
             return False
         except StoreFailedError as error:
             # The on-disk index failed, so message locations are unknown until the next start.
-            self._writer.failed = self._writer.failed or error
+            self._writer.fault.record(error)
             return False
         return True
 

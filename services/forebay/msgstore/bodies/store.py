@@ -16,6 +16,7 @@ from forebay.msgstore.bodies.slab_index import SlabIndex
 from forebay.msgstore.bodies.writer import MessageFileFactory, UrgentWrites, Writer, WriteThrottle, disk_size
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.disk import Disk
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import MessageTooLargeError, StoreFailedError
 from forebay.msgstore.record import ID_SIZE, MAX_BODY
 from forebay.msgstore.reserve import Reserve
@@ -50,8 +51,10 @@ class MessageStore:
         *,
         transient: bool,
         reserve: Reserve | None = None,
+        fault: DiskFault | None = None,
     ) -> None:
         reserve = reserve or Reserve()
+        self.fault = fault or DiskFault()
         self.postponed: dict[bytes, Put] = {}
         """Bodies that the owner holds back until the disk has space, by ID. `fetch` finds them too."""
         self.deferred = DeferredBodies()
@@ -74,7 +77,9 @@ class MessageStore:
         factory = MessageFileFactory(disk, self._directory, recovered.codec, self._shared)
         sync = not transient
         throttle = WriteThrottle(self._shared)
-        self._writer = Writer(disk, self._shared, factory, recovered.codec, settings, throttle, reserve, sync=sync)
+        self._writer = Writer(
+            disk, self._shared, factory, recovered.codec, settings, throttle, reserve, self.fault, sync=sync
+        )
         self._writer.stamp = recovered.stamp
         self._writer.current = recovered.current
         self._reader = Reader(self._shared, recovered.codec)
@@ -96,6 +101,7 @@ class MessageStore:
         transient: bool = False,
         index: Callable[[], MessageIndex] = SlabIndex,
         reserve: Reserve | None = None,
+        fault: DiskFault | None = None,
     ) -> "MessageStore":
         """Open and recover a store. Blocks, possibly for seconds after an unclean shutdown.
 
@@ -107,6 +113,7 @@ class MessageStore:
             transient: Open the separate transient store, which is emptied on open and never synced.
             index: Factory for the message index. The default is in memory; `DiskIndex` is on disk.
             reserve: Space for garbage collection and urgent writes on a full disk.
+            fault: Records a fatal disk error, for everything that shares the disk.
 
         Raises:
             FormatError: A file is in a newer format.
@@ -116,7 +123,7 @@ class MessageStore:
         if transient:
             for name in disk.names(directory):
                 disk.unlink(f"{directory}/{name}")
-        return cls(disk, settings or StoreSettings(), index(), transient=transient, reserve=reserve)
+        return cls(disk, settings or StoreSettings(), index(), transient=transient, reserve=reserve, fault=fault)
 
     async def put(self, puts: Sequence[Put], *, urgent: bool = False) -> None:
         """Store messages durably, all or none. For an ID that is already stored, only the references are added.

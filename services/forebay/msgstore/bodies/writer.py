@@ -12,6 +12,7 @@ from forebay.msgstore.bodies.message_file import MessageFile
 from forebay.msgstore.bodies.settings import StoreSettings
 from forebay.msgstore.bodies.shared_state import SharedState
 from forebay.msgstore.disk import Buffer, Disk
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
 from forebay.msgstore.record import HEAD_SIZE, Codec, FileHead, encode_file_head
 from forebay.msgstore.reserve import NO_SPACE as NO_SPACE
@@ -131,6 +132,7 @@ class Writer:
         settings: StoreSettings,
         throttle: WriteThrottle,
         reserve: Reserve,
+        fault: DiskFault,
         *,
         sync: bool,
     ) -> None:
@@ -147,7 +149,12 @@ class Writer:
         self.stamp = 1
         """The stamp of the next record."""
         self.current: MessageFile | None = None
-        self.failed: StoreFailedError | None = None
+        self.fault = fault
+
+    @property
+    def failed(self) -> StoreFailedError | None:
+        """The error after which nothing more is written."""
+        return self.fault.error
 
     def commit(self, batch: list[list[FlyingWrite]]) -> None:
         """Write, sync and index a batch.
@@ -179,10 +186,7 @@ class Writer:
 
     def fail(self, error: OSError) -> StoreFailedError:
         """Record a fatal disk error. Writing stops, because the state of the disk is unknown until recovery."""
-        if self.failed is None:
-            log.critical("the message store stopped writing after a disk error", error=str(error))
-            self.failed = StoreFailedError(f"the disk failed ({error}): check the disk, then restart")
-        return self.failed
+        return self.fault.record(StoreFailedError(f"the disk failed ({error}): check the disk, then restart"))
 
     def _write(self, writes: list[FlyingWrite], urgent: bool) -> tuple[dict[bytes, Location], list[MessageFile]]:
         if self.failed:

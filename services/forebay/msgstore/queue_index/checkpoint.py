@@ -1,13 +1,16 @@
 """Queue index checkpoints: write the journal's changes to the segment files, then start a new journal."""
 
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from threading import Lock
+from typing import TypeVar
 
 from forebay.msgstore.disk import File
-from forebay.msgstore.queue_index.compaction import Survivors, copy_segment
+from forebay.msgstore.disk_health import DiskHealth
+from forebay.msgstore.errors import StoreFailedError
+from forebay.msgstore.queue_index.compaction import SegmentCopy, Survivors, copy_segment
 from forebay.msgstore.queue_index.files import IndexDirectory, Kind
-from forebay.msgstore.queue_index.journal import DiskHealth, Journal, coalesce
+from forebay.msgstore.queue_index.journal import Journal, coalesce
 from forebay.msgstore.queue_index.records import encode_horizon
 from forebay.msgstore.queue_index.segment import Segment, SegmentSave, segment_seqs
 from forebay.msgstore.reserve import NO_SPACE, Reserve
@@ -17,7 +20,21 @@ from forebay.util.library_log import LibraryLogger
 MAX_COMPACTION_BYTES = 32 << 20
 """A checkpoint starts no further compaction after copying this much, because the queue's reads wait for it."""
 
+T = TypeVar("T")
+Steps = Generator[None, None, None]
+"""Work that yields after each of its syncs, so that a `CheckpointGroup` can perform them instead."""
+
 log = LibraryLogger(__name__)
+
+
+def run_steps(steps: Generator[None, None, T]) -> T:
+    """Take all steps at once, and return their result."""
+    try:
+        while True:
+            next(steps)
+    except StopIteration as end:
+        result: T = end.value
+        return result
 
 
 class Checkpoint:
@@ -39,26 +56,46 @@ class Checkpoint:
         self._reserve = reserve
         self._memory = memory
 
-    def save(self, work: Sequence[SegmentSave], sparse: Sequence[Segment], next_seq: int, marks: bytes) -> None:
-        """Write the segments, then a new journal with the horizon and marks. Raises `OSError` or `StoreFailedError`.
+    def shrink(self, finished: Sequence[Segment], sparse: Sequence[Segment], next_seq: int) -> Steps:
+        """Delete and compact segment files. Raises `OSError` or `StoreFailedError`.
 
-        The steps that free space come first, so that they succeed on a full disk and make room for the others.
+        This comes before `save`, so that it succeeds on a full disk and makes room.
         """
-        finished = [saving.segment for saving in work if saving.done]
         if sum(self._files.resize(segment.number, 0) for segment in finished):
             with suppress(OSError):  # a full disk must not prevent the deletions
                 self.append_horizon(next_seq, self._files.segment_bytes)
+            yield
         for segment in finished:
             self._delete(segment)
         copied = 0
         for segment in sorted(sparse, key=lambda segment: segment.live_bytes):
-            if copied < MAX_COMPACTION_BYTES and segment.has_file:
-                copied += self._compact_if_possible(segment, next_seq)
-        for saving in work:
-            if not saving.done:
-                self._write(saving)
+            if copied < MAX_COMPACTION_BYTES and segment.has_file and (copy := self._copy(segment, next_seq)):
+                yield
+                self._replace(segment, copy)
+                copied += copy.size
+
+    def save(self, work: Sequence[SegmentSave], next_seq: int, marks: bytes) -> Steps:
+        """Write the segments, then a new journal with the horizon and marks. Raises like `shrink`."""
+        sizes: dict[int, int] = {}
+        try:
+            for saving in work:
+                if not saving.done:
+                    self._write(saving, sizes)
+            yield
+        except StoreFailedError:
+            self._take_back(sizes)
+            raise
         start = self._horizon(next_seq, self._files.segment_bytes) + marks
         self._reserve.retry(lambda: self._journal.replace(start), len(start))
+        yield
+        self._journal.delete_former()
+        yield
+
+    def _take_back(self, sizes: dict[int, int]) -> None:
+        """Cut segment files back to their former sizes, or recovery would report what failed to sync as damage."""
+        for number, size in sizes.items():
+            with suppress(OSError), closing(self._files.disk.open(self._files.name(Kind.SEGMENT, number))) as file:
+                file.truncate(size)
 
     def _horizon(self, next_seq: int, segment_bytes: int) -> bytes:
         return encode_horizon(self._files.codec, next_seq, segment_bytes) if next_seq else b""
@@ -81,18 +118,18 @@ class Checkpoint:
                 segment.relocate((), ())
             self._stats.segments_deleted += 1
 
-    def _compact_if_possible(self, segment: Segment, next_seq: int) -> int:
-        """Compact a segment unless the copy does not fit. Returns the bytes copied."""
+    def _copy(self, segment: Segment, next_seq: int) -> SegmentCopy | None:
+        """Prepare the compaction of a segment, unless the copy does not fit."""
         if segment.live_bytes > self._files.disk.free_bytes() and not self._reserve.make_room(segment.live_bytes):
-            return 0
+            return None
         try:
-            return self._reserve.retry(lambda: self._compact(segment, next_seq))
+            return self._reserve.retry(lambda: self._try_copy(segment, next_seq))
         except OSError as error:
             if error.errno not in NO_SPACE:
                 raise
-            return 0
+            return None
 
-    def _compact(self, segment: Segment, next_seq: int) -> int:
+    def _try_copy(self, segment: Segment, next_seq: int) -> SegmentCopy | None:
         files, number, seqs = self._files, segment.number, segment_seqs(segment.number)
         with self._memory:
             survivors = Survivors(
@@ -103,28 +140,39 @@ class Checkpoint:
             # The reader counts and reports the loss when it gets there.
             log.error("a segment has unreadable entries, so it is not compacted", file=files.name(Kind.SEGMENT, number))
             segment.damaged = True
-            return 0
-        try:
+            return None
+        with self._deleted_on_error(copy):
             self.append_horizon(next_seq, files.segment_bytes - max(0, files.segment_sizes[number] - copy.size))
-            files.disk.rename(copy.name, files.name(Kind.SEGMENT, number))
-        except OSError:
-            with suppress(OSError):
-                files.disk.unlink(copy.name)
-            raise
-        files.resize(number, copy.size)
+        return copy
+
+    def _replace(self, segment: Segment, copy: SegmentCopy) -> None:
+        with self._deleted_on_error(copy):
+            name = self._files.name(Kind.SEGMENT, segment.number)
+            self._reserve.retry(lambda: self._files.disk.rename(copy.name, name))
+        self._files.resize(segment.number, copy.size)
         with self._memory:
-            segment.relocate([seq for seq, _ in survivors.saved], copy.offsets)
+            segment.relocate(copy.seqs, copy.offsets)
         self._stats.compactions += 1
         self._stats.compacted_bytes += copy.size
-        return copy.size
 
-    def _write(self, saving: SegmentSave) -> None:
+    @contextmanager
+    def _deleted_on_error(self, copy: SegmentCopy) -> Iterator[None]:
+        try:
+            yield
+        except OSError:
+            with suppress(OSError):
+                self._files.disk.unlink(copy.name)
+            raise
+
+    def _write(self, saving: SegmentSave, sizes: dict[int, int]) -> None:
+        """Append a segment's changes to its file, and note the file's former size in `sizes`."""
         segment = saving.segment
         records = segment.records(saving.unsaved, self._files.codec)
         if not records.number:
             return
         if records.size > self._files.disk.free_bytes():
             self._reserve.make_room(records.size)
+        sizes[segment.number] = self._files.segment_sizes.get(segment.number, 0)
         file = self._reserve.retry(lambda: self._open(segment))
         segment.has_file = True
         try:

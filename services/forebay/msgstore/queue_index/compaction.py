@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 from forebay.msgstore.bodies.garbage_collector import yield_gil
 from forebay.msgstore.disk import File
+from forebay.msgstore.disk_health import DiskHealth
 from forebay.msgstore.queue_index.entry_reader import read_entries
 from forebay.msgstore.queue_index.files import UNFINISHED, IndexDirectory, Kind
-from forebay.msgstore.queue_index.journal import DiskHealth
 from forebay.msgstore.queue_index.records import PUBLISH, encode_deliver, encode_heads, interleave_bodies
 from forebay.msgstore.record import Codec
 from forebay.msgstore.scan import Scanner
@@ -30,8 +30,9 @@ class SegmentCopy(NamedTuple):
 
     name: str
     size: int
+    seqs: "array[int]"
     offsets: "array[int]"
-    """The new offset of each survivor."""
+    """The new offset of each of those survivors."""
 
 
 def copy_segment(files: IndexDirectory, health: DiskHealth, number: int, survivors: Survivors) -> SegmentCopy | None:
@@ -44,7 +45,9 @@ def copy_segment(files: IndexDirectory, health: DiskHealth, number: int, survivo
         scanner = Scanner(target, files.codec)
         found = [(each.stamp, each.offset) for block in scanner.blocks() for each in block if each.kind == PUBLISH]
         if not scanner.damages and [seq for seq, _ in found] == [seq for seq, _ in survivors.saved]:
-            copy = SegmentCopy(target.name, target.size(), array("I", [offset for _, offset in found]))
+            seqs = array("Q", [seq for seq, _ in found])
+            offsets = array("I", [offset for _, offset in found])
+            copy = SegmentCopy(target.name, target.size(), seqs, offsets)
     finally:
         target.close()
         if copy is None:

@@ -50,6 +50,8 @@ class EntryReader:
         self._disk = disk
         self.closed = False
         """The index is closed, so another one may have opened its directory and compacted the files."""
+        self.failure: Exception | None = None
+        """Set if a failed checkpoint has taken entries back from the files. Only recovery finds them again."""
 
     def batches(self, seqs: range) -> list[EntryBatch]:
         """Return the unacknowledged entries in a range, in order."""
@@ -124,6 +126,8 @@ class EntryReader:
 
     def _open(self, segment: Segment) -> File | None:
         """Open a segment's file, or return None if it is missing."""
+        if self.failure:
+            raise self.failure
         try:
             return self._files.disk.open(self._files.name(Kind.SEGMENT, segment.number))
         except FileNotFoundError:

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import NamedTuple
 
-from forebay.msgstore.disk import Disk, File, settle
+from forebay.msgstore.disk import Disk, File
+from forebay.msgstore.disk_health import DiskHealth
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, FileHead, decode_file_head, encode_file_head, new_marker
 from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Damage, ScannedRecord, Scanner, guess_marker
@@ -42,10 +43,11 @@ class IndexFile(NamedTuple):
 class IndexDirectory:
     """The directory of one queue. All its files share one record marker."""
 
-    def __init__(self, disk: Disk, directory: str) -> None:
+    def __init__(self, disk: Disk, directory: str, health: DiskHealth) -> None:
         disk.make_folder(directory)
         self.disk = disk
         self.directory = directory
+        self._health = health
         self.found = sorted(self._list_files(), key=lambda file: file.number)
         """The files that existed when the index was opened."""
         self.segment_sizes: dict[int, int] = {}
@@ -94,7 +96,7 @@ class IndexDirectory:
         """
         handle = self.disk.open(self.name(file.kind, file.number))
         try:
-            settle(handle)
+            self._health.settle(handle)
             report.files += 1
             report.size_bytes += handle.size()
             if file.head is None:
@@ -105,7 +107,7 @@ class IndexDirectory:
             report.add(scanner.damages)
             if scanner.damages and scanner.damages[-1].torn:
                 handle.truncate(scanner.damages[-1].offset)
-                handle.datasync()
+                self._health.sync(handle)
             if file.kind is Kind.SEGMENT:
                 self.resize(file.number, handle.size())
         finally:

@@ -18,13 +18,14 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.msgstore.disk import Disk
+from forebay.msgstore.disk_health import DiskFault, DiskHealth
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
-from forebay.msgstore.queue_index.checkpoint import Checkpoint
+from forebay.msgstore.queue_index.checkpoint import Checkpoint, Steps, run_steps
+from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
 from forebay.msgstore.queue_index.entry_batch import EntryBatch, to_batches
 from forebay.msgstore.queue_index.entry_reader import EntryReader
 from forebay.msgstore.queue_index.files import IndexDirectory
 from forebay.msgstore.queue_index.journal import (
-    DiskHealth,
     Journal,
     JournalBuffer,
     JournalChange,
@@ -112,6 +113,7 @@ class QueueIndex:
     `FormatError` for files in a newer format. Indexes that share `journals` share a limit of open files, and those that
     share `usage` are counted together. `reserve` provides the space for acknowledgements on a full disk.
     `postponed` returns the IDs of the bodies that wait for disk space; an entry that refers to one is not written.
+    After a disk error, no index with the same `fault` writes any more.
     """
 
     @renamed(folder="directory")
@@ -124,6 +126,7 @@ class QueueIndex:
         usage: IndexUsage | None = None,
         reserve: Reserve | None = None,
         postponed: Callable[[], Collection[bytes]] = tuple,
+        fault: DiskFault | None = None,
     ) -> None:
         begun = perf_counter()
         self.report = RecoveryReport()
@@ -134,7 +137,8 @@ class QueueIndex:
         self._usage = usage or IndexUsage()
         self._reserve = reserve or Reserve()
         self._postponed = postponed
-        self._files = self._reserve.retry(lambda: IndexDirectory(disk, directory))
+        self._health = DiskHealth(disk, directory, self.stats, fault or DiskFault())
+        self._files = self._reserve.retry(lambda: IndexDirectory(disk, directory, self._health))
         self._codec = self._files.codec
         self._table = SegmentTable()
         self._totals = self._table.totals
@@ -148,7 +152,6 @@ class QueueIndex:
         """`CROWDED_DIVISOR` if the journal has been released since the last checkpoint."""
         self._unmarked_bytes = 0
         self._closed = False
-        self._health = DiskHealth(directory, self.stats)
         recovery = IndexRecovery(self._files, self._table, self._marks)
         numbers = recovery.run(self.report)
         self._unmarked = list(self._marks.after_last_mark)
@@ -189,7 +192,7 @@ class QueueIndex:
     def _sync_directory(self) -> None:
         """Make the file names durable, which a killed process may have failed to do."""
         try:
-            self._files.disk.sync_folder(self._files.directory)
+            self._health.sync_directory()
         except OSError as error:
             raise self._health.translate_error(error) from error
 
@@ -231,9 +234,12 @@ class QueueIndex:
             self._buffer.journaled * self._divisor >= JOURNAL_LIMIT
             or self._journal.size() * self._divisor >= MAX_JOURNAL_BYTES
             or totals.unsaved_bytes >= MAX_UNSAVED_BYTES
-            or self._usage.exceeds_share(totals.unsaved_bytes + totals.unsaved_overhead)
+            or self._exceeds_memory_share(totals.unsaved_bytes + totals.unsaved_overhead)
             or sum(map(self._gain, shrunk)) >= MAX_FINISHED_BYTES
         )
+
+    def _exceeds_memory_share(self, memory: int) -> bool:
+        return self._usage.exceeds_share(memory)
 
     def _gain(self, segment: Segment) -> int:
         """Return the bytes that deleting or compacting a segment's file frees; 0 unless it is mostly garbage."""
@@ -386,7 +392,7 @@ class QueueIndex:
         self._usage.update(self._files.directory, self.usage, None if self._closed else self.reclaim)
 
     def _release_journal(self) -> None:
-        # This runs for another queue. A failure is recorded, and raised by this queue's next write.
+        # This runs for another queue. A failure is recorded in the `DiskFault`.
         with self._disk_lock, suppress(StoreFailedError):
             self._divisor = CROWDED_DIVISOR
             self._health.check()
@@ -461,39 +467,56 @@ class QueueIndex:
         """
         self._save(everything=not taken_only, busy=taken_only)
 
-    def reclaim(self) -> None:
+    def reclaim(self, group: CheckpointGroup | None = None) -> None:
         """Checkpoint what has been written, if that frees enough. Safe at any time. Raises like `checkpoint`."""
         with self._buffer_lock:
             segments = self._table.segments()
             to_copy = sum(segment.journaled_bytes() for segment in segments)
             gain = sum(map(self._gain, segments)) + max(0, self._journal.size() - self._journal.initial_size - to_copy)
-        try:
-            if gain > to_copy or (self.unsaved_bytes and self._usage.total.memory > self._usage.memory_budget):
-                self._save(everything=False)
-            else:
-                self._usage.skip(self._files.directory)
-        except StoreFailedError:
-            self._usage.update(self._files.directory, self.usage, None)
-            raise
+        if gain > to_copy or (self.unsaved_bytes and self._usage.total.memory > self._usage.memory_budget):
+            self._save_written(group)
+        else:
+            self._usage.skip(self._files.directory)
+
+    def _save_written(self, group: CheckpointGroup | None) -> None:
+        """Checkpoint what has been written. An index with its own journal cannot wait for a group."""
+        self._save(everything=False)
 
     def _save(self, *, everything: bool, busy: bool = False, marks: QueueMarks | None = None) -> None:
         if self._closed or (self.shared and self.shared.carried and self._home._closed):
             return
         with self.shared.checkpointing(self, everything=everything) if self.shared else nullcontext(), self._writing():
             if not self._closed:
-                self._save_locked(everything, self._sparse_segments(busy=busy), marks)
+                run_steps(self._checkpoint_steps(everything=everything, busy=busy, marks=marks))
 
-    def _save_locked(self, everything: bool, sparse: list[Segment], marks: QueueMarks | None) -> None:
+    def _checkpoint_steps(self, *, everything: bool, busy: bool, marks: QueueMarks | None) -> Steps:
+        try:
+            yield from self._shrink_steps(busy=busy)
+            yield from self._save_steps(everything=everything, marks=marks)
+        except OSError as error:
+            raise self._health.translate_error(error) from error
+
+    def _shrink_steps(self, *, busy: bool) -> Steps:
+        with self._buffer_lock:
+            finished = [segment for segment in self._table.segments() if segment.has_file and not segment.live]
+        return self._checkpoint.shrink(finished, self._sparse_segments(busy=busy), self._written_seq)
+
+    def _begin_saving(self, next_seq: int) -> list[SegmentSave]:
+        """Take the unsaved changes. A file that was finished after `_shrink_steps` is left to the next checkpoint."""
+        work = self._table.begin_saving(next_seq)
+        return [saving._replace(done=False) if saving.segment.has_file else saving for saving in work]
+
+    def _save_steps(self, *, everything: bool, marks: QueueMarks | None) -> Steps:
         with self._buffer_lock:
             changes = self._buffer.until(self._buffer.end()) if everything else []
             next_seq = self.next_seq if everything else self._written_seq
-            work = self._table.begin_saving(next_seq)
+            work = self._begin_saving(next_seq)
             journaled = self._buffer.journaled - sum(each.records for each in self._buffer.waiting[len(changes) :])
             if marks is None:
                 marks = self._marks.copy() if changes else self._marks
                 marks.update(change.mark for change in changes if change.mark)
         with self._saving(work):
-            self._checkpoint.save(work, sparse, next_seq, self._journal_start(marks, self.saved_section))
+            yield from self._checkpoint.save(work, next_seq, self._journal_start(marks, self.saved_section))
             with self._buffer_lock:
                 self._buffer.remove(changes)
                 self._buffer.journaled -= journaled
@@ -507,8 +530,9 @@ class QueueIndex:
         try:
             yield
             saved = True
-        except OSError as error:
-            raise self._health.translate_error(error) from error
+        except StoreFailedError as error:
+            self._reader.failure = error
+            raise
         finally:
             with self._buffer_lock:
                 self._table.end_saving(work, saved=saved)
@@ -629,10 +653,13 @@ class QueueIndex:
     def _close_journal(self) -> None:
         self._journals.discard(self._release_journal)
         with self._disk_lock:
-            if not self._closed:
-                self._closed = self._reader.closed = True
-                self._report_usage()
-            self._journal.close()
+            self._close_locked()
+
+    def _close_locked(self) -> None:
+        if not self._closed:
+            self._closed = self._reader.closed = True
+            self._report_usage()
+        self._journal.close()
 
     def erase(self) -> None:
         """Delete the queue's files. The index cannot be used afterwards."""

@@ -1,63 +1,22 @@
-"""A queue index's write-ahead journal, its in-memory buffer, and the handling of its disk errors."""
+"""A queue index's write-ahead journal and its in-memory buffer."""
 
 import errno
 from bisect import bisect_left
 from collections.abc import Sequence
 from contextlib import suppress
 from operator import attrgetter
-from time import perf_counter
 from typing import NamedTuple
 
 from forebay.msgstore.disk import File
-from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
+from forebay.msgstore.disk_health import DiskHealth
+from forebay.msgstore.errors import StoreFailedError
 from forebay.msgstore.queue_index.entry_batch import EntryBatch
 from forebay.msgstore.queue_index.files import IndexDirectory, Kind
 from forebay.msgstore.record import FILE_HEAD_SIZE
-from forebay.msgstore.reserve import NO_SPACE
-from forebay.msgstore.stats import QueueIndexStats
 
 MAX_JOINED_BYTES = 4 << 20
 
 _POSITION = attrgetter("position")
-
-
-class DiskHealth:
-    """Translates disk errors into this package's exceptions, and remembers a fatal one."""
-
-    def __init__(self, directory: str, stats: QueueIndexStats) -> None:
-        self._directory = directory
-        self._stats = stats
-        self.failed: StoreFailedError | None = None
-
-    def check(self) -> None:
-        """Raise `StoreFailedError` if the disk has failed before."""
-        if self.failed:
-            raise self.failed
-
-    def translate_error(self, error: OSError) -> MessageStoreError:
-        """Return `DiskFullError` if a retry may succeed. Record any other error as fatal; see `check`."""
-        if error.errno in NO_SPACE:
-            return DiskFullError(
-                f"disk full while writing {self._directory} ({error}): free space or enlarge the volume"
-            )
-        if error.errno in (errno.EMFILE, errno.ENFILE):
-            return DiskFullError(f"cannot open a file in {self._directory} ({error}): raise the limit of open files")
-        return self._fail(error)
-
-    def sync(self, file: File) -> None:
-        """Sync a file. Raises `StoreFailedError`, because a failed sync cannot be retried safely."""
-        begun = perf_counter()
-        try:
-            file.datasync()
-        except OSError as error:
-            raise self._fail(error) from error
-        self._stats.syncs += 1
-        self._stats.sync_seconds += perf_counter() - begun
-
-    def _fail(self, error: OSError) -> StoreFailedError:
-        if self.failed is None:
-            self.failed = StoreFailedError(f"disk error in {self._directory} ({error}): check the disk, then restart")
-        return self.failed
 
 
 class JournalPosition(NamedTuple):
@@ -173,21 +132,21 @@ class Journal:
             self.unsynced = False
 
     def replace(self, start: bytes) -> None:
-        """Start a new journal with the records in `start`, and delete the old ones, which must be checkpointed.
-
-        Raises `OSError`; if the new file could not be created, the old journal stays in use.
-        """
-        old, file = list(self._numbers), self._file
+        """Start a new journal with the records in `start`. After an `OSError`, the old one stays in use."""
+        file = self._file
         self._file = self._create(start)
         self._size = self.initial_size = self._file.size()
         if file:
             file.close()
-        for number in old:
+        self.unsynced = False
+
+    def delete_former(self) -> None:
+        """Delete the journals that a durable one has replaced. Raises `OSError`."""
+        for number in self._numbers[:-1]:
             self._files.disk.unlink(self._files.name(Kind.JOURNAL, number))
             self._numbers.remove(number)
         # If an old journal reappeared after a crash, it would republish acknowledged entries.
-        self._files.disk.sync_folder(self._files.directory)
-        self.unsynced = False
+        self._health.sync_directory()
 
     def size(self) -> int:
         """Return the size of the current file in bytes."""
@@ -222,7 +181,7 @@ class Journal:
             if number:  # It replaces another.
                 file.append([start])
                 self._health.sync(file)
-            self._files.disk.sync_folder(self._files.directory)
+            self._health.sync_directory()
         except StoreFailedError:
             file.close()
             raise

@@ -4,6 +4,8 @@ from collections.abc import Callable
 from threading import Lock
 from typing import NamedTuple
 
+from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
+
 MIN_GARBAGE_BYTES = 4096
 """Less garbage than one block is not worth a checkpoint."""
 IDLE_GARBAGE_BYTES = 256 << 10
@@ -14,7 +16,7 @@ IDLE_ROUNDS = 3
 """Calls of `due` without a write after which an index is idle."""
 MEMORY_BUDGET_BYTES = 32 << 20
 
-Reclaim = Callable[[], None]
+Reclaim = Callable[[CheckpointGroup | None], None]
 
 
 class Usage(NamedTuple):

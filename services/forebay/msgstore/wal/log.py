@@ -9,9 +9,10 @@ from typing import Protocol
 
 from forebay.msgstore.bodies.deferred import DeferredBodies
 from forebay.msgstore.bodies.flying_writes import Put
-from forebay.msgstore.disk import Disk, File, settle
+from forebay.msgstore.disk import Disk, File
+from forebay.msgstore.disk_health import DiskFault, DiskHealth
 from forebay.msgstore.errors import StoreClosedError
-from forebay.msgstore.queue_index.journal import DiskHealth, JournalPosition, Removals, Urgent, coalesce
+from forebay.msgstore.queue_index.journal import JournalPosition, Removals, Urgent, coalesce
 from forebay.msgstore.queue_index.records import ACKNOWLEDGE, DELIVER
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, ID_SIZE, Codec, new_marker
 from forebay.msgstore.recovery_report import RecoveryReport
@@ -63,7 +64,7 @@ class WriteAheadLog:
     `StoreFailedError`, which is fatal.
     """
 
-    def __init__(self, disk: Disk, bodies: DeferredBodies, reserve: Reserve) -> None:
+    def __init__(self, disk: Disk, bodies: DeferredBodies, reserve: Reserve, fault: DiskFault) -> None:
         self.report = RecoveryReport()
         self.stats = QueueIndexStats()
         self.files: list[LogFile] = []
@@ -73,6 +74,10 @@ class WriteAheadLog:
         self.unsynced = False
         self.records = 0
         """The stamp of the last record."""
+        self.weight = 0
+        """The weight of all records that have been appended since the start."""
+        self._first_unsynced = 0
+        """The stamp of the oldest record that is not durable, while there is one."""
         self.has_gap = False
         """Recovery has passed over lost records."""
         self._disk = disk
@@ -80,7 +85,7 @@ class WriteAheadLog:
         self._reserve = reserve
         self._directory = LogDirectory(disk)
         self._codec = Codec(new_marker())
-        self._health = DiskHealth(DIRECTORY, self.stats)
+        self._health = DiskHealth(disk, DIRECTORY, self.stats, fault)
         self._file: File | None = None
         self._closed = False
         self._append_lock = Lock()
@@ -97,7 +102,7 @@ class WriteAheadLog:
                 yield from self._recover_file(file, LogFile(number))
 
     def _recover_file(self, file: File, found: LogFile) -> Iterator[Commit]:
-        settle(file)
+        self._health.settle(file)
         reader = LogReader(file)
         previous = self.files[-1] if self.files else None
         # Otherwise the records before this file may have been deleted, because they were no longer needed.
@@ -116,7 +121,7 @@ class WriteAheadLog:
         self.report.add(reader.damages)
         if reader.damages and reader.damages[-1].torn:
             file.truncate(reader.damages[-1].offset)
-            file.datasync()
+            self._health.sync(file)
         found.size = found.synced_bytes = file.size()
         self.files = [*self.files, found]
 
@@ -195,9 +200,13 @@ class WriteAheadLog:
                 else:
                     raise
         self.records += 1
+        if not self.unsynced:
+            self._first_unsynced = self.records
         self.unsynced = True
         self.current.size += HEAD_SIZE + size
-        self.current.weight += size + ITEM_WEIGHT * len(items)
+        weight = size + ITEM_WEIGHT * len(items)
+        self.current.weight += weight
+        self.weight += weight
 
     def append_erasure(self, directory: str) -> None:
         """Record durably that the sections of a directory so far belong to an index that has been deleted."""
@@ -215,6 +224,11 @@ class WriteAheadLog:
         with self._append_lock:
             self._health.check()
             self._sync()
+
+    def sync_through(self, stamp: int) -> None:
+        """Make the records up to a stamp durable. If they are, it does not wait for a commit in progress."""
+        if self.unsynced and self._first_unsynced <= stamp:
+            self.sync()
 
     def _sync(self) -> None:
         if self.unsynced and self._file:

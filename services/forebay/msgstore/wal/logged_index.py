@@ -5,13 +5,16 @@ section that they include. Recovery replays the later ones, which is harmless if
 """
 
 import errno
-from collections.abc import Callable, Collection, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Collection, Generator, Iterator
+from contextlib import contextmanager, suppress
 from itertools import groupby
 from typing import TYPE_CHECKING
 
 from forebay.msgstore.disk import Disk
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, StoreClosedError
+from forebay.msgstore.queue_index.checkpoint import Steps, run_steps
+from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
 from forebay.msgstore.queue_index.entry_batch import EntryBatch
 from forebay.msgstore.queue_index.index import LevelGroup, QueueIndex
 from forebay.msgstore.queue_index.journal import JournalPosition, Removals
@@ -19,11 +22,12 @@ from forebay.msgstore.queue_index.marks import PINNED, QueueMarks
 from forebay.msgstore.queue_index.open_journals import OpenJournals
 from forebay.msgstore.queue_index.records import ACKNOWLEDGE, DELIVER, HORIZON, MARK, PUBLISH, MarkCopy, encode_heads
 from forebay.msgstore.queue_index.recovery import IndexRecovery
-from forebay.msgstore.queue_index.segment import ENTRY_BYTES, ENTRY_OVERHEAD, JournaledBatch, Segment
+from forebay.msgstore.queue_index.segment import ENTRY_BYTES, ENTRY_OVERHEAD, JournaledBatch
 from forebay.msgstore.queue_index.usage import IndexUsage, Usage
 from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.wal import young_entries
 from forebay.msgstore.wal.log import WriteAheadLog
+from forebay.msgstore.wal.pending_checkpoint import PendingCheckpoint
 from forebay.msgstore.wal.records import Change, Section
 from forebay.msgstore.wal.young_entries import YoungEntries
 from forebay.util.library_log import LibraryLogger
@@ -33,6 +37,8 @@ if TYPE_CHECKING:
 
 MAX_APPENDED_BYTES = 4000
 """A journal below this size, which fits in one block, is appended to instead of being replaced."""
+MIN_OWN_CHECKPOINT_BYTES = 256 << 10
+"""Less memory than this is not worth syncs of its own, so it waits for a checkpoint of many indexes."""
 
 log = LibraryLogger(__name__)
 
@@ -56,14 +62,20 @@ class LoggedIndex(QueueIndex):
         usage: IndexUsage,
         reserve: Reserve,
         postponed: Callable[[], Collection[bytes]],
+        fault: DiskFault,
+        may_checkpoint_on_close: Callable[[], bool],
+        on_closed: "Callable[[LoggedIndex], None]",
     ) -> None:
         self.directory = directory
         self.unlogged: list[Change] = []
         self.in_use = True
         """False after `close`. If its checkpoint did not fit, `save_logged` can still make up for it."""
-        self.may_checkpoint_on_close: Callable[[], bool] = lambda: True
-        self.on_closed: Callable[[LoggedIndex], None] = lambda _: None
+        self._may_checkpoint_on_close = may_checkpoint_on_close
+        self._on_closed = on_closed
         self._wal = wal
+        self._last_record = 0
+        """The stamp of the record with its last section."""
+        self._pending: PendingCheckpoint | None = None
         self._changes: list[Change] = []
         """Those since the last `take`."""
         self._young = YoungEntries()
@@ -78,7 +90,7 @@ class LoggedIndex(QueueIndex):
         """The other priority levels, if this one keeps their marks."""
         self._position = LoggedPosition(1)
         self._position.owner = self
-        super().__init__(disk, directory, journals, usage=usage, reserve=reserve, postponed=postponed)
+        super().__init__(disk, directory, journals, usage=usage, reserve=reserve, postponed=postponed, fault=fault)
 
     # Recovery
     def _finish_recovery(self, recovery: IndexRecovery) -> None:
@@ -221,6 +233,7 @@ class LoggedIndex(QueueIndex):
         """See `LogWriter`."""
         with self._buffer_lock:
             self.section += 1
+            self._last_record = self._wal.records
             if len(changes) == len(self.unlogged):
                 self.unlogged.clear()
             elif self.unlogged:
@@ -267,41 +280,100 @@ class LoggedIndex(QueueIndex):
     # Checkpoints
     @property
     def checkpoint_due(self) -> bool:
-        """See `QueueIndex`. After a disk error it is due, so that the queue learns of the error."""
+        """See `QueueIndex`."""
         if self._segments_changed:
             self.report_usage()
             self._segments_changed = super().checkpoint_due
-        return self._segments_changed or self._health.failed is not None
+        return self._segments_changed and not self._is_saving
 
-    def reclaim(self) -> None:
+    def _exceeds_memory_share(self, memory: int) -> bool:
+        return memory >= MIN_OWN_CHECKPOINT_BYTES and super()._exceeds_memory_share(memory)
+
+    @property
+    def _is_saving(self) -> bool:
+        """Whether a group is running its checkpoint."""
+        return self._pending is not None and self._pending.running
+
+    def reclaim(self, group: CheckpointGroup | None = None) -> None:
         """See `QueueIndex`."""
-        self._move_young()
-        super().reclaim()
+        if not self._is_saving:
+            self._move_young()
+            super().reclaim(group)
 
-    def save_logged(self) -> None:
-        """Make the sections so far unnecessary. Safe at any time. Blocks, and raises like `checkpoint`."""
+    def _save_written(self, group: CheckpointGroup | None) -> None:
+        if group and self._may_join_group:
+            self._save_in(group, self._checkpoint_steps(everything=False, busy=False, marks=None))
+        else:
+            super()._save_written(group)
+
+    def save_logged(self, group: CheckpointGroup | None = None) -> None:
+        """Make the sections so far unnecessary, by the end of `group` if there is one.
+
+        Safe at any time. Blocks, and raises like `checkpoint`.
+        """
+        if group and self._may_join_group:
+            self._save_in(group, self._logged_steps())
+            return
         if not self._save_horizon():
             self._save(everything=False, busy=self.in_use)
-        if not self.in_use:
+        self._close_if_saved()
+
+    @property
+    def _may_join_group(self) -> bool:
+        """False while priority levels have marks from before the log, whose checkpoints depend on each other."""
+        return not (self.shared and (self.shared.carried or self.shared.unsynced))
+
+    def _save_in(self, group: CheckpointGroup, steps: Steps) -> None:
+        pending = PendingCheckpoint(steps, self._health, self._disk_lock, super()._writing, self._close_if_saved)
+        with self._disk_lock:
+            if self._closed:
+                return
+            self._finish_pending()
+            self._pending = pending
+        group.add(pending, self.unsaved_bytes)
+
+    def _finish_pending(self) -> None:
+        if self._pending:
+            self._health.check()
+            self._pending.finish()
+
+    @contextmanager
+    def _writing(self) -> Iterator[None]:
+        """See `QueueIndex`. A checkpoint that is between two steps ends first."""
+        with super()._writing():
+            self._finish_pending()
+            yield
+
+    def _close_if_saved(self) -> None:
+        if not self.in_use and self.section == self.saved_section:
             self.abandon()
 
+    def _logged_steps(self) -> Steps:
+        if not (yield from self._horizon_steps()):
+            yield from self._checkpoint_steps(everything=False, busy=self.in_use, marks=None)
+
     def _save_horizon(self) -> bool:
-        """Take the short way if the sections have left nothing but a higher sequence number, and return whether so."""
+        """Run `_horizon_steps` at once."""
         with self._writing():
-            with self._buffer_lock:
-                section = self.section
-                next_seq = self._written_seq
-                has_entries = not self._table.saved or (self._young.count and self._young.first < next_seq)
-                has_marks = self._marks_section > self.saved_section
-            if self._closed or has_entries or has_marks or self._journal.size() > MAX_APPENDED_BYTES:
-                return False
-            self._wal.sync()
-            try:
-                self._checkpoint.append_horizon(next_seq, self._files.segment_bytes, self._section_record(section))
-            except OSError as error:
-                raise self._health.translate_error(error) from error
-            self.saved_section = section
-            return True
+            return run_steps(self._horizon_steps())
+
+    def _horizon_steps(self) -> Generator[None, None, bool]:
+        """Take the short way if the sections have left nothing but a higher sequence number, and return whether so."""
+        with self._buffer_lock:
+            section = self.section
+            next_seq = self._written_seq
+            has_entries = not self._table.saved or (self._young.count and self._young.first < next_seq)
+            has_marks = self._marks_section > self.saved_section
+        if self._closed or has_entries or has_marks or self._journal.size() > MAX_APPENDED_BYTES:
+            return False
+        self._wal.sync_through(self._last_record)
+        try:
+            self._checkpoint.append_horizon(next_seq, self._files.segment_bytes, self._section_record(section))
+        except OSError as error:
+            raise self._health.translate_error(error) from error
+        yield
+        self.saved_section = section
+        return True
 
     def _save(self, *, everything: bool, busy: bool = False, marks: QueueMarks | None = None) -> None:
         next_seq = self.next_seq
@@ -313,17 +385,23 @@ class LoggedIndex(QueueIndex):
         if everything:
             self._young_from = next_seq
 
-    def _save_locked(self, everything: bool, sparse: list[Segment], marks: QueueMarks | None) -> None:
+    def _shrink_steps(self, *, busy: bool) -> Steps:
+        steps = super()._shrink_steps(busy=busy)
+        # A deleted entry must not get ahead of the log, which may have moved it to another queue.
+        self._wal.sync_through(self._last_record)
+        return steps
+
+    def _save_steps(self, *, everything: bool, marks: QueueMarks | None) -> Steps:
         with self._buffer_lock:
             self._move_young_locked()
             section = self.section
             next_seq = self._written_seq
             saved_marks = marks or self._marks.copy()
-            work = self._table.begin_saving(next_seq)
+            work = self._begin_saving(next_seq)
         with self._saving(work):
             # Saved entries must not get ahead of the log, which has the bodies and the entries of the other levels.
-            self._wal.sync()
-            self._checkpoint.save(work, sparse, next_seq, self._journal_start(saved_marks, section))
+            self._wal.sync_through(self._last_record)
+            yield from self._checkpoint.save(work, next_seq, self._journal_start(saved_marks, section))
         self.saved_section = section
         if marks:
             self._marks = marks
@@ -424,7 +502,7 @@ class LoggedIndex(QueueIndex):
     def _checkpoint_on_close(self) -> None:
         try:
             changed = self.section > self.saved_section or not self._table.saved or self._sparse_segments()
-            if changed and self.may_checkpoint_on_close():
+            if changed and self._may_checkpoint_on_close():
                 with suppress(DiskFullError):
                     if self._sparse_segments() or not self._save_horizon():
                         self._save(everything=False)
@@ -439,7 +517,12 @@ class LoggedIndex(QueueIndex):
     def _close_journal(self) -> None:
         self.in_use = False
         super()._close_journal()
-        self.on_closed(self)
+        self._on_closed(self)
+
+    def _close_locked(self) -> None:
+        if self._pending:
+            self._pending.cancel()
+        super()._close_locked()
 
     # Released names
     unsaved_octets = unsaved_bytes

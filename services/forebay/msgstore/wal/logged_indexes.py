@@ -5,7 +5,9 @@ from threading import Lock
 
 from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, MessageStoreError
+from forebay.msgstore.queue_index.checkpoint_group import forms_group
 from forebay.msgstore.queue_index.open_journals import OpenJournals
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reserve import Reserve
@@ -22,10 +24,18 @@ class LoggedIndexes:
     """The indexes of a data directory. Methods are thread-safe."""
 
     def __init__(
-        self, disk: Disk, wal: WriteAheadLog, bodies: MessageStore, usage: IndexUsage, reserve: Reserve
+        self,
+        disk: Disk,
+        wal: WriteAheadLog,
+        bodies: MessageStore,
+        usage: IndexUsage,
+        reserve: Reserve,
+        fault: DiskFault,
     ) -> None:
-        self.stopping = False
-        """All indexes are about to close, so that their checkpoints share a time limit."""
+        self._stopping = False
+        self.saved_in_group = False
+        """Closing indexes leave their checkpoints to the last trim."""
+        self._fault = fault
         self._disk = disk
         self._wal = wal
         self._bodies = bodies
@@ -105,7 +115,7 @@ class LoggedIndexes:
         return index
 
     def _create(self, directory: str) -> LoggedIndex:
-        index = LoggedIndex(
+        return LoggedIndex(
             self._disk,
             directory,
             self._journals,
@@ -113,13 +123,19 @@ class LoggedIndexes:
             usage=self._usage,
             reserve=self._reserve,
             postponed=lambda: self._bodies.postponed,
+            fault=self._fault,
+            may_checkpoint_on_close=self._may_checkpoint_on_close,
+            on_closed=self._note_closed,
         )
-        index.may_checkpoint_on_close = self._may_checkpoint_on_close
-        index.on_closed = self._note_closed
-        return index
+
+    def begin_stop(self) -> None:
+        """Announce that all indexes will close. Their checkpoints then share a group, or else a time limit."""
+        if not self._stopping:
+            self._stopping = True
+            self.saved_in_group = forms_group(self._disk, len(self._open))
 
     def _may_checkpoint_on_close(self) -> bool:
-        return not self.stopping or self._journals.may_checkpoint_on_close()
+        return not self._stopping or (not self.saved_in_group and self._journals.may_checkpoint_on_close())
 
     def _note_closed(self, index: LoggedIndex) -> None:
         with self._lock:

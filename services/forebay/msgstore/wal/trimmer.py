@@ -8,11 +8,14 @@ from functools import partial
 from forebay.msgstore.bodies.flying_writes import Put
 from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
-from forebay.msgstore.errors import DiskFullError, MessageStoreError
+from forebay.msgstore.disk_health import DiskFault, DiskHealth
+from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
 from forebay.msgstore.queue_index import usage as index_usage
+from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup, checkpoint_group
 from forebay.msgstore.queue_index.usage import IndexUsage, Usage
 from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.scan import PAGE
+from forebay.msgstore.wal import pacing
 from forebay.msgstore.wal.files import DIRECTORY
 from forebay.msgstore.wal.log import LogFile, WriteAheadLog
 from forebay.msgstore.wal.logged_index import LoggedIndex
@@ -29,8 +32,9 @@ MAX_BODY_BYTES = 65 << 10
 """The largest body in the log: 64 KiB, and the message's properties."""
 MAX_COMMIT_BODY_BYTES = 1 << 20
 """For more bodies than this, a second sync costs less than writing them twice."""
-INDEXES_PER_STEP = 16
-"""Checkpoints for one handoff to a thread. A shutdown waits for them."""
+MEASUREMENTS_PER_FILE = 8
+"""How often the memory of the indexes is added up during one file's worth of commits, while a trim runs."""
+MIN_PAUSE_SECONDS = 0.001
 
 log = LibraryLogger(__name__)
 
@@ -46,6 +50,7 @@ class LogTrimmer:
         bodies: MessageStore,
         usage: IndexUsage,
         reserve: Reserve,
+        fault: DiskFault,
     ) -> None:
         self.lock = asyncio.Lock()
         """Held while it trims."""
@@ -55,15 +60,20 @@ class LogTrimmer:
         self._bodies = bodies
         self._usage = usage
         self._reserve = reserve
+        self._fault = fault
         self._task: asyncio.Task[None] | None = None
         self._may_start = True
         """False after a failure until the next round."""
         self._stopped = False
+        self._interrupted = False
+        """`stop` waits for a trim, which therefore starts no further checkpoint."""
         self._idle_rounds = 0
         self._last_record = 0
         self._reported: dict[str, int] = {}
         """The section at which the usage of each index was last reported."""
         self._problems: dict[str, str] = {}
+        self._paced_weight = self._measured_weight = 0
+        """The log's weight at the last pause, and when the memory was last added up."""
         self._limit = MAX_FILE_BYTES
         self.update_limit()
 
@@ -84,13 +94,36 @@ class LogTrimmer:
         )
 
     def check(self) -> "asyncio.Task[None] | None":
-        """Start trimming if the current file is full. Returns a task to wait for, if memory would grow otherwise."""
-        weight = self._wal.current.weight
-        if weight < self._limit:
+        """Call it after each commit. Starts a trim if one is due, and returns a pause to wait for if that lags."""
+        if self._wal.current.weight >= self._limit:
+            self._start(rotate=True)
+        elif self._task is None:
             return None
-        self._start(rotate=True)
-        overdue = weight >= OVERDUE_FACTOR * self._limit and self._usage.total.memory > self._usage.memory_budget
-        return self._task if overdue else None
+        return self._pace()
+
+    def _pace(self) -> "asyncio.Task[None] | None":
+        weight = self._wal.weight
+        if self._task is None or self._task.done():
+            self._task = None
+            return None
+        if weight - self._measured_weight > self._limit // MEASUREMENTS_PER_FILE:
+            self.report_usage()
+        lag = max(self._memory_lag, pacing.lag(self._wal.current.weight, OVERDUE_FACTOR * self._limit))
+        seconds = pacing.pause_seconds(lag, (weight - self._paced_weight) / self._limit)
+        if lag and seconds < MIN_PAUSE_SECONDS:
+            return None  # These commits count towards the next pause.
+        self._paced_weight = weight
+        return asyncio.ensure_future(self._pause(self._task, seconds)) if lag else None
+
+    @property
+    def _memory_lag(self) -> float:
+        return pacing.lag(self._usage.total.memory, self._usage.memory_budget)
+
+    async def _pause(self, trim: "asyncio.Task[None]", seconds: float) -> None:
+        """Wait for some time, and for as long as the indexes hold twice their budget of memory."""
+        await asyncio.wait([trim], timeout=seconds)
+        while self._memory_lag >= 1 and not trim.done():
+            await asyncio.wait([trim], timeout=pacing.MAX_PAUSE_SECONDS / 10)
 
     def run_round(self, low_space: bool) -> None:
         """Trim if the log is idle or space is low, and retry what has failed. Call it at regular intervals."""
@@ -115,6 +148,7 @@ class LogTrimmer:
             if (index := self._indexes.find(directory)) is not None:
                 index.report_usage()
         self._reported = sections
+        self._measured_weight = self._wal.weight
         size = max(0, sum(file.size for file in self._wal.files) - self._bodies.deferred.size_bytes)
         self._usage.update(DIRECTORY, Usage(size, max(0, size - self._usage.total.memory)), None)
 
@@ -122,8 +156,13 @@ class LogTrimmer:
         files = self._wal.files
         return [file for file in files if file is not self._wal.current]
 
+    @property
+    def _running(self) -> bool:
+        return self._task is not None and not self._task.done()
+
     def _start(self, *, rotate: bool) -> None:
-        if self._may_start and not self._stopped and (self._task is None or self._task.done()):
+        if self._may_start and not (self._stopped or self._running or self._fault.error):
+            self._paced_weight = self._wal.weight
             self._task = asyncio.ensure_future(self.trim(rotate=rotate))
 
     async def trim(self, *, rotate: bool = True) -> None:
@@ -133,6 +172,8 @@ class LogTrimmer:
                 if rotate:
                     await self._rotate()
                 await self._empty(self._former_files())
+            except StoreFailedError as error:
+                self._fault.record(error)
             except (MessageStoreError, OSError) as error:
                 self._may_start = False
                 self._report(DIRECTORY, error)
@@ -149,8 +190,8 @@ class LogTrimmer:
     async def _empty(self, files: list[LogFile]) -> None:
         unsaved = dict.fromkeys(directory for file in files for directory in self._unsaved(file))
         indexes = [index for index in map(self._indexes.find, unsaved) if index is not None]
-        for start in range(0, len(indexes), INDEXES_PER_STEP):
-            await finished(in_thread(partial(self._save, indexes[start : start + INDEXES_PER_STEP])))
+        if indexes:
+            await finished(in_thread(partial(self._save, indexes)))
         if not all(file.bodies_stored for file in files):
             await finished(self._bodies.store_deferred())
             for file in files:
@@ -161,13 +202,18 @@ class LogTrimmer:
         return [name for name, section in file.sections.items() if self._indexes.saved_section(name) < section]
 
     def _save(self, indexes: Sequence[LoggedIndex]) -> None:
-        for index in indexes:
-            try:
-                if self._has_room(index.unsaved_bytes):
-                    index.save_logged()
-                    self._problems.pop(index.directory, None)
-            except MessageStoreError as error:
-                self._report(index.directory, error)
+        with checkpoint_group(self._disk, self._fault, len(indexes), partial(self._report, DIRECTORY)) as group:
+            for index in indexes:
+                if not self._interrupted:
+                    self._save_index(index, group)
+
+    def _save_index(self, index: LoggedIndex, group: CheckpointGroup | None) -> None:
+        try:
+            if self._has_room(index.unsaved_bytes):
+                index.save_logged(group)
+                self._problems.pop(index.directory, None)
+        except DiskFullError as error:
+            self._report(index.directory, error)
 
     def _has_room(self, size: int) -> bool:
         """Return whether a copy leaves the part of the reserve that acknowledgements need."""
@@ -181,11 +227,20 @@ class LogTrimmer:
             if not any(map(self._disk.exists, unsaved)):
                 # Without its last changes, a deleted index must not return after a power loss.
                 for parent in set(map(self._existing_parent, unsaved)):
-                    self._disk.sync_folder(parent)
+                    self._sync_directory(parent)
                 unneeded.append(file)
         if unneeded:
             self._wal.delete(unneeded)
             self._indexes.forget_closed()
+
+    def _sync_directory(self, directory: str) -> None:
+        health = DiskHealth(self._disk, directory, self._wal.stats, self._fault)
+        try:
+            health.sync_directory()
+        except FileNotFoundError:
+            raise  # It has just been deleted too, and the next trim syncs its parent.
+        except OSError as error:
+            raise health.translate_error(error) from error
 
     def _existing_parent(self, directory: str) -> str:
         parent = directory.rpartition("/")[0]
@@ -199,13 +254,19 @@ class LogTrimmer:
     async def stop(self) -> None:
         """Stop trimming in the background."""
         self._stopped = True
-        if self._task:
-            self._task.cancel()
-            await asyncio.wait([self._task])
+        if task := self._task:
+            self._interrupted = True
+            task.cancel()
+            await asyncio.wait([task])
+            self._interrupted = False
 
     async def close(self) -> None:
         """Close the log once the indexes are closed, and delete it unless the next start needs it."""
-        await finished(in_thread(self._indexes.close))
+        if not self._indexes.saved_in_group:  # Their time for checkpoints is over.
+            await finished(in_thread(self._indexes.close))
         with suppress(MessageStoreError):  # `trim` meets it again, and reports it.
             await finished(in_thread(self._wal.close))
-        await self.trim(rotate=False)
+        try:
+            await self.trim(rotate=False)
+        finally:
+            await finished(in_thread(self._indexes.close))

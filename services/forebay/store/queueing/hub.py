@@ -150,6 +150,7 @@ class QueueHub:
         start_gate.set()
         hub._running = [
             tasks.spawn("group commit", hub._committer.run),
+            tasks.spawn("disk errors", storage.fault.watch),
             tasks.spawn("syncs", hub._committer.run_syncs),
             tasks.spawn("memory and disk monitor", hub._watch),
         ]
@@ -523,7 +524,7 @@ class QueueHub:
         """Flush and close all queues. All sessions must have been closed."""
         await self.flush()
         self.memory.stop()
-        self._storage.logged.stopping = True
+        self._storage.logged.begin_stop()
         await asyncio.gather(*(process.stop() for process in self._queues.values()))
         for task in self._running:
             task.cancel()

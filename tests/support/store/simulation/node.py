@@ -17,6 +17,7 @@ from unittest.mock import patch
 from forebay.msgstore import committer, disk
 from forebay.msgstore.bodies import garbage_collector
 from forebay.msgstore.disk_observers import OBSERVERS
+from forebay.msgstore.queue_index import checkpoint_group
 from forebay.runtime.tasks import Supervisor
 from forebay.store import configuration, service, storage
 from forebay.store.backing import registry
@@ -250,6 +251,19 @@ def _tracked_file(real):
     return TrackedFile
 
 
+class _Barrier:
+    """A fake `Barrier` for the files that `_tracked_file` has recorded."""
+
+    def __init__(self, directory):
+        self._directory = directory
+        self.close = int
+
+    def sync(self):
+        _Disks().before_write(self._directory)
+        if (process := PROCESS.get()) and process.alive:
+            process.node.synced.clear()
+
+
 class _InlineCommitter(committer.Committer):
     """Commits on the virtual loop instead of in a thread."""
 
@@ -360,6 +374,9 @@ def simulated():
             (garbage_collector, "Thread", lambda **_: no_thread),
             (disk, "RealFile", _tracked_file(disk.RealFile)),
             (disk, "_sync", id),
+            (disk, "FileSystemBarrier", _Barrier),
+            (disk, "can_sync_file_system", lambda _: True),
+            (checkpoint_group, "MIN_MEMBERS", 2),
             (state_file, "sync_data", id),
             (disk_monitor, "Probe", _Probe),
             (replica.Replica, "apply", _tracked_apply(replica.Replica.apply)),

@@ -72,6 +72,7 @@ class GroupCommitter:
         self._uses_log = uses_log
         self._wal = storage.wal
         self._trimmer = storage.trimmer
+        self._fault = storage.fault
         self._pool = ThreadPoolExecutor(WRITERS, "store-index")
         self._schedule = CommitSchedule()
         self._contents = PendingContents()
@@ -147,8 +148,6 @@ class GroupCommitter:
         outcome = await self._writer.write(
             batches, sync=self.policy.mode == "always", complete=not self._schedule.changed
         )
-        if self._uses_log and (trimming := self._trimmer.check()):
-            await asyncio.wait([trimming])
 
         # Replicate. Any mirror that is in sync may become the primary, so all of them need what a client will see.
         if self.followers:
@@ -157,6 +156,9 @@ class GroupCommitter:
         # Confirm last: no crash or failover can now take back a message that is confirmed or delivered.
         self._confirm(outcome)
         self._finish(batches, outcome, barriers)
+        # Trimming runs in the background. If it lags, a pause between commits slows the publishers down.
+        if self._uses_log and (pause := self._trimmer.check()):
+            await asyncio.wait([pause])
 
     def _take(self) -> Batches:
         """Take the changes and contents of a commit, and send them to the mirrors."""
@@ -215,7 +217,7 @@ class GroupCommitter:
     # Errors
     def _handle_write_error(self, participant: CommitParticipant, error: Exception) -> None:
         if isinstance(error, StoreFailedError):
-            raise error
+            raise self._fault.record(error)
         if isinstance(error, DiskFullError):
             self._full_disk.report(error)
         else:
@@ -226,5 +228,7 @@ class GroupCommitter:
             # The queue's commits go on meanwhile, because its acknowledgements make the checkpoint smaller.
             log.warning("not enough disk space for a checkpoint; retrying", problem=str(error))
             self._checkpoints.pause()
+        elif isinstance(error, StoreFailedError):
+            self._fault.record(error)
         else:
             participant.crash(error)

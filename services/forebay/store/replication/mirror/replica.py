@@ -245,8 +245,8 @@ class Replica:
 
     async def checkpoint(self) -> None:
         """Checkpoint the indexes that need it. Call it after a step has been answered."""
-        if trimming := self.storage.trimmer.check():
-            await asyncio.wait([trimming])
+        if pause := self.storage.trimmer.check():
+            await asyncio.wait([pause])
         changed, self._changed = self._changed, {}
         for index in changed:
             if index.checkpoint_due:
