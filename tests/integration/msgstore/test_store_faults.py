@@ -73,6 +73,17 @@ async def test_failed_sync_makes_all_later_puts_fail(disk, store):
     assert lost(store, [1]) == []
 
 
+@pytest.mark.parametrize("earlier", [[], [1]], ids=["new file", "existing file"])
+async def test_bodies_whose_sync_has_failed_are_not_recovered(disk, earlier):
+    with opened(disk) as store:
+        await store.put(puts(earlier))
+        disk.fail_at = disk.syncs + (1 if earlier else 2)
+        with pytest.raises(StoreFailedError):
+            await store.put([put(2)])
+    with opened(disk) as store:
+        assert lost(store, [*earlier, 2]) == [2]
+
+
 async def test_shutdown_on_a_full_disk_leaves_no_partial_snapshot(disk):
     with opened(disk) as store:
         await store.put(puts(range(10)))

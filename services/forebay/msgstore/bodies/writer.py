@@ -1,6 +1,7 @@
 """The message store's single writer: append a batch to the current file, sync it, then update the index."""
 
 import errno
+from contextlib import suppress
 from itertools import islice
 from threading import Condition, Lock
 from time import perf_counter
@@ -201,7 +202,13 @@ class Writer:
         except OSError as error:
             raise self._roll_back(before, touched, error) from error
         files = [file for file, _ in touched]
-        self._sync_files(files)
+        try:
+            self._sync_files(files)
+        except OSError as error:
+            # Recovery would prefer these records to the copies in the write-ahead log, which are known to be good.
+            with suppress(OSError):
+                self._take_back(before, touched)
+            raise self.fail(error) from error
         self._stats.writes += len(writes)
         return locations, files
 
@@ -245,16 +252,11 @@ class Writer:
 
     def _roll_back(self, before: MessageFile | None, touched: list[_TouchedFile], error: OSError) -> MessageStoreError:
         """Undo the writes of a failed batch, and return the exception to raise."""
-        self.current = before
         if error.errno not in NO_SPACE | NO_DESCRIPTOR:
+            self.current = before
             return self.fail(error)
         try:
-            for file, size in touched:
-                if size is None:
-                    self._factory.delete(file)
-                else:
-                    file.opened.truncate(size)
-                    file.size = size
+            self._take_back(before, touched)
         except OSError as later:
             return self.fail(later)
         if error.errno in NO_DESCRIPTOR:
@@ -262,14 +264,20 @@ class Writer:
         self._stats.disk_full += 1
         return DiskFullError(f"disk full while writing messages ({error}): free space or enlarge the volume")
 
+    def _take_back(self, before: MessageFile | None, touched: list[_TouchedFile]) -> None:
+        self.current = before
+        for file, size in touched:
+            if size is None:
+                self._factory.delete(file)
+            else:
+                file.opened.truncate(size)
+                file.size = size
+
     def _sync_files(self, files: list[MessageFile]) -> None:
         if not self._sync:
             return
         for file in files:
             begun = perf_counter()
-            try:
-                file.opened.datasync()
-            except OSError as error:
-                raise self.fail(error) from error
+            file.opened.datasync()
             self._stats.syncs += 1
             self._stats.sync_seconds += perf_counter() - begun

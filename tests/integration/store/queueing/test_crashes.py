@@ -9,6 +9,7 @@ from support.store.hub import (
     CONFIRMED,
     REFUSED,
     REJECT,
+    HubHarness,
     RecordingConsumer,
     RecordingPublisher,
     message,
@@ -191,6 +192,27 @@ async def test_disk_failure_crashes_the_whole_store(queues):
     source.send([message("q", b"x")])
     assert "StoreFailedError" in str(await queues.tasks.crashed())
     assert source.poll() == []
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("work", ["trim", "checkpoint"])
+async def test_failed_sync_in_the_background_ends_the_store_and_loses_nothing(queues, work):
+    queues.disk = PowerLossDisk()
+    await queues.open(queue("q"))
+    await queues.publish("q", b"x")
+    storage = queues.hub._storage
+    if work == "trim":
+        storage.wal.rotate()
+        queues.disk.sync_errors = 1
+        await storage.trimmer.trim(rotate=False)
+    else:
+        queues.disk.sync_errors = 1
+        queues.hub._committer._checkpoints.start(live(queues, "q"))
+    assert "StoreFailedError" in str(await queues.tasks.crashed())
+    restarted = HubHarness(queues.disk.after_power_loss())
+    await restarted.open(queue("q"))
+    assert await restarted.contents("q") == [b"x"]
+    await restarted.close()
 
 
 async def test_erasing_a_queue_preserves_bodies_shared_with_another_queue(queues):
