@@ -3,7 +3,7 @@
 import base64
 import json
 import subprocess
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any
@@ -58,6 +58,31 @@ class ClusterNamespace:
             ready = condition(body, "Ready")
             assert ready.get("status") == "True", f"{body['kind']} {body['metadata']['name']}: {ready}"
         return True
+
+    def delete(self, *objects: str, options: Sequence[str] = ()) -> None:
+        """Delete objects (`kind/name`) that a controller may create again, and wait until the old ones are gone.
+
+        kubectl's own wait can take a successor for the deleted object, and then never ends: it checks the UID only
+        once, before it starts to watch the name.
+        """
+        old = {each["uid"] for each in self._metadata(objects)}
+        self.cluster("delete", *objects, "-n", self.namespace, *options, "--wait=false")
+
+        def are_gone() -> bool:
+            left = [each for each in self._metadata(objects) if each["uid"] in old]
+            assert not left, f"not deleted: {left}"
+            return True
+
+        until(are_gone)
+
+    def _metadata(self, objects: Iterable[str]) -> list[Body]:
+        """Return the metadata of those objects that exist."""
+        return [
+            body["metadata"]
+            for kind, name in (each.split("/") for each in objects)
+            for body in self.cluster.items(kind, self.namespace)
+            if body["metadata"]["name"] == name
+        ]
 
     def replace_pod(self, name: str, *, force: bool = False) -> None:
         """Delete a pod of a StatefulSet, and wait until its successor is ready."""

@@ -79,7 +79,7 @@ def kill_primary(mirrored: ClusterNamespace, primary: str) -> None:
     """Kill the primary, and keep it down until a mirror has taken over."""
     with cordoned(mirrored):
         crash(mirrored.pods()[primary])
-        mirrored.cluster("delete", "pod", primary, "-n", NAMESPACE, "--grace-period=0", "--force")
+        mirrored.delete(f"pod/{primary}", options=["--grace-period=0", "--force"])
         until_failed_over(mirrored, primary)
 
 
@@ -201,10 +201,10 @@ async def test_messages_survive_loss_of_the_lease_and_the_first_pods_volume(mirr
         uids = mirrored.pods()
         for pod in sorted(PODS, key=lambda pod: pod != primary):
             crash(uids[pod])
-        mirrored.cluster("delete", "pods", *PODS, "-n", NAMESPACE, "--grace-period=1")
-        mirrored.cluster("delete", f"lease/{NAME}-store", f"pvc/data-{PODS[0]}", "-n", NAMESPACE)
-        # The StatefulSet controller creates the new claim together with a pod.
-        mirrored.cluster("delete", "pod", PODS[0], "-n", NAMESPACE, "--ignore-not-found")
+        mirrored.delete(*(f"pod/{pod}" for pod in PODS), options=["--grace-period=1"])
+        mirrored.delete(f"lease/{NAME}-store", f"pvc/data-{PODS[0]}")
+        # The StatefulSet controller replaces a missing claim at its next sync, which a pod's deletion triggers.
+        mirrored.delete(f"pod/{PODS[0]}", options=["--ignore-not-found"])
     until(lambda: all(mirrored.pod_ready(pod) for pod in PODS))
     until_in_sync(mirrored)
     assert await drained(mirrored) == numbered(MESSAGE_COUNT)

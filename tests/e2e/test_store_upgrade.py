@@ -126,7 +126,7 @@ async def test_upgrade_under_traffic_delivers_and_archives_every_confirmed_messa
         until_archived(broker, clients)
         assert until_archiving(broker, "audit") == run, "the old job continues with the new Store"
 
-        broker.cluster("delete", "job", run, "-n", BROKER)
+        broker.delete(f"job/{run}")
         run = until_archiving(broker, "audit", other_than=run)
         wait_for_traffic(clients)
         for client in clients.values():

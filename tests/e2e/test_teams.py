@@ -63,7 +63,7 @@ async def test_worker_processes_the_jobs_of_a_team_while_it_has_a_grant(
             set_grants([], "NotGranted")
             with pytest.raises(PermissionDeniedError):
                 await store.get("shop.orders")
-            owner.cluster("delete", "secret/tasks-store-config", "-n", OWNER)
+            owner.delete("secret/tasks-store-config")
             owner.cluster("annotate", "store/tasks", "forebay.dev/paused-", "-n", OWNER)
             until(lambda: "GrantRevoked" in condition(owner.get("store", "tasks"), "Degraded").get("message", ""))
             set_grants([GRANT], "Applied")
