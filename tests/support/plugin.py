@@ -18,7 +18,9 @@ from hypothesis.internal.conjecture import providers
 from support.common.environment import EXPLORE, SEED, examples
 from support.common.loops import wait_for_closing_connections
 
-pytest_plugins = [f"support.suite.{name}" for name in ("selection", "file_times", "scheduling", "completeness")]
+pytest_plugins = [
+    f"support.suite.{name}" for name in ("selection", "file_times", "scheduling", "completeness", "process_state")
+]
 
 GC_THRESHOLD = 50_000
 """Net allocations between garbage collections, as in the services."""

@@ -1,14 +1,12 @@
 """Commands that need no service, within this process."""
 
 import json
-import logging
 import subprocess
 import sys
 from importlib.metadata import version
 from pathlib import Path
 
 import pytest
-import structlog
 
 from forebay.cli.main import app
 
@@ -25,18 +23,7 @@ spec:
 
 
 @pytest.fixture
-def logs():
-    """Restore the logging configuration after the test."""
-    root, configuration = logging.getLogger(), structlog.get_config()
-    handlers, level = root.handlers[:], root.level
-    yield
-    root.handlers[:] = handlers
-    root.setLevel(level)
-    structlog.configure(**configuration)
-
-
-@pytest.fixture
-def forebay(capsys, logs):
+def forebay(capsys):
     """Return a function that runs a command and returns its exit status, stdout and stderr."""
 
     def run(*arguments):

@@ -37,13 +37,10 @@ def test_retry_log_filter_passes_other_records_unchanged(message):
 @pytest.fixture
 def lines():
     """Provide a function that returns the parsed log lines."""
-    root, stream = logging.getLogger(), StringIO()
-    before = root.handlers[:], root.level
+    stream = StringIO()
     configure_logs("info", "json", stream)
     quieten_kopf()
-    yield lambda: [json.loads(line) for line in stream.getvalue().splitlines()]
-    root.handlers[:] = before[0]
-    root.setLevel(before[1])
+    return lambda: [json.loads(line) for line in stream.getvalue().splitlines()]
 
 
 def test_kopf_warning_about_os_signals_is_suppressed(lines):

@@ -11,13 +11,7 @@ from forebay.runtime import Secret, configure_logs
 
 @pytest.fixture
 def stream():
-    """Yield a stream for logs, and restore the logging configuration afterward."""
-    root = logging.getLogger()
-    handlers, level = root.handlers[:], root.level
-    yield io.StringIO()
-    root.handlers[:] = handlers
-    root.setLevel(level)
-    structlog.reset_defaults()
+    return io.StringIO()
 
 
 @pytest.fixture

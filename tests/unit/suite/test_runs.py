@@ -108,3 +108,61 @@ def test_cpu_time_of_a_file_includes_the_processes_that_it_starts(run):
     [(cpu, tests)] = re.findall(r"^ *(\S+) +\S+ +(\d+) +test_busy.py$", result.stdout, re.MULTILINE)
     assert float(cpu) >= 0.4
     assert tests == "1"
+
+
+def test_a_test_does_not_inherit_the_process_state_that_another_has_left(run):
+    tests = """
+import gc, logging, signal, sys, structlog
+logger = logging.getLogger("library")
+seen = []
+
+def state():
+    root = logging.getLogger()
+    return (
+        (root.level, root.handlers[:], root.manager.disable, structlog.get_config()),
+        (logger.level, logger.propagate, logger.disabled, logger.filters[:], logger.isEnabledFor(logging.ERROR)),
+        ([os.environ.get(name) for name in ("ADDED", "CI", "PATH", "SHARED")], os.getcwd()),
+        (signal.getsignal(signal.SIGTERM), sys.excepthook, gc.get_threshold(), gc.isenabled()),
+    )
+
+@pytest.fixture(scope="session")
+def shared():
+    os.environ["SHARED"] = "stays"
+
+def test_changes(shared):
+    from forebay.runtime import configure_logs
+    seen.append(state())
+    configure_logs("error")
+    logging.disable()
+    logger.setLevel(logging.CRITICAL)
+    logger.propagate, logger.disabled = False, True
+    logger.addFilter(bool)
+    os.environ.update(ADDED="1", CI="changed")
+    del os.environ["PATH"]
+    os.chdir("/")
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    sys.excepthook = print
+    gc.set_threshold(1)
+    gc.disable()
+
+def test_compares():
+    assert [state()] == seen
+"""
+    result = run({"test_state.py": tests})
+    assert result.returncode == 0, result.stdout
+
+
+def test_caplog_keeps_its_format_after_pyspark_has_logged_a_failed_query(run):
+    tests = """
+import logging
+from pyspark.logger import PySparkLogger
+
+def test_query_fails():
+    PySparkLogger.getLogger("SQLQueryContextLogger").propagate = False
+
+def test_logs(caplog):
+    logging.getLogger("library").error("failed", exc_info=RuntimeError("reason"))
+    assert "RuntimeError: reason" in caplog.text
+"""
+    result = run({"test_format.py": tests})
+    assert result.returncode == 0, result.stdout
