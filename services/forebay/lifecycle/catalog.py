@@ -11,6 +11,8 @@ from forebay.runtime.errors import FieldViolation
 
 Settings = dict[str, Any]
 """JSON values by the name of a spec field."""
+UNDO_COPY = "deletedByClient"
+"""A key in the spec of an entry."""
 
 
 class DataState(StrEnum):
@@ -63,6 +65,11 @@ class CatalogEntry:
     def attached(self) -> bool:
         """Whether a configured resource owns the data."""
         return self.state is DataState.ATTACHED
+
+    @property
+    def is_undo_copy(self) -> bool:
+        """Whether the data is only kept in case a client has deleted its queue by mistake."""
+        return self.state in (DataState.DELETED, DataState.REPLACED) and UNDO_COPY in (self.spec or ())
 
     def serves(self, child: ChildResource) -> bool:
         """Return whether this is attached to a resource, with its current settings."""

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple, Protocol
@@ -61,8 +61,16 @@ class LifecycleBackend(Protocol):
         return False
 
     def unmanaged(self) -> Collection[str]:
-        """Return the IDs of the data that is served without an entry, because no resource owns it."""
+        """Return the IDs of the data that is kept without an entry, because no resource owns it."""
         return ()
+
+    def undo_copies(self) -> Sequence[DetachedData]:
+        """Return the unmanaged data that is not served any more, with its age as of `DetachedDataReport.aged_at`."""
+        return ()
+
+    def releasing_undo_copy(self, data_id: str) -> AbstractContextManager[None]:
+        """Stop keeping one of `undo_copies` at once, and delete its record after a block that gives it an entry."""
+        return nullcontext()
 
     def handovers(self) -> Sequence[CatalogEntry]:
         """Return entries for the unmanaged data that resources take over, as the last `serve` has found."""
@@ -124,7 +132,7 @@ class LifecycleManager:
         self._conflicts: Mapping[str, FieldViolation] = {}
         self._encoder = catalog_file.CatalogEncoder()
         self._saved = b""
-        self._saved_at = self._aged_at = clock.monotonic()
+        self._saved_at = clock.monotonic()
         self._retry_at = 0.0
 
     @property
@@ -158,7 +166,7 @@ class LifecycleManager:
     async def reattach(self, source: str, target: str, *, swap: bool) -> tuple[DetachedData, bool]:
         """Assign detached data to a name. Returns the data before the change, and whether it is now served."""
         async with self._lock:
-            data, children = self.find(source), self._require_active().children
+            data, children = await self._with_entry(source), self._require_active().children
         name = target or data.entry.name
         if all(child.name != name for child in children) and await self._backend.restore(data.entry, name, swap=swap):
             return data, True
@@ -179,18 +187,30 @@ class LifecycleManager:
     async def purge(self, source: str) -> DetachedData:
         """Delete detached data, and return what it was. Raises `ServiceError`."""
         async with self._lock:
-            data = self.find(source)
+            data = await self._with_entry(source)
             if problem := await self._erase([data], "command"):
                 raise UnavailableError(f"{source} could not be purged: {problem}", reason="PURGE_FAILED")
         if self._conflicts:
             await self._changed()
         return data
 
-    async def purge_for_space(self, data_ids: Sequence[str], expendable: Callable[[CatalogEntry], bool]) -> None:
-        """Delete detached data before its retention ends, unless it has been reattached or renamed meanwhile."""
+    async def _with_entry(self, source: str) -> DetachedData:
+        """Like `find`, but first move an undo copy into the catalog, where it can be handled like any other data."""
+        self._age()
+        data = self.find(source)
+        if data.entry.id not in self.report.detached:
+            with self._backend.releasing_undo_copy(data.entry.id):
+                self._add_entry(data.entry)
+                self.report.detached[data.entry.id] = data
+                self.report.update(self._catalog.detached())
+                await self._save()
+        return self.find(data.entry.id)
+
+    async def purge_for_space(self, data_ids: Sequence[str]) -> None:
+        """Delete undo copies that have an entry, unless they have been reattached or renamed meanwhile."""
         async with self._lock:
             found = filter(None, map(self.report.detached.get, data_ids))
-            await self._erase([data for data in found if expendable(data.entry)], "disk-pressure")
+            await self._erase([data for data in found if data.entry.is_undo_copy], "disk-pressure")
 
     async def allow_unmanaged(self) -> None:
         """Raise the format version, before the first unmanaged data is created."""
@@ -203,10 +223,17 @@ class LifecycleManager:
         """Treat unmanaged data that is no longer served as detached."""
         async with self._lock:
             self._age()
-            taken = self._catalog.named(entry.name) is not None
-            self._catalog.entries[entry.id] = replace(entry, state=DataState.REPLACED if taken else DataState.DELETED)
+            self._add_entry(entry)
             await self._save()
             await self._review_detached()
+
+    def _add_entry(self, entry: CatalogEntry) -> None:
+        taken = self._catalog.named(entry.name) is not None
+        self._catalog.entries[entry.id] = replace(entry, state=DataState.REPLACED if taken else DataState.DELETED)
+
+    def has_entry(self, data_id: str) -> bool:
+        """Return whether the catalog names some data, which is more than having found it on disk."""
+        return data_id in self._catalog.entries and bool(self._catalog.entries[data_id].name)
 
     @asynccontextmanager
     async def releasing(self, data_id: str) -> AsyncIterator[None]:
@@ -240,7 +267,7 @@ class LifecycleManager:
             if entry.expected and entry.id not in stored:
                 self.report.missing(entry)
         self._catalog.discover({key: value for key, value in stored.items() if catalog_file.DATA_ID.fullmatch(key)})
-        self._aged_at = self._clock.monotonic()
+        self.report.aged_at = self._clock.monotonic()
 
     async def _reconcile(self, desired: DesiredState, catalog: Catalog) -> dict[str, FieldViolation]:
         before, self._catalog = self._catalog.entries, catalog
@@ -286,21 +313,23 @@ class LifecycleManager:
         async with self._lock:
             if not self.active:
                 return False
-            self._age()
             now = self._clock.monotonic()
             expired = self.report.expired() if now >= self._retry_at else []
+            if expired:
+                self._age()
             if await self._erase(expired, "retention"):
                 self._retry_at = now + SAVE_SECONDS
             if now - self._saved_at >= SAVE_SECONDS:
+                self._age()
                 await self._save()
             return bool(expired)
 
     def _age(self) -> None:
         now = self._clock.monotonic()
         if self.report.detached:
-            self._catalog.age(now - self._aged_at)
+            self._catalog.age(now - self.report.aged_at)
             self.report.update(self._catalog.detached())
-        self._aged_at = now
+        self.report.aged_at = now
 
     async def _inspect(self, entry: CatalogEntry) -> DetachedData:
         try:
@@ -351,9 +380,15 @@ class LifecycleManager:
             raise UnavailableError("the service is not serving its data", retry_after=1.0)
         return self._desired
 
+    def list_detached(self) -> Sequence[DetachedData]:
+        """Return all detached data, with the undo copies that have no entry, oldest first."""
+        copies = self._backend.undo_copies() if self.active else ()
+        return sorted([*self.report.detached.values(), *copies], key=lambda data: -data.entry.detached_seconds)
+
     def find(self, source: str) -> DetachedData:
         """Return the detached data with a name or ID. Raises `ServiceError`."""
-        detached, kind = self.report.detached, self._backend.kind
+        detached = {data.entry.id: data for data in self.list_detached()}
+        kind = self._backend.kind
         if source in detached:
             return detached[source]
         found = [data for data in detached.values() if source and data.entry.name == source]

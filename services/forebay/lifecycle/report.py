@@ -1,8 +1,9 @@
 """Reports detached, purged and missing data in the log, in metrics and as degradations."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import timedelta
+from itertools import takewhile
 from typing import NamedTuple
 
 import structlog
@@ -48,6 +49,8 @@ class DetachedDataReport:
         """Seconds."""
         self.detached: dict[str, DetachedData] = {}
         """By ID, oldest first."""
+        self.aged_at = clock.monotonic()
+        """The time up to which the entries count their `detached_seconds`."""
         self.save_error = ""
         """The error from the last attempt to save the catalog, if it failed."""
         self._clock = clock
@@ -64,7 +67,7 @@ class DetachedDataReport:
         """Record newly detached data."""
         self.detached[data.entry.id] = data
         left = format_duration(timedelta(seconds=round(self.retention_left(data))))
-        log.warning("data detached", **self._fields(data), purged_in=left, see="forebay detached list")
+        self._logger(data)("data detached", **self._fields(data), purged_in=left, see="forebay detached list")
 
     def update(self, entries: Iterable[CatalogEntry]) -> None:
         """Refresh the name, state and age of detached data from the catalog's entries."""
@@ -77,17 +80,21 @@ class DetachedDataReport:
         if data.empty:
             return
         self._purged[reason] += data.messages
-        log.warning("detached data purged", **self._fields(data), reason=reason)
-        if reason == "retention":
+        self._logger(data)("detached data purged", **self._fields(data), reason=reason)
+        if reason == "retention" and not data.entry.is_undo_copy:
             self._expiries.append((self._clock.monotonic(), data))
+
+    def age(self, data: DetachedData) -> float:
+        """Return the seconds of uptime since data was detached."""
+        return data.entry.detached_seconds + self._clock.monotonic() - self.aged_at
 
     def retention_left(self, data: DetachedData) -> float:
         """Return the seconds of uptime until data is purged."""
-        return max(0.0, self.retention - data.entry.detached_seconds)
+        return max(0.0, self.retention - self.age(data))
 
     def expired(self) -> list[DetachedData]:
         """Return the data whose retention has ended."""
-        return [data for data in self.detached.values() if not self.retention_left(data)]
+        return list(takewhile(lambda data: not self.retention_left(data), self.detached.values()))
 
     def degradations(self) -> Iterator[Degradation]:
         """Yield the conditions that need an administrator's attention."""
@@ -101,8 +108,8 @@ class DetachedDataReport:
         if self._expiries:
             names = _summarize([data for _, data in self._expiries])
             yield Degradation("DetachedDataExpired", f"purged after spec.storage.detachedRetention: {names}")
-        if self.detached:
-            names = _summarize([*self.detached.values()])
+        if unexpected := self._unexpected():
+            names = _summarize(unexpected)
             remedy = "reattach or purge it with `forebay detached`"
             yield Degradation("DetachedData", f"data without a {self.kind} is retained: {names}; {remedy}")
 
@@ -115,7 +122,7 @@ class DetachedDataReport:
         left = GaugeMetricFamily(
             "forebay_detached_retention_seconds", "Uptime left until detached data is purged.", labels=labels
         )
-        for data in self.detached.values():
+        for data in self._unexpected():
             messages.add_metric([data.entry.name, data.entry.id], data.messages)
             left.add_metric([data.entry.name, data.entry.id], self.retention_left(data))
         purged = CounterMetricFamily(
@@ -129,6 +136,13 @@ class DetachedDataReport:
         for name in self._missing:
             missing.add_metric([name], 1)
         yield from (messages, left, purged, missing)
+
+    def _unexpected(self) -> list[DetachedData]:
+        """Return the data that needs a decision. Deleting a queue is routine, so its undo copy needs none."""
+        return [data for data in self.detached.values() if not data.entry.is_undo_copy]
+
+    def _logger(self, data: DetachedData) -> Callable[..., None]:
+        return log.info if data.entry.is_undo_copy else log.warning
 
     def _fields(self, data: DetachedData) -> dict[str, object]:
         content: dict[str, object] = {"problem": data.error} if data.error else {"messages": data.messages}

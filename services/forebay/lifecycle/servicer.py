@@ -44,7 +44,7 @@ class LifecycleServicer(LifecycleServiceServicer):
 
     async def ListDetached(self, request: pb.ListDetachedRequest, context: Context) -> pb.ListDetachedResponse:
         """List detached data."""
-        found, end = [*self._active().report.detached.values()], request.offset + PAGE_SIZE
+        found, end = self._active().list_detached(), request.offset + PAGE_SIZE
         page = map(self._message, found[request.offset : end])
         return pb.ListDetachedResponse(detached=page, next_offset=end if end < len(found) else 0)
 

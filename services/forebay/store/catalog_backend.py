@@ -3,6 +3,7 @@
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
@@ -12,12 +13,14 @@ from forebay.api.v1alpha1 import Store, StoreQueue, StoreSpec
 from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs, read_child
 from forebay.lifecycle.manager import DesiredState, LifecycleBackend
+from forebay.lifecycle.report import DetachedData
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotFoundError
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings, saved_declaration
+from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.configuration import Implementations, Selection, queue_spec
 from forebay.store.policies import policy_file
 from forebay.store.policies.policy_set import PolicySet
@@ -77,6 +80,11 @@ class QueueBackend(LifecycleBackend):
     def _hub(self) -> QueueHub:
         assert self._serving  # noqa: S101 - `serve` is called first
         return self._serving.hub
+
+    @property
+    def _undo_copies(self) -> UndoCopies:
+        assert self._serving  # noqa: S101 - `serve` is called first
+        return self._serving.broker.undo_copies
 
     async def select(self, store: Store, selection: Selection) -> None:
         """Set the children other than queues for the next `serve`. An invalid one keeps its last valid settings."""
@@ -161,7 +169,15 @@ class QueueBackend(LifecycleBackend):
 
     def unmanaged(self) -> Collection[str]:
         """See `LifecycleBackend`."""
-        return self._hub.unmanaged
+        return self._hub.unmanaged | self._undo_copies.ids()
+
+    def undo_copies(self) -> Sequence[DetachedData]:
+        """See `LifecycleBackend`."""
+        return list(map(self._undo_copies.describe, self._undo_copies.by_id.values()))
+
+    def releasing_undo_copy(self, data_id: str) -> AbstractContextManager[None]:
+        """See `LifecycleBackend`."""
+        return self._undo_copies.releasing(data_id)
 
     def handovers(self) -> Sequence[CatalogEntry]:
         """See `LifecycleBackend`."""

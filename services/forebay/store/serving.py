@@ -27,7 +27,7 @@ from forebay.store.mqtt.server import MqttServer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.service_metrics import service_metrics
 from forebay.store.tenancy.disk_shares import DiskShares
-from forebay.store.tenancy.undo_copies import UndoCopies
+from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.store.tenancy.usage import collect_usage
 
 
@@ -56,14 +56,14 @@ class ServingStore:
         self._lifecycle = lifecycle
         self._tasks = tasks
         self._connections = connections
-        self._undo_copies = UndoCopies(lifecycle, hub.inspect, clock)
+        self._undo_space = UndoSpace(self.broker.undo_copies, lifecycle, hub.inspect, clock)
         self._disk = DiskShares(
             hub,
             self.broker.table,
             connections.quotas,
             self.broker.gates,
             self.mqtt.stored_bytes,
-            self._undo_copies,
+            self._undo_space,
             clock,
         )
         # What a full virtual host may not store must not count against the limits of MQTT.
@@ -91,7 +91,7 @@ class ServingStore:
             self._running.append(self._tasks.spawn("disk shares", self._disk.run))
             self._running.append(
                 self._tasks.spawn(
-                    "undo copies", partial(self._undo_copies.run, self._disk.shortage, self._disk.protected)
+                    "undo copies", partial(self._undo_space.run, self._disk.shortage, self._disk.protected)
                 )
             )
 
@@ -141,5 +141,6 @@ class ServingStore:
         if self.started:
             yield from service_metrics(self.hub.snapshot(), self.broker.list_queues(UNRESTRICTED))
             yield from self.broker.collect()
+            yield from self._undo_space.collect()
             yield from collect_usage(self._connections)
         yield from administration.collect(self.mqtt)

@@ -2,9 +2,11 @@
 
 import asyncio
 import json
-from types import SimpleNamespace
+from math import inf
 
+from forebay.lifecycle.report import DetachedDataReport
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.clock import SystemClock
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
@@ -19,11 +21,15 @@ class FakeLifecycle:
     """Has no catalog, and only records the queues that it is asked to retain."""
 
     def __init__(self):
-        self.report = SimpleNamespace(detached={})
+        self.report = DetachedDataReport("StoreQueue", SystemClock())
+        self.report.retention = inf
         self.retained = []
 
     async def allow_unmanaged(self):
         pass
+
+    def has_entry(self, data_id):
+        return False
 
     async def retain(self, entry):
         self.retained.append(entry.name)
@@ -146,6 +152,10 @@ class BrokerHarness(HubHarness):
             await self.mqtt.close()
             await self.broker.close()
         await super().close()
+
+    def retained(self):
+        """Return the names of the undo copies, and of the other queues whose data was kept."""
+        return [*(each.name for each in self.broker.undo_copies.by_id.values()), *self.lifecycle.retained]
 
     def session(self, principal=UNRESTRICTED):
         return Session(self.broker, principal)

@@ -20,7 +20,7 @@ class LifecycleHarness:
     def __init__(self, directory):
         self.directory, self.clock = directory, FakeClock()
         self.counts = {"1": 5}
-        self.backend = AsyncMock(kind="StoreQueue", unmanaged=tuple, handovers=tuple)
+        self.backend = AsyncMock(kind="StoreQueue", unmanaged=tuple, handovers=tuple, undo_copies=tuple)
         self.backend.restore.return_value = False
         self.backend.stored.side_effect = lambda: {key: {} for key in self.counts}
         self.backend.serve.return_value = {}

@@ -31,6 +31,7 @@ from forebay.store.broker.shared_limits import GroupOwner, SharedLimits
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.subscription import ConsumerFactory, Receiver, Subscription
 from forebay.store.broker.table import Table
+from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.policies.policy_set import PolicySet
@@ -91,8 +92,12 @@ class Broker:
         quotas.add(definitions)
         self.exchanges = Exchanges(hub, self.table, definitions)
         self.binding_owners = BindingOwners(self.exchanges, self.topology)
-        self.queues = DeclaredQueues(hub, self.table, self.exchanges, self.quorum_queues, lifecycle, clock, levels)
+        self.undo_copies = UndoCopies(hub, self.table, lifecycle.report, clock)
+        self.queues = DeclaredQueues(
+            hub, self.table, self.exchanges, self.quorum_queues, lifecycle, self.undo_copies, clock, levels
+        )
         hub.listeners.unused.append(self.queues.on_unused)
+        self._lifecycle = lifecycle
         self._clock = clock
         self._delays: dict[str, RequeueDelays] = {}
         self._running: list[asyncio.Task[None]] = []
@@ -109,8 +114,13 @@ class Broker:
                 self._on_started(process.live)
         self.exchanges.load()
         await self.queues.load([process.spec for process in configured])
+        self.undo_copies.load(lambda uid: uid in self._hub.unmanaged or self._lifecycle.has_entry(uid))
         await self.delayed.recover()
-        self._running = [tasks.spawn("definitions", self.table.run), tasks.spawn("requeue delays", self._sweep)]
+        self._running = [
+            tasks.spawn("definitions", self.table.run),
+            tasks.spawn("requeue delays", self._sweep),
+            tasks.spawn("retention of undo copies", self.undo_copies.run),
+        ]
 
     @property
     def policies(self) -> PolicySet:
@@ -135,6 +145,7 @@ class Broker:
         with suppress(TimeoutError):
             async with asyncio.timeout(CLOSE_SECONDS):
                 await self.queues.close()
+                self.undo_copies.save()
                 await self.table.flush()
         for task in self._running:
             task.cancel()

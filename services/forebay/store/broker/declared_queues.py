@@ -14,7 +14,7 @@ import structlog
 from google.protobuf.json_format import MessageToDict, ParseDict
 
 from forebay.api.queue_settings import IMMUTABLE
-from forebay.lifecycle.catalog import CatalogEntry, DataState, Settings
+from forebay.lifecycle.catalog import UNDO_COPY, CatalogEntry, DataState, Settings
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
@@ -23,6 +23,7 @@ from forebay.store.broker import arguments
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.table import Table
+from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.budgets.quotas import Quota
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
@@ -36,9 +37,9 @@ from forebay.util.turns import in_turns
 log = structlog.stdlib.get_logger(__name__)
 
 QUEUE = "queue/"
-"""Prefix of the table's keys. A value is a JSON object with `id` and `declaration`."""
-UNDO_COPY = "deletedByClient"
-"""A key in the spec of a catalog entry."""
+"""Prefix of the table's keys. A value is a JSON object with `id`, `declaration` and perhaps `OWN_ID`."""
+OWN_ID = "ownId"
+"""True if the ID was created for the queue. That of adopted data may be the UID of a StoreQueue, which can return."""
 DEAD_LETTER_POLL_SECONDS = 0.01
 Cause = Literal["deleted", "auto-delete", "exclusive", "expired"]
 CAUSES: tuple[Cause, ...] = ("deleted", "auto-delete", "exclusive", "expired")
@@ -72,11 +73,6 @@ def saved_declaration(record: Settings | None) -> pb.QueueDeclaration | None:
     return ParseDict(record["declaration"], pb.QueueDeclaration()) if record and "declaration" in record else None
 
 
-def is_undo_copy(entry: CatalogEntry) -> bool:
-    """Return whether detached data is only kept in case a client has deleted its queue by mistake."""
-    return entry.state in (DataState.DELETED, DataState.REPLACED) and UNDO_COPY in (entry.spec or ())
-
-
 def _counted(name: str) -> int:
     """Return 0 for the queue behind direct reply-to, which is none to its client, and 1 for any other."""
     return int(not name.startswith("amq.rabbitmq.reply-to"))
@@ -92,6 +88,7 @@ class DeclaredQueues:
         exchanges: Exchanges,
         quorum_queues: QuorumQueues,
         lifecycle: LifecycleManager,
+        undo_copies: UndoCopies,
         clock: Clock,
         quota: Quota,
     ) -> None:
@@ -108,6 +105,7 @@ class DeclaredQueues:
         self._exchanges = exchanges
         self._quorum_queues = quorum_queues
         self._lifecycle = lifecycle
+        self._undo_copies = undo_copies
         self._clock = clock
         self._busy: dict[str, asyncio.Task[None]] = {}
         self._opening: set[asyncio.Event] = set()
@@ -245,7 +243,7 @@ class DeclaredQueues:
                     await self._hub.erase(spec.uid)
                 raise UnavailableError(f"queue {spec.name} cannot be opened: {process.reason}", reason="QUEUE_CRASHED")
             if spec.durable:
-                record = {"id": spec.uid, "declaration": MessageToDict(declaration)}
+                record = {"id": spec.uid, "declaration": MessageToDict(declaration), OWN_ID: not adopting}
                 self._table.put(QUEUE + spec.name, json.dumps(record).encode())
                 await self._table.flush()
             if replaced := self.by_name.get(spec.name):
@@ -328,7 +326,7 @@ class DeclaredQueues:
         return self._begin(name, self._close(queue, cause, QUEUE + name))
 
     async def _close(self, queue: DeclaredQueue, cause: Cause, key: str = "") -> None:
-        """Stop a queue. Its data gets a catalog entry before it loses its definition, and is erased only after that."""
+        """Stop a queue. Its data is recorded before it loses its definition, and is erased only after that."""
         process, spec = queue.process, queue.process.spec
         while process.live and process.live.core.dead_lettering and not process.live.dead_letters.problem:
             await self._clock.sleep(DEAD_LETTER_POLL_SECONDS)
@@ -338,14 +336,24 @@ class DeclaredQueues:
         retained = spec.durable and bool(valuable)
         await self._hub.remove(process)
         if retained:
-            entry = queue.entry()
-            if key and cause == "deleted":  # Without a key, reattached data has only displaced it.
-                entry = replace(entry, spec={**(entry.spec or {}), UNDO_COPY: True})
-            await self._lifecycle.retain(entry)
+            retained = await self._retain(queue, key, cause)
         else:
             self.erased[cause] += messages
         if spec.durable:
             self._table.delete(key)
             await self._table.flush()
-            if not retained:
+            if retained:
+                await self._undo_copies.enforce_limit()
+            else:
                 await self._hub.erase(spec.uid)
+
+    async def _retain(self, queue: DeclaredQueue, key: str, cause: Cause) -> bool:
+        """Record the data of a closed queue. Returns False if the caller has to erase it after all."""
+        entry = queue.entry()
+        if key and cause == "deleted":  # Without a key, reattached data has only displaced it.
+            if json.loads(self._table.values[key]).get(OWN_ID):
+                return await self._undo_copies.keep(entry, even_if_empty=queue.process.unhealthy)
+            # Only an entry keeps a StoreQueue with that UID from opening the data.
+            entry = replace(entry, spec={**(entry.spec or {}), UNDO_COPY: True})
+        await self._lifecycle.retain(entry)
+        return True

@@ -16,7 +16,7 @@ from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, Admitted
-from forebay.store.tenancy.undo_copies import UndoCopies
+from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.util.qualified_names import split
 
 log = structlog.stdlib.get_logger(__name__)
@@ -36,7 +36,7 @@ class DiskShares:
         quotas: Quotas,
         gates: Mapping[str, PublishGate],
         mqtt_bytes: Callable[[], Mapping[str, int]],
-        undo_copies: UndoCopies,
+        undo_space: UndoSpace,
         clock: Clock,
     ) -> None:
         self.free_limit = 0
@@ -51,7 +51,7 @@ class DiskShares:
         )
         self._gates = gates
         self._mqtt_bytes = mqtt_bytes
-        self._undo_copies = undo_copies
+        self._undo_space = undo_space
         self._clock = clock
         self._table = table
         self._delayed = hub.router.delayed_bytes
@@ -107,10 +107,10 @@ class DiskShares:
         if (delayed := self._hub.router.internal.get(DELAYED)) and delayed.live:
             sizes.update(self._delayed.measure(size_of(delayed.live)))
         # The queues of a fanout share their bodies, which must not inflate the budget and thereby the reserves.
-        scale = min(1.0, storage.size_bytes / max(1, sizes.total() + self._undo_copies.size_bytes))
+        scale = min(1.0, storage.size_bytes / max(1, sizes.total() + self._undo_space.size_bytes))
         self._quota.clear()
         # The copies stay in the budget, or filling and deleting queues would shrink the reserves.
-        self._quota.add("", 0, int(self._undo_copies.size_bytes * scale))
+        self._quota.add("", 0, int(self._undo_space.size_bytes * scale))
         for host, size in sizes.items():
             self._quota.add(host, size, int(size * scale))
         self._free = storage.disk.free_bytes()

@@ -59,7 +59,7 @@ async def test_deleted_queue_is_retained_only_if_it_has_messages(core):
         await core.declare(name)
     await core.publish("full", b"x", exchange="")
     assert [await core.session().delete_queue(name) for name in ("empty", "full")] == [0, 1]
-    assert core.lifecycle.retained == ["full"]
+    assert core.retained() == ["full"]
 
 
 async def test_client_cannot_delete_a_resource(core):

@@ -44,4 +44,4 @@ async def test_data_of_a_durable_queue_is_erased_only_if_nobody_can_want_it(core
         await fill(core, cause, content)
         await core.broker.queues.delete(core.broker.queues.by_name[cause], cause)
         assert core.hub.is_stored(uid) == (cause in RETAINED_AFTER[content]), cause
-    assert core.lifecycle.retained == list(RETAINED_AFTER[content])
+    assert core.retained() == list(RETAINED_AFTER[content])

@@ -1,0 +1,203 @@
+"""Keeps the messages of queues that clients have deleted, so that a mistake can be undone.
+
+Applications delete queues all day, and the catalog is written and replicated as a whole. So each copy is one record of
+the table instead, and gets a catalog entry only when an administrator reattaches or purges it.
+"""
+
+import asyncio
+import json
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass
+
+import structlog
+
+from forebay.lifecycle.catalog import UNDO_COPY, CatalogEntry, DataState, Settings
+from forebay.lifecycle.manager import SAVE_SECONDS, STORAGE_ERRORS, TICK_SECONDS
+from forebay.lifecycle.report import DetachedData, DetachedDataReport
+from forebay.runtime.clock import Clock
+from forebay.runtime.tasks import finished
+from forebay.store.broker.table import Table
+from forebay.store.queueing.hub import QueueHub
+from forebay.util.qualified_names import split
+
+log = structlog.stdlib.get_logger(__name__)
+
+MAX_LEVELS = 1000
+"""Copies that a Store keeps, counting each priority level as one, because each has files and an open index."""
+PREFIX = "undo/"
+"""A key of the table continues with the ID of the data. Its value is an `UndoCopy` in JSON."""
+UPTIME_KEY = "undo-uptime"
+"""Its value is the time that `UndoCopy.deleted_at` is compared with."""
+
+
+@dataclass(slots=True)
+class UndoCopy:
+    """A deleted queue. It includes what the queue holds, so that a start need not open it."""
+
+    id: str
+    name: str
+    immutable: Settings
+    spec: Settings
+    deleted_at: float = 0.0
+    """Seconds of uptime."""
+    messages: int = 0
+    size_bytes: int = 0
+    claimed: bool = False
+    error: str = ""
+    """Reason that the messages could not be counted."""
+
+    @property
+    def host(self) -> str:
+        """Its virtual host."""
+        return split(self.name)[0]
+
+    @property
+    def levels(self) -> int:
+        """Its number of priority levels."""
+        return int(self.immutable.get("maxPriority", 0)) + 1
+
+
+class UndoCopies:
+    """The copies without a catalog entry. `report` supplies the retention period, and counts what is erased."""
+
+    def __init__(self, hub: QueueHub, table: Table, report: DetachedDataReport, clock: Clock) -> None:
+        self.by_id: OrderedDict[str, UndoCopy] = OrderedDict()
+        """Oldest first."""
+        self.messages = 0
+        self.size_bytes = 0
+        self._by_host: dict[str, OrderedDict[str, None]] = {}
+        self._levels: Counter[str] = Counter()
+        """By virtual host."""
+        self._erasing: set[str] = set()
+        self._has_copies = asyncio.Event()
+        self._hub = hub
+        self._table = table
+        self._report = report
+        self._clock = clock
+        self._uptime_start = clock.monotonic()
+
+    def load(self, has_owner: Callable[[str], bool]) -> None:
+        """Read the records. One is outdated if its data was erased or got an owner just before a crash."""
+        values = self._table.values
+        copies = [UndoCopy(**json.loads(value)) for key, value in values.items() if key.startswith(PREFIX)]
+        copies.sort(key=lambda copy: copy.deleted_at)
+        uptime = max(float(values.get(UPTIME_KEY, 0)), copies[-1].deleted_at if copies else 0)
+        self._uptime_start = self._clock.monotonic() - uptime
+        for copy in copies:
+            if self._hub.is_stored(copy.id) and not has_owner(copy.id):
+                self._add(copy)
+            else:
+                self._table.delete(PREFIX + copy.id)
+
+    @property
+    def _uptime(self) -> float:
+        return self._clock.monotonic() - self._uptime_start
+
+    def ids(self) -> set[str]:
+        """Return the IDs of all data that it is responsible for."""
+        return self.by_id.keys() | self._erasing
+
+    def describe(self, copy: UndoCopy) -> DetachedData:
+        """Return a copy as detached data."""
+        age = self._report.aged_at - self._uptime_start - copy.deleted_at
+        spec = {**copy.spec, UNDO_COPY: True}
+        entry = CatalogEntry(copy.id, copy.name, "", DataState.DELETED, copy.immutable, spec, age, expected=True)
+        return DetachedData(entry, copy.messages, copy.error, copy.claimed)
+
+    async def keep(self, entry: CatalogEntry, *, even_if_empty: bool) -> bool:
+        """Record a queue that has been closed, with the table's next write. Returns whether it is worth keeping."""
+        copy = UndoCopy(entry.id, entry.name, entry.immutable, entry.spec or {})
+        try:
+            stored = await self._hub.inspect(entry.id)
+        except STORAGE_ERRORS as error:
+            copy.error = str(error)
+        else:
+            copy.messages = stored.messages
+            copy.size_bytes = stored.bytes
+            copy.claimed = stored.claimed
+        copy.deleted_at = self._uptime
+        if self.describe(copy).empty and not even_if_empty:
+            return False
+        self._table.put(PREFIX + copy.id, json.dumps(asdict(copy)).encode())
+        self._add(copy)
+        return True
+
+    async def enforce_limit(self) -> None:
+        """Erase the oldest copies of the virtual host that has the most, so that its flood displaces only its own."""
+        while self._levels.total() > MAX_LEVELS:
+            host = max(self._levels, key=self._levels.__getitem__)
+            if not await self.erase(next(iter(self._by_host[host])), "limit"):
+                return
+
+    async def erase(self, data_id: str, reason: str) -> bool:
+        """Delete a copy's data, then its record. Returns False if that has failed, and must be tried again later."""
+        if data_id not in self.by_id:
+            return True
+        copy = self._remove(data_id)
+        self._erasing.add(data_id)
+        try:
+            await self._hub.erase(data_id)
+        except STORAGE_ERRORS as error:
+            log.warning("an undo copy could not be erased", name=copy.name, id=data_id, problem=str(error))
+            self._add(copy)  # It goes last, so that it does not hold up the others.
+            return False
+        finally:
+            self._erasing.remove(data_id)
+        self._table.delete(PREFIX + data_id)
+        self._report.purged(self.describe(copy), reason)
+        return True
+
+    @contextmanager
+    def releasing(self, data_id: str) -> Iterator[None]:
+        """See `LifecycleBackend.releasing_undo_copy`."""
+        self._remove(data_id)
+        yield
+        self._table.delete(PREFIX + data_id)
+
+    async def run(self) -> None:
+        """Erase copies when their retention ends, until cancelled."""
+        saved_at = self._uptime
+        while True:
+            await self._has_copies.wait()
+            await self._clock.sleep(TICK_SECONDS)
+            if self._uptime - saved_at >= SAVE_SECONDS:
+                saved_at = self._uptime
+                self.save()
+            if not await self._expire():
+                await self._clock.sleep(SAVE_SECONDS)
+
+    async def _expire(self) -> bool:
+        while self.by_id:
+            oldest = next(iter(self.by_id.values()))
+            if self._uptime - oldest.deleted_at < self._report.retention:
+                break
+            if not await finished(self.erase(oldest.id, "retention")):
+                return False
+        return True
+
+    def save(self) -> None:
+        """Store the age of all copies."""
+        if self.by_id:
+            self._table.put(UPTIME_KEY, str(self._uptime).encode())
+
+    def _add(self, copy: UndoCopy) -> None:
+        self.by_id[copy.id] = copy
+        self._by_host.setdefault(copy.host, OrderedDict())[copy.id] = None
+        self._levels[copy.host] += copy.levels
+        self.messages += copy.messages
+        self.size_bytes += copy.size_bytes
+        self._has_copies.set()
+
+    def _remove(self, data_id: str) -> UndoCopy:
+        copy = self.by_id.pop(data_id)
+        del self._by_host[copy.host][data_id]
+        self._levels[copy.host] -= copy.levels
+        if not self._levels[copy.host]:
+            del self._levels[copy.host], self._by_host[copy.host]
+        self.messages -= copy.messages
+        self.size_bytes -= copy.size_bytes
+        if not self.by_id:
+            self._has_copies.clear()
+        return copy
