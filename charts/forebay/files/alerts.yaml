@@ -41,7 +41,8 @@ groups:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} is degraded: {{ $labels.reason }}."
           runbook: >-
             The Degraded condition and `/readyz` on the health port give details. Damage: corrupt records were set
-            aside; check the disk. CertificatesUnreadable: the last valid certificates are in use; check the Secret.
+            aside; check the disk, then run `kubectl forebay losses clear`.
+            CertificatesUnreadable: the last valid certificates are in use; check the Secret.
             NotConfigured: the configuration was refused; the Ready condition names the field. DeletionHeld: repair or
             purge the Store's unreadable queue, and restart. SnapshotFailed: the volume is full or faulty, and a
             restart would lose peers. NotListening: a port is in use, or a listener's Secret is unusable.
@@ -55,7 +56,7 @@ groups:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} has lost data: {{ $labels.reason }}."
           runbook: >-
             The Degraded condition and the log name what is affected. Check the volume or Redis, then restore a backup or
-            publish the messages again.
+            publish the messages again. MessagesLost and DataMissing last until `kubectl forebay losses clear`.
       - alert: ForebaySpillUnavailable
         expr: >-
           max by (namespace, pod) (forebay_spill_available == 0

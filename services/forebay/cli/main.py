@@ -34,7 +34,7 @@ PANELS = {
     "Configure": ("init", "import", "validate", "apply"),
     "Work with messages": ("store", "spark", "shovel"),
     "Observe": ("status", "top", "version"),
-    "Manage data": ("backup", "restore", "detached", "spill"),
+    "Manage data": ("backup", "restore", "detached", "losses", "spill"),
     "Use the other services": ("outfeed", "channel", "announcer", "router", "conduit"),
 }
 

@@ -7,6 +7,7 @@ import typer
 from forebay.cli.announcer import commands as announcer
 from forebay.cli.conduit import commands as conduit
 from forebay.cli.detached import commands as detached
+from forebay.cli.losses import commands as losses
 from forebay.cli.outfeed import commands as outfeed
 from forebay.cli.router import commands as router
 from forebay.cli.shovel import commands as shovel
@@ -33,4 +34,5 @@ SERVICE_GROUPS = {
     "conduit": ServiceGroup(conduit.group, ("ConduitNode",), "press", ("join", "listen", "key", "wait")),
     "shovel": ServiceGroup(shovel.group, ("Shovel",), "uplink"),
     "detached": ServiceGroup(detached.group, ("Outfeed", "Store"), "store/main"),
+    "losses": ServiceGroup(losses.group, ("Store", "Outfeed"), "main"),
 }

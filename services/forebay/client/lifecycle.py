@@ -10,7 +10,7 @@ TIMEOUT = 300.0
 
 
 class LifecycleClient(ServiceClient):
-    """Manages the data of queues and peers that have left the configuration. All methods raise `ServiceError`."""
+    """Manages the data of former queues and peers, and the record of losses. All methods raise `ServiceError`."""
 
     async def detached(self) -> list[pb.DetachedData]:
         """Return all detached data, oldest first.
@@ -59,6 +59,27 @@ class LifecycleClient(ServiceClient):
         """
         with service_errors(self._channel):
             return (await self._stub().PurgeDetached(pb.PurgeDetachedRequest(source=source), timeout=TIMEOUT)).data
+
+    async def losses(self) -> list[pb.Loss]:
+        """Return what was found missing or damaged on disk since the record was last cleared.
+
+        Raises:
+            ServiceError: the call failed.
+        """
+        with service_errors(self._channel):
+            return list((await self._stub().ListLosses(pb.ListLossesRequest(), timeout=TIMEOUT)).losses)
+
+    async def clear_losses(self) -> list[pb.Loss]:
+        """Empty the record of losses, which ends their conditions.
+
+        Returns:
+            The entries that were removed.
+
+        Raises:
+            ServiceError: the call failed.
+        """
+        with service_errors(self._channel):
+            return list((await self._stub().ClearLosses(pb.ClearLossesRequest(), timeout=TIMEOUT)).losses)
 
     def _stub(self) -> LifecycleServiceStub:
         return LifecycleServiceStub(self._channel.get())

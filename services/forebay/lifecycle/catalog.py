@@ -7,6 +7,7 @@ from json import dumps
 from typing import Any
 from uuid import uuid4
 
+from forebay.lifecycle.losses import Loss
 from forebay.runtime.errors import FieldViolation
 
 Settings = dict[str, Any]
@@ -102,6 +103,8 @@ class Catalog:
     """Format version. With 2, the service has data without entries, which older releases would purge as detached."""
     origin: str = ""
     """Chosen when the service starts without data. Mirrors and restores keep it, so it identifies its backups."""
+    losses: tuple[Loss, ...] = ()
+    """What the service has lost on its disk since an administrator last cleared this."""
 
     def copy(self) -> "Catalog":
         """Return a catalog that can be changed independently."""

@@ -8,6 +8,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from forebay.api.batch_cache import BatchCache
 from forebay.lifecycle.catalog import Catalog, CatalogEntry
+from forebay.lifecycle.losses import Loss
 from forebay.msgstore import RealDisk, replace
 from forebay.msgstore.reserve import Reserve
 from forebay.runtime.config.changes import Identity
@@ -20,6 +21,7 @@ DATA_ID = re.compile(r"[0-9A-Za-z-]{0,64}")
 """IDs become directory names and parts of Redis keys."""
 
 _ENTRIES = TypeAdapter(list[CatalogEntry])
+_LOSSES = TypeAdapter(tuple[Loss, ...])
 
 
 class CatalogError(SettingsError):
@@ -38,6 +40,8 @@ class CatalogEncoder:
         del header["entries"]  # they must come last
         if not catalog.origin:
             del header["origin"]
+        if header.pop("losses"):
+            header["losses"] = [vars(loss) for loss in catalog.losses]
         empty = json.dumps({**header, "entries": []}).encode()
         return b"%b%b]}\n" % (empty.removesuffix(b"]}"), b", ".join(self._entries.map(catalog.entries.values())))
 
@@ -59,6 +63,7 @@ def read(directory: Path, service: Identity) -> Catalog:
         if (kind := content["kind"]) != service[0]:
             raise CatalogError(f"{directory} holds {kind} data, not {service[0]} data: use another directory")
         uid, entries = str(content["uid"]), _ENTRIES.validate_python(content["entries"])
+        losses = _read_losses(path, content.get("losses", ()))
     except FileNotFoundError:
         return Catalog(*service)
     except ValidationError as error:
@@ -70,7 +75,15 @@ def read(directory: Path, service: Identity) -> Catalog:
         raise _damaged(path, str(error)) from error
     if invalid := [entry.id for entry in entries if not DATA_ID.fullmatch(entry.id)]:
         raise _damaged(path, f"{invalid[0]!r:.80} is not an ID")
-    return Catalog(*service, uid, {entry.id: entry for entry in entries}, version, str(content.get("origin", "")))
+    origin = str(content.get("origin", ""))
+    return Catalog(*service, uid, {entry.id: entry for entry in entries}, version, origin, losses)
+
+
+def _read_losses(path: Path, losses: object) -> tuple[Loss, ...]:
+    try:
+        return _LOSSES.validate_python(losses)
+    except ValidationError as error:
+        raise _damaged(path, f"losses: {error.errors()[0]['msg']}") from error
 
 
 def _damaged(path: Path, problem: str) -> CatalogError:

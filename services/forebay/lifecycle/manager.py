@@ -12,6 +12,7 @@ import structlog
 
 from forebay.lifecycle import catalog_file
 from forebay.lifecycle.catalog import Catalog, CatalogEntry, ChildResource, DataState, Settings
+from forebay.lifecycle.losses import Loss, merged
 from forebay.lifecycle.report import DetachedData, DetachedDataReport
 from forebay.msgstore import MessageStoreError
 from forebay.runtime.clock import Clock
@@ -150,7 +151,10 @@ class LifecycleManager:
         async with self._lock:
             if not self.active:
                 await self._load()
-            return await self._reconcile(desired, self._catalog.copy())
+            violations = await self._reconcile(desired, self._catalog.copy())
+            if self.report.unrecorded:
+                await self._save()
+            return violations
 
     async def preview(self, desired: DesiredState) -> Preview:
         """Return what `apply` would do."""
@@ -211,6 +215,23 @@ class LifecycleManager:
         async with self._lock:
             found = filter(None, map(self.report.detached.get, data_ids))
             await self._erase([data for data in found if data.entry.is_undo_copy], "disk-pressure")
+
+    async def record_losses(self, losses: Sequence[Loss]) -> bool:
+        """Add to the record of losses, and return whether it is durable."""
+        async with self._lock:
+            if not self.active:
+                return False
+            self.report.unrecorded += losses
+            await self._save()
+            return not self.report.save_error
+
+    async def clear_losses(self) -> Sequence[Loss]:
+        """Empty the record of losses, and return what it held. Raises `ServiceError`."""
+        async with self._lock:
+            self._require_active()
+            cleared, self._catalog.losses = self._catalog.losses, ()
+            await self._save()
+            return cleared
 
     async def allow_unmanaged(self) -> None:
         """Raise the format version, before the first unmanaged data is created."""
@@ -360,6 +381,10 @@ class LifecycleManager:
         return problem
 
     async def _save(self, *, replicate: bool = True) -> None:
+        if unrecorded := self.report.unrecorded:
+            self._catalog.losses = merged(self._catalog.losses, unrecorded, self._clock.wall())
+            unrecorded.clear()
+        self.report.losses = self._catalog.losses
         content = self._encoder.encode(self._catalog)
         self._saved_at = self._clock.monotonic()
         if content == self._saved and not self.report.save_error:

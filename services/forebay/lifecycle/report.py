@@ -10,7 +10,9 @@ import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.api.quantities import format_duration
+from forebay.lifecycle import losses
 from forebay.lifecycle.catalog import CatalogEntry
+from forebay.lifecycle.losses import DATA_MISSING, Loss
 from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
 
@@ -53,14 +55,17 @@ class DetachedDataReport:
         """The time up to which the entries count their `detached_seconds`."""
         self.save_error = ""
         """The error from the last attempt to save the catalog, if it failed."""
+        self.losses: Sequence[Loss] = ()
+        """The catalog's record, as it was last saved."""
+        self.unrecorded: list[Loss] = []
+        """Losses for the next save of the catalog."""
         self._clock = clock
         self._purged = Counter(command=0, retention=0)
         self._expiries: list[tuple[float, DetachedData]] = []
-        self._missing: set[str] = set()
 
     def missing(self, entry: CatalogEntry) -> None:
         """Record that the data of an entry was not on disk at the start."""
-        self._missing.add(entry.name)
+        self.unrecorded.append(Loss(DATA_MISSING, entry.name, self.kind))
         log.error("stored data is missing", kind=self.kind, name=entry.name, id=entry.id)
 
     def add(self, data: DetachedData) -> None:
@@ -100,9 +105,7 @@ class DetachedDataReport:
         """Yield the conditions that need an administrator's attention."""
         since = self._clock.monotonic() - EXPIRY_SHOWN_SECONDS
         self._expiries = [(when, data) for when, data in self._expiries if when > since]
-        for name in sorted(self._missing):
-            problem = "its data was not on disk at the start, so any messages in it are lost: restore a backup"
-            yield Degradation("DataMissing", problem, self.kind, name)
+        yield from losses.degradations(self.losses)
         if self.save_error:
             yield Degradation("CatalogUnsaved", f"catalog.json cannot be written: {self.save_error}")
         if self._expiries:
@@ -130,12 +133,8 @@ class DetachedDataReport:
         )
         for reason, count in self._purged.items():
             purged.add_metric([reason], count)
-        missing = GaugeMetricFamily(
-            "forebay_data_missing", "1 for a queue or peer whose data was not on disk at the start.", labels=["name"]
-        )
-        for name in self._missing:
-            missing.add_metric([name], 1)
-        yield from (messages, left, purged, missing)
+        yield from (messages, left, purged)
+        yield from losses.collect(self.losses)
 
     def _unexpected(self) -> list[DetachedData]:
         """Return the data that needs a decision. Deleting a queue is routine, so its undo copy needs none."""

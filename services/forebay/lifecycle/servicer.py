@@ -6,11 +6,13 @@ from typing import Any
 
 import grpc
 from google.protobuf.duration_pb2 import Duration
+from google.protobuf.timestamp_pb2 import Timestamp
 from pydantic import ValidationError
 
 from forebay.api.v1alpha1 import Reference
 from forebay.api.violations import violations
 from forebay.lifecycle.catalog import DataState
+from forebay.lifecycle.losses import Loss
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.report import DetachedData
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
@@ -63,6 +65,16 @@ class LifecycleServicer(LifecycleServiceServicer):
         record_action("purging detached data", *current_client(), name=found.entry.name, id=found.entry.id)
         return pb.PurgeDetachedResponse(data=self._message(await asyncio.shield(self._active().purge(request.source))))
 
+    async def ListLosses(self, request: pb.ListLossesRequest, context: Context) -> pb.ListLossesResponse:
+        """Return the record of losses."""
+        return pb.ListLossesResponse(losses=map(_loss_message, self._active().report.losses))
+
+    async def ClearLosses(self, request: pb.ClearLossesRequest, context: Context) -> pb.ClearLossesResponse:
+        """Empty the record of losses."""
+        manager = self._active()
+        record_action("clearing losses", *current_client(), losses="; ".join(map(str, manager.report.losses)))
+        return pb.ClearLossesResponse(losses=map(_loss_message, await asyncio.shield(manager.clear_losses())))
+
     def _active(self) -> LifecycleManager:
         if not self._manager.active:
             raise self._unavailable()
@@ -79,6 +91,10 @@ class LifecycleServicer(LifecycleServiceServicer):
             adoptable=bool(entry.name) and entry.state is DataState.MISSING,
             error=data.error,
         )
+
+
+def _loss_message(loss: Loss) -> pb.Loss:
+    return pb.Loss(**{**vars(loss), "time": Timestamp(seconds=loss.time)})
 
 
 def _check(source: str, target: str = "") -> None:

@@ -13,6 +13,7 @@ from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
 from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reclaimer import Reclaimer
 from forebay.msgstore.reserve import Reserve
@@ -52,9 +53,10 @@ class ArticleStorage:
 
     @classmethod
     def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
-        feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit))
+        damage = DamageLog(RealDisk(directory))
+        feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit), damage)
         disk, reserve = RealDisk(directory / "messages"), Reserve.in_directory(directory)
-        store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve)
+        store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve, damage=damage)
         reserve.adjust(store.size_bytes)
         missing = store.recount(feedlog.references())
         history = History.open(directory / HISTORY, remember)

@@ -47,6 +47,7 @@ class PeerManager:
             storage.bodies,
             storage.outcomes,
             lambda: int(clock.wall() * 1000),
+            storage.store.damage,
         )
         self._peers: dict[str, Peer] = {}
         self._pacer = DropPacer()

@@ -15,6 +15,7 @@ from forebay.api.v1alpha1 import NntpListener, Outfeed, OutfeedSpec
 from forebay.api.v1alpha1.outfeed import DiskFullPolicy
 from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
+from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
 from forebay.outfeed.article_storage import ArticleStorage
@@ -76,6 +77,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         self._servicer = OutfeedServicer(self._clock)
         self._backups = BackupServicer(directory, self._backup_source)
         self._components: OutfeedComponents | None = None
+        self._recorder: LossRecorder | None = None
         self._listener: Listener | None = None
         self._not_listening = ""
         """Why the configured NNTP listener is not running; empty if it is, or if none is configured."""
@@ -133,6 +135,10 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             found["Spill", spec.spill_ref.name] = [FieldViolation("spec", problem)]
         for name, violation in (await self._lifecycle.apply(self._backend.configuration.desired)).items():
             found["Peerfeed", name] = [violation]
+        if self._recorder is None:
+            damage = components.storage.store.damage
+            self._recorder = LossRecorder(damage, self._lifecycle, lambda peer: (peer, "Peerfeed"))
+            self._tasks.spawn("record of losses", self._recorder.run)
         # Not earlier: an article offered before the peers exist would be recorded as wanted by nobody.
         self._servicer.masterfeed, self._servicer.peers = components.masterfeed, components.peers
         if problem := await self._listen(components, spec, selection):
@@ -335,6 +341,4 @@ def disk_degradations(components: OutfeedComponents) -> list[Degradation]:
     if components.masterfeed.write_seconds >= STALLED_SECONDS:
         problem = f"articles have waited over {STALLED_SECONDS:g} s for the disk: check the volume and its node"
         found.append(Degradation("DiskStalled", problem))
-    if damaged := len(components.storage.feedlog.damage) + components.storage.store.stats.damaged:
-        found.append(Degradation("Damage", f"{damaged} corrupt records on disk were skipped: see the log"))
     return found

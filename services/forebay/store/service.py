@@ -17,6 +17,7 @@ from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 from forebay.api.v1alpha1 import AccessRule, Store, StoreSpec
 from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
+from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.lifecycle.manager import DesiredState, LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer, not_configured
 from forebay.msgstore.bodies.store import TRANSIENT, UNCOUNTED
@@ -47,6 +48,7 @@ from forebay.store.grpc.servicer import RETRY_SECONDS, SERVICE, StoreServicer, a
 from forebay.store.listeners.connections import Connections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
+from forebay.store.losses import loss_subject
 from forebay.store.queueing.hub import QueueHub, open_hub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication import outdated
@@ -100,6 +102,7 @@ class StoreService(BaseService[Store, Selection]):
         self._backups = BackupServicer(directory, self._backup_source)
         self._serving: ServingStore | None = None
         """Set once this pod has opened the queues."""
+        self._recorder: LossRecorder | None = None
         self._desired: DesiredState
         self._backend = QueueBackend(directory, self._open)
         self._lifecycle = LifecycleManager(directory, self.resource, self._backend, self._clock, self.data_changed)
@@ -112,6 +115,7 @@ class StoreService(BaseService[Store, Selection]):
             self._callers.principal,
             self._connections,
             self._members,
+            lambda: self._lifecycle.report.losses,
         )
         self._calls: OpenCalls | None = None
         """Set once the gRPC server listens."""
@@ -220,10 +224,20 @@ class StoreService(BaseService[Store, Selection]):
         await self._backend.prepare()
         violations = await self._lifecycle.apply(self._desired)
         if self._serving:
+            self._start_recording_losses(self._serving.hub)
             await self._backend.complete()
             self._serving.serve(self._backend.store.spec)
             self._listeners.protocols = self._serving.protocols()
         return violations
+
+    def _start_recording_losses(self, hub: QueueHub) -> None:
+        if self._recorder:
+            return
+        self._recorder = LossRecorder(hub.storage.damage, self._lifecycle, partial(loss_subject, hub))
+        if self._pod and self._pod.primary:
+            self._pod.primary.record_losses_with(self._recorder)
+        else:
+            self._tasks.spawn("record of losses", self._recorder.run)
 
     @property
     def _replica(self) -> Pod | None:
@@ -411,9 +425,6 @@ def exit_immediately(problem: str) -> NoReturn:
     os._exit(1)
 
 
-_RESTORE = "check the disk, and restore a backup or republish the messages"
-
-
 def degradations(hub: QueueHub) -> list[Degradation]:
     """Return the alarms and the queue and storage problems of an open hub."""
     snapshot = hub.snapshot()
@@ -423,23 +434,10 @@ def degradations(hub: QueueHub) -> list[Degradation]:
             found += (Degradation(each.reason, f"queue {queue.name!r}: {each.message}") for each in _problems(queue))
         else:
             found += _problems(queue)
-    if damaged := snapshot.persistent.damaged:
-        found.append(Degradation("Damage", f"{damaged} damaged records on disk were discarded: see the log"))
-    elif missing := snapshot.persistent.missing:
-        found.append(Degradation("Damage", f"{missing} message bodies are missing on disk: {_RESTORE}"))
     if UNCOUNTED in snapshot.persistent.holds:
         problem = "a queue was unreadable at startup, so no disk space is reclaimed: repair or purge it, then restart"
         found.append(Degradation("DeletionHeld", problem))
     return found
-
-
-def _describe_loss(counters: store_pb2.QueueCounters) -> str:
-    problems = []
-    if counters.lost:
-        problems.append(f"{counters.lost} of the queue's messages could not be read from disk")
-    if counters.index_damage:  # It is unknown how many messages those parts listed.
-        problems.append("the queue's index or the write-ahead log is damaged on disk, so messages may be missing")
-    return "; ".join(problems)
 
 
 def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
@@ -448,8 +446,6 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     subject = ("StoreQueue", queue.resource or queue.name)
     if queue.state == store_pb2.QUEUE_STATE_CRASHED:
         yield Degradation("QueueCrashed", f"the queue crashed and is restarting: {queue.reason}", *subject)
-    if counters.lost or counters.index_damage:
-        yield Degradation("MessagesLost", f"{_describe_loss(counters)}: {_RESTORE}", *subject)
     if queue.dead_letter_problem:
         yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
     if queue.delivery_problem:

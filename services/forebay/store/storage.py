@@ -26,6 +26,7 @@ from forebay.msgstore import (
     SlabIndex,
 )
 from forebay.msgstore.bodies.store import UNCOUNTED
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.queue_index.files import Kind
 from forebay.msgstore.queue_index.usage import IndexUsage
@@ -169,7 +170,7 @@ class Storage:
         await in_thread(lambda: spare.retry(lambda: disk.make_folder(queue_directory.QUEUES)))
         fault = DiskFault()
         open_store = partial(MessageStore.open, disk, reserve=spare, fault=fault)
-        persistent = await in_thread(lambda: open_store(index=lambda: index("persistent")))
+        persistent = await in_thread(lambda: open_store(index=lambda: index("persistent"), damage=DamageLog(disk)))
         transient = await in_thread(lambda: open_store(transient=True, index=lambda: index("transient")))
         if not spare.size:
             await in_thread(lambda: spare.adjust(persistent.size_bytes))
@@ -211,7 +212,7 @@ class Storage:
 
     def temporary_environment(self) -> QueueEnvironment:
         """Return the environment of a new temporary queue."""
-        open_index = partial(QueueIndex, usage=self.indexes, reserve=self.reserve, fault=self.fault)
+        open_index = partial(QueueIndex, usage=self.indexes, reserve=self.reserve, fault=self.fault, damage=self.damage)
         return replace(self.environment, disk=ScratchDisk(self.disk), open_index=open_index)
 
     def configure(self, spec: StoreSpec) -> None:
@@ -223,6 +224,11 @@ class Storage:
     def keep_free(self, size: int) -> None:
         """Reclaim all garbage whenever the free space comes close to this many bytes."""
         self.reclaimer.low_space_bytes = int(size * LOW_SPACE_FACTOR)
+
+    @property
+    def damage(self) -> DamageLog:
+        """The damage of the bodies, the indexes and the write-ahead log."""
+        return self.persistent.damage
 
     @property
     def size_bytes(self) -> int:

@@ -124,12 +124,18 @@ async def test_immutable_field_edited_while_stopped_is_rejected_until_data_is_pu
 
 
 @store_only
-async def test_a_queue_directory_that_has_vanished_is_reported(populated):
+async def test_a_queue_directory_that_has_vanished_is_reported_until_the_loss_is_cleared(populated):
     await populated.stop()
     shutil.rmtree(populated.directory / "data" / "queues")
     await populated.start()
+    await populated.restart()
     assert "DataMissing" in await populated.degradations()
     assert 'forebay_data_missing{name="orders"} 1.0' in await populated.page("metrics")
+    assert "loss: StoreQueue 'orders'" in (await populated.command("store", "status")).out
+    for command in ("list", "clear"):
+        assert "DataMissing" in (await populated.command("losses", command)).out
+    await populated.restart()
+    assert "DataMissing" not in await populated.degradations()
 
 
 @store_only

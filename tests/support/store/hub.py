@@ -2,16 +2,21 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from forebay.api.v1alpha1 import StoreSpec
+from forebay.lifecycle.loss_recorder import to_losses
+from forebay.lifecycle.losses import Loss
 from forebay.msgstore import Disk
+from forebay.msgstore.damage_log import Findings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.memory import ProcessMemory
 from forebay.runtime.tasks import Supervisor
 from forebay.store.grpc.consumer import StreamConsumer
+from forebay.store.losses import loss_subject
 from forebay.store.queueing import queue_process
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.messages import Messages
@@ -195,8 +200,12 @@ class HubHarness:
         return await (self.reopen() if clean else self.lose_power(self.disk.after_power_loss()))  # type: ignore[attr-defined]
 
     def problems(self) -> set[tuple[str, str]]:
-        """Return the reason and the queue of each degradation."""
-        return {(each.reason, each.name) for each in degradations(self.hub)}
+        """Return the reason and the queue of each degradation, and of each loss that a service would record."""
+        return {(each.reason, each.name) for each in (*degradations(self.hub), *self.losses())}
+
+    def losses(self) -> list[Loss]:
+        """Return the losses since the hub was opened."""
+        return to_losses(Findings(self.hub.storage.damage._found, 0), partial(loss_subject, self.hub))
 
     async def abandon(self) -> None:
         """Stop everything without writing to disk."""

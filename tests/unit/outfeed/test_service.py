@@ -1,6 +1,7 @@
 """The outfeed service: applying a configuration, reporting degradations, and shutting down."""
 
 import os
+from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
 import pytest
@@ -17,6 +18,7 @@ from forebay.runtime.security.secret import Secret
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import SpillSettingsError, SpillUnavailableError
 from forebay.spill.redis.address import parse_url
+from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock, settle
 from support.common.manifests import NAMESPACE, outfeed, peerfeed, spill
 from support.outfeed.article_storage import content
@@ -368,13 +370,11 @@ async def test_start_without_redis_is_reported_until_redis_is_available(env, ser
     assert reasons(service) == []
 
 
-async def test_a_full_log_a_full_disk_and_damage_are_degradations(harness, monkeypatch):
+async def test_a_full_log_and_a_full_disk_are_degradations(harness, monkeypatch):
     monkeypatch.setattr(type(harness.storage), "disk_free", 0)
     monkeypatch.setattr(type(harness.storage.feedlog.capacity), "is_full", True)
-    monkeypatch.setattr(type(harness.storage.feedlog), "damage", ["log/0 at 16"])
     found = {each.reason: each.message for each in disk_degradations(harness.components)}
-    assert {"FeedLogFull", "DiskFull", "Damage"} <= set(found)
-    assert "1 corrupt records" in found["Damage"]
+    assert {"FeedLogFull", "DiskFull"} <= set(found)
     assert "spec.storage.logLimit" in found["FeedLogFull"]
 
 
@@ -444,6 +444,38 @@ async def test_drain_shuts_down_cleanly_and_unlocks_the_data_directory(env, serv
     assert again._components.storage.feedlog.was_clean
     assert again._components.peers["a"].feed.counters.queued == 1
     await again.drain()
+
+
+@pytest.mark.parametrize(
+    ("files", "lost"), [("messages/persistent/*", ["Damage", "MessagesLost"]), ("feed/log/*", ["Damage"])]
+)
+async def test_losses_are_reported_after_a_restart_until_they_are_cleared(env, fake_connections, files, lost):
+    @asynccontextmanager
+    async def running(*peers):
+        env.tasks = Supervisor(env.clock)
+        service = env.new()
+        await service.start(env.tasks)
+        await apply(env, service, spill(), outfeed(), *peers)
+        yield service
+        await service.drain()
+
+    async with running(peerfeed("a")) as service:
+        await service._components.masterfeed.offer([content("one")], wire=False)
+    [path] = (path for path in env.directory.glob(files) if b"one" in path.read_bytes())
+    path.write_bytes(path.read_bytes().replace(b"one", b"two") if "feed" in files else b"")
+    async with running(peerfeed("a")) as service:
+        if "MessagesLost" in lost:
+            fake_connections.last.open()
+            await advance_seconds(env, 2)
+            feed = fake_connections.last.feed
+            feed.settle(Outcome.MISSING, feed.take(1), "")
+        await eventually(lambda: reasons(service) == lost, within=30)
+    path.unlink(missing_ok=True)  # so that the next start cannot find the damage again
+    async with running() as service:
+        assert [reason for reason in reasons(service) if reason in lost] == lost
+        await service._lifecycle.clear_losses()
+    async with running() as service:
+        assert set(lost).isdisjoint(reasons(service))
 
 
 async def test_service_can_shut_down_before_it_is_configured(env):

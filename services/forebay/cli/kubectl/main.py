@@ -21,7 +21,7 @@ PANELS = {
     "Observe": ("status", "console"),
     "Work with messages": ("store", "shovel"),
     "Manage access": ("clients", "access"),
-    "Manage data": ("backup", "upload-backup", "restore", "detached", "purges"),
+    "Manage data": ("backup", "upload-backup", "restore", "detached", "losses", "purges"),
     "Use the other services": ("outfeed", "announcer", "router", "conduit"),
 }
 ALIASES = {

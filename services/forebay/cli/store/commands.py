@@ -477,7 +477,7 @@ def close_connection(
 def status(
     address: StoreAddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """Show the store's alarms, disk and memory usage, replicas, and the use and limits of each virtual host."""
+    """Show the store's alarms, losses, disk and memory usage, replicas, and the use and limits of each virtual host."""
     from forebay.cli.store.views import show_store
 
     _run(show_store(address, tls, output))

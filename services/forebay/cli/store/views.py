@@ -117,6 +117,8 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
         echo_line(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
     for alarm in status.alarms:
         echo_line(f"{alarm.kind} since {alarm.since.ToJsonString()}: {alarm.message}")
+    for loss in status.losses:
+        echo_line(f"loss: {printable_line(loss)}")
     if rows := usage_rows(status):
         echo()
         print_listing([column.lower() for column in USAGE_COLUMNS], rows)

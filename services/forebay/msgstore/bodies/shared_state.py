@@ -19,6 +19,7 @@ from forebay.msgstore.bodies.index import (
     make_address,
 )
 from forebay.msgstore.bodies.message_file import FileHandleCache, MessageFile
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import File
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from forebay.msgstore.scan import ScannedRecord
@@ -41,8 +42,9 @@ class SharedState:
     `files`, and a file is removed from `files` only when no entry points to it.
     """
 
-    def __init__(self, index: MessageIndex, handles: FileHandleCache, stats: StoreStats) -> None:
+    def __init__(self, index: MessageIndex, handles: FileHandleCache, stats: StoreStats, damage: DamageLog) -> None:
         self.lock = Lock()
+        self._damage = damage
         self.index = index
         self.files: dict[int, MessageFile] = {}
         self.stats = stats
@@ -216,6 +218,7 @@ class SharedState:
             size = self.index.delete_object(id, location)
             if size is None:
                 return
+            self._damage.add(records=1)
             self.stats.damaged += 1
             name = self.files[location >> OFFSET_BITS].name
             self._drop([(location, size)])
@@ -384,6 +387,8 @@ class SharedState:
                 counted = self.index.count(needed)
             missing += [id for exists, (id, _) in zip(counted, needed, strict=True) if not exists]
         self.stats.missing = len(missing)
+        if missing:
+            self._damage.add(records=len(missing))
         for page in self._each(self.index.unowned()):
             for unowned in _chunks(page):
                 with self.lock:

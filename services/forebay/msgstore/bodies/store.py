@@ -15,6 +15,7 @@ from forebay.msgstore.bodies.shared_state import SharedState
 from forebay.msgstore.bodies.slab_index import SlabIndex
 from forebay.msgstore.bodies.writer import MessageFileFactory, UrgentWrites, Writer, WriteThrottle, disk_size
 from forebay.msgstore.committer import Committer
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import MessageTooLargeError, StoreFailedError
@@ -52,9 +53,11 @@ class MessageStore:
         transient: bool,
         reserve: Reserve | None = None,
         fault: DiskFault | None = None,
+        damage: DamageLog | None = None,
     ) -> None:
         reserve = reserve or Reserve()
         self.fault = fault or DiskFault()
+        self.damage = damage or DamageLog()
         self.postponed: dict[bytes, Put] = {}
         """Bodies that the owner holds back until the disk has space, by ID. `fetch` finds them too."""
         self.deferred = DeferredBodies()
@@ -64,7 +67,7 @@ class MessageStore:
         self._disk = disk
         self._directory = TRANSIENT if transient else PERSISTENT
         self._transient = transient
-        self._shared = SharedState(index, FileHandleCache(disk, settings.open_files), StoreStats())
+        self._shared = SharedState(index, FileHandleCache(disk, settings.open_files), StoreStats(), self.damage)
         recovery = Recovery(disk, self._directory, self._shared)
         try:
             recovered = recovery.run(settings.file_size)
@@ -73,6 +76,8 @@ class MessageStore:
             raise
         self.report = recovery.report
         """The result of recovery."""
+        if self.report.damaged:
+            self.damage.add(records=self.report.damaged)
         self._codec = recovered.codec
         factory = MessageFileFactory(disk, self._directory, recovered.codec, self._shared)
         sync = not transient
@@ -102,6 +107,7 @@ class MessageStore:
         index: Callable[[], MessageIndex] = SlabIndex,
         reserve: Reserve | None = None,
         fault: DiskFault | None = None,
+        damage: DamageLog | None = None,
     ) -> "MessageStore":
         """Open and recover a store. Blocks, possibly for seconds after an unclean shutdown.
 
@@ -114,6 +120,7 @@ class MessageStore:
             index: Factory for the message index. The default is in memory; `DiskIndex` is on disk.
             reserve: Space for garbage collection and urgent writes on a full disk.
             fault: Records a fatal disk error, for everything that shares the disk.
+            damage: Is told of every damaged or missing record.
 
         Raises:
             FormatError: A file is in a newer format.
@@ -123,7 +130,9 @@ class MessageStore:
         if transient:
             for name in disk.names(directory):
                 disk.unlink(f"{directory}/{name}")
-        return cls(disk, settings or StoreSettings(), index(), transient=transient, reserve=reserve, fault=fault)
+        return cls(
+            disk, settings or StoreSettings(), index(), transient=transient, reserve=reserve, fault=fault, damage=damage
+        )
 
     async def put(self, puts: Sequence[Put], *, urgent: bool = False) -> None:
         """Store messages durably, all or none. For an ID that is already stored, only the references are added.
@@ -173,6 +182,8 @@ class MessageStore:
     def count_damage(self, records: int) -> None:
         """Include damage that the owner has found where it keeps the deferred bodies."""
         self._shared.stats.damaged += records
+        if records:
+            self.damage.add(records=records)
 
     def remove(self, ids: Sequence[bytes]) -> None:
         """Remove one reference from each ID. Unknown IDs are ignored.

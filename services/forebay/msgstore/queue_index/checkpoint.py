@@ -5,6 +5,7 @@ from contextlib import closing, contextmanager, suppress
 from threading import Lock
 from typing import TypeVar
 
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import File
 from forebay.msgstore.disk_health import DiskHealth
 from forebay.msgstore.errors import StoreFailedError
@@ -48,6 +49,7 @@ class Checkpoint:
         stats: QueueIndexStats,
         reserve: Reserve,
         memory: Lock,
+        damage: DamageLog,
     ) -> None:
         self._files = files
         self._journal = journal
@@ -55,6 +57,7 @@ class Checkpoint:
         self._stats = stats
         self._reserve = reserve
         self._memory = memory
+        self._damage = damage
 
     def shrink(self, finished: Sequence[Segment], sparse: Sequence[Segment], next_seq: int) -> Steps:
         """Delete and compact segment files. Raises `OSError` or `StoreFailedError`.
@@ -137,7 +140,7 @@ class Checkpoint:
             )
         copy = copy_segment(files, self._health, number, survivors)
         if copy is None:
-            # The reader counts and reports the loss when it gets there.
+            self._damage.add(files.directory)  # The reader counts the messages when it gets there.
             log.error("a segment has unreadable entries, so it is not compacted", file=files.name(Kind.SEGMENT, number))
             segment.damaged = True
             return None

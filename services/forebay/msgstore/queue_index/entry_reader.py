@@ -1,7 +1,7 @@
 """Read queue entries from the segment files, or from memory if they have not been checkpointed yet."""
 
 from array import array
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import repeat
 from struct import Struct
 from threading import Lock
@@ -41,8 +41,15 @@ class EntryReader:
     """Reads queue entries and discards damaged ones. The `memory` lock guards the table, and `disk` the files."""
 
     def __init__(
-        self, files: IndexDirectory, table: SegmentTable, stats: QueueIndexStats, memory: Lock, disk: Lock
+        self,
+        files: IndexDirectory,
+        table: SegmentTable,
+        stats: QueueIndexStats,
+        memory: Lock,
+        disk: Lock,
+        on_unreadable: Callable[[Collection[int]], None],
     ) -> None:
+        self._on_unreadable = on_unreadable
         self._files = files
         self._table = table
         self._stats = stats
@@ -125,18 +132,21 @@ class EntryReader:
         return list(read_entries(file, codec, [(seq, found[seq]) for seq in seqs if seq in found]))
 
     def _open(self, segment: Segment) -> File | None:
-        """Open a segment's file, or return None if it is missing."""
+        """Open a segment's file, or return None if it is missing or unreadable."""
         if self.failure:
             raise self.failure
         try:
             return self._files.disk.open(self._files.name(Kind.SEGMENT, segment.number))
-        except FileNotFoundError:
+        except OSError as error:
+            if error.errno not in UNREADABLE:
+                raise
             return None
 
     def _discard_damaged(self, segment: Segment, seqs: set[int]) -> None:
         """Acknowledge and log entries whose records are damaged."""
         for seq in sorted(seqs):
             if segment.holds(range(seq, seq + 1)):
+                self._on_unreadable([seq])
                 segment.acknowledge(range(seq, seq + 1))
                 self._stats.damaged += 1
                 log.error("discarded a damaged index entry", seq=seq, directory=self._files.directory)

@@ -17,6 +17,7 @@ from threading import Lock
 from time import perf_counter
 from typing import TYPE_CHECKING, Protocol
 
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault, DiskHealth
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
@@ -81,6 +82,9 @@ MAX_UNMARKED_BYTES = 1 << 20
 CROWDED_DIVISOR = 32
 """Divides the journal limits of a queue that has had to release its file: thousands of journals could fill the disk."""
 
+MAX_REMEMBERED_UNREADABLE = 65536
+"""Beyond this number, an unreadable message that is read twice may be counted twice."""
+
 log = LibraryLogger(__name__)
 
 
@@ -114,6 +118,7 @@ class QueueIndex:
     share `usage` are counted together. `reserve` provides the space for acknowledgements on a full disk.
     `postponed` returns the IDs of the bodies that wait for disk space; an entry that refers to one is not written.
     After a disk error, no index with the same `fault` writes any more.
+    `damage` is told of everything that is missing or damaged.
     """
 
     @renamed(folder="directory")
@@ -127,8 +132,13 @@ class QueueIndex:
         reserve: Reserve | None = None,
         postponed: Callable[[], Collection[bytes]] = tuple,
         fault: DiskFault | None = None,
+        damage: DamageLog | None = None,
     ) -> None:
         begun = perf_counter()
+        self.replicated = False
+        """Mirrors are compared with it, also after it has been closed."""
+        self._damage = damage or DamageLog()
+        self._unreadable: set[int] = set()
         self.report = RecoveryReport()
         """The result of recovery."""
         self.stats = QueueIndexStats()
@@ -158,9 +168,11 @@ class QueueIndex:
         self.generation, self._copies = recovery.generation, list(recovery.copies.values())
         self._journal = self._reserve.retry(lambda: Journal(self._files, numbers, self._health))
         self._checkpoint = Checkpoint(
-            self._files, self._journal, self._health, self.stats, self._reserve, self._buffer_lock
+            self._files, self._journal, self._health, self.stats, self._reserve, self._buffer_lock, self._damage
         )
-        self._reader = EntryReader(self._files, self._table, self.stats, self._buffer_lock, self._disk_lock)
+        self._reader = EntryReader(
+            self._files, self._table, self.stats, self._buffer_lock, self._disk_lock, self.report_unreadable
+        )
         self.next_seq = recovery.next_seq()
         """One past the highest sequence number ever published. It never decreases."""
         self._written_seq = self.next_seq
@@ -171,6 +183,8 @@ class QueueIndex:
         """Whether recovery found an index file missing or truncated."""
         if self.incomplete:
             log.error("an index file is missing or truncated: its messages are lost", directory=directory)
+        if records := self.report.damaged + self.incomplete:
+            self._damage.add(directory, records=records)
         self.recovered_bytes = recovery.total_bytes()
         """Total size of the recovered messages."""
         self.saved_section = recovery.saved_section
@@ -602,6 +616,21 @@ class QueueIndex:
     def read_batches(self, seqs: range) -> list[EntryBatch]:
         """Like `read`, but return batches."""
         return self._reader.batches(seqs)
+
+    def report_unreadable(self, seqs: Collection[int]) -> None:
+        """Report messages whose entries or bodies cannot be read. Call it before they are skipped or removed."""
+        if self._closed and not self.replicated:  # Another index may have changed or deleted the files.
+            return
+        if len(self._unreadable) > MAX_REMEMBERED_UNREADABLE:
+            self._unreadable.clear()
+        new = set(seqs) - self._unreadable
+        self._unreadable |= new
+        self._damage.add(self._files.directory, messages=len(new))
+
+    def report_gap(self) -> None:
+        """Report that changes are missing from the write-ahead log."""
+        self.report.damaged += 1
+        self._damage.add(self._files.directory, records=1)
 
     def holding(self, seqs: range) -> list[range]:
         """Return the unacknowledged sequence numbers in a range."""

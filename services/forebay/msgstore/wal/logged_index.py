@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from itertools import groupby
 from typing import TYPE_CHECKING
 
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, StoreClosedError
@@ -65,6 +66,7 @@ class LoggedIndex(QueueIndex):
         fault: DiskFault,
         may_checkpoint_on_close: Callable[[], bool],
         on_closed: "Callable[[LoggedIndex], None]",
+        damage: DamageLog,
     ) -> None:
         self.directory = directory
         self.unlogged: list[Change] = []
@@ -90,7 +92,9 @@ class LoggedIndex(QueueIndex):
         """The other priority levels, if this one keeps their marks."""
         self._position = LoggedPosition(1)
         self._position.owner = self
-        super().__init__(disk, directory, journals, usage=usage, reserve=reserve, postponed=postponed, fault=fault)
+        super().__init__(
+            disk, directory, journals, usage=usage, reserve=reserve, postponed=postponed, fault=fault, damage=damage
+        )
 
     # Recovery
     def _finish_recovery(self, recovery: IndexRecovery) -> None:
@@ -108,7 +112,7 @@ class LoggedIndex(QueueIndex):
             return
         if section.number > self.section + 1:
             log.error("changes of a queue are missing from the write-ahead log", directory=self.directory)
-            self.report.damaged += 1
+            self.report_gap()
             self._has_gap = True
         changes = section.changes
         # A mark behind a gap would hide the lost messages. With priorities, the gap may be in another level.

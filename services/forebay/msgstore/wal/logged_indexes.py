@@ -102,7 +102,8 @@ class LoggedIndexes:
                     index = self._replay(index, section)
             last = self._wal.last_section(directory)
             if last > index.section:
-                index.report.damaged += existed
+                if existed:
+                    index.report_gap()
                 index.section = last
                 index.save_logged()
             index.finish_replay()
@@ -126,6 +127,7 @@ class LoggedIndexes:
             fault=self._fault,
             may_checkpoint_on_close=self._may_checkpoint_on_close,
             on_closed=self._note_closed,
+            damage=self._bodies.damage,
         )
 
     def begin_stop(self) -> None:

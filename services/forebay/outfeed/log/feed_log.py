@@ -15,6 +15,7 @@ from typing import TypeVar
 from forebay.feed_log.log_segment import SEGMENT_BITS, SLOT_MASK, LogRecord
 from forebay.feed_log.releases import state
 from forebay.msgstore.committer import Committer
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.outfeed.errors import LogFullError
@@ -187,12 +188,12 @@ class FeedLog:
         self.capacity = LogCapacity(settings.limit, self._files, self._ownership, self._writer)
 
     @classmethod
-    def open(cls, disk: Disk, settings: FeedLogSettings) -> "FeedLog":
+    def open(cls, disk: Disk, settings: FeedLogSettings, damage: DamageLog | None = None) -> "FeedLog":
         """Open and recover the log. Blocks for about one second per million records.
 
         Raises `FormatError` if it was written by a newer release or the peer numbers are missing, or `OSError`.
         """
-        return cls(disk, settings, recover(disk))
+        return cls(disk, settings, recover(disk, damage or DamageLog()))
 
     # Queries
 

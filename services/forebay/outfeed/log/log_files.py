@@ -12,6 +12,7 @@ from forebay.feed_log.log_segment import (
     entries,
     segment_name,
 )
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.outfeed.log.disk_files import read_file, write_fresh
 from forebay.outfeed.log.segment_index import SegmentIndex
@@ -21,12 +22,13 @@ from forebay.outfeed.token import Token, message_key
 class LogFiles:
     """The segment files. The event loop reads them, `LogWriter` appends, and another thread compacts and deletes."""
 
-    def __init__(self, disk: Disk) -> None:
+    def __init__(self, disk: Disk, damage_log: DamageLog) -> None:
         self.indexes: dict[int, SegmentIndex] = {}
         """Indexes by segment number."""
         self.damage: dict[str, None] = {}
         """Distinct descriptions of corrupt regions, in order of discovery."""
         self._disk = disk
+        self._damage_log = damage_log
         self._swap = Lock()
 
     def load(self, number: int) -> tuple[list[Entry], bytes, list[Gap]]:
@@ -74,7 +76,10 @@ class LogFiles:
 
     def note(self, name: str, gaps: Iterable[Gap], offset: int = 0) -> None:
         """Record corrupt regions found in the part of a file that starts at `offset`."""
-        self.damage.update(dict.fromkeys(gap.describe(name, offset) for gap in gaps))
+        for region in (gap.describe(name, offset) for gap in gaps):
+            if region not in self.damage:
+                self._damage_log.add(records=1)
+                self.damage[region] = None
 
     def compact(self, number: int, slots: Container[int]) -> None:
         """Rewrite a closed segment, keeping only the given slots. Raises `OSError`, leaving it unchanged."""

@@ -10,6 +10,7 @@ from forebay.feed_log.log_segment import SLOT_MASK, Entry, segment_name, segment
 from forebay.feed_log.releases import DIRECTORY as JOURNAL_DIRECTORY
 from forebay.feed_log.releases import KIND, journal_name, journal_number, replay, state
 from forebay.feed_log.segment_bits import SegmentBits
+from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import FormatError
 from forebay.outfeed.log.disk_files import read_file, truncate_file
@@ -36,7 +37,7 @@ class Recovered:
     was_clean: bool
 
 
-def recover(disk: Disk) -> Recovered:
+def recover(disk: Disk, damage: DamageLog) -> Recovered:
     """Read the log, truncating an incomplete final append. Other corruption is reported in `files.damage`.
 
     Raises `FormatError` if a file was written by a newer release, or the peer numbers are missing.
@@ -46,7 +47,7 @@ def recover(disk: Disk) -> Recovered:
     _prepare(disk, JOURNAL_DIRECTORY)
     if not was_clean:
         _sync_leftovers(disk)
-    files = LogFiles(disk)
+    files = LogFiles(disk, damage)
     ownership = Ownership()
     numbers = sorted(number for name in disk.names(LOG_DIRECTORY) if (number := segment_number(name)) is not None)
     sizes: dict[int, array[int]] = {}

@@ -2,9 +2,10 @@
 
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
+from forebay.msgstore.damage_log import DamageLog
 from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.log.feed_log import FeedLog
 from forebay.outfeed.log.outcome_log import OutcomeLog
@@ -32,6 +33,8 @@ class PeerContext:
     outcomes: OutcomeLog
     now: Callable[[], int]
     """Wall clock, milliseconds since the epoch."""
+    damage: DamageLog = field(default_factory=DamageLog)
+    """Is told of the articles that a peer loses, under its name."""
 
 
 @dataclass(frozen=True)

@@ -427,6 +427,7 @@ class Peerfeed:
         self._log.release(self.number, tokens)
 
     def _missing(self, tokens: list[Token], reply: str) -> None:
+        self._context.damage.add(self.name, messages=len(tokens))
         self.counters.lose(len(tokens), "missing")
         names = [token.message_id.decode("ascii", "replace") for token in tokens[:10]]
         log.error(

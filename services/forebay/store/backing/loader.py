@@ -37,7 +37,15 @@ class MessageLoader:
                 loaded.append(run)
             else:
                 loaded += _with_loaded_contents(run, read.get(run.first, []), stored)
+        if None in stored.values():
+            self._report_missing(runs, stored)
         return loaded
+
+    def _report_missing(self, runs: Sequence[Run], stored: dict[bytes, bytes | None]) -> None:
+        """Report the messages without a body, except those that were removed during the read."""
+        seqs = (seq for run in runs for seq, id in zip(run.seqs, run.ids, strict=True) if stored.get(id, b"") is None)
+        if held := [seq for seq in seqs if self._index.holding(range(seq, seq + 1))]:
+            self._index.report_unreadable(held)
 
     async def _fetch(self, runs: Sequence[Run]) -> dict[bytes, bytes | None]:
         """Return the contents that are in the message stores, by ID."""

@@ -19,6 +19,11 @@ def queue_path(uid: str) -> str:
     return f"{QUEUES}/{uid}"
 
 
+def uid_of(directory: str) -> str:
+    """Return the UID of the queue that an index directory belongs to."""
+    return directory.removeprefix(f"{QUEUES}/").partition("/")[0]
+
+
 def level_names(disk: Disk, directory: str) -> list[str]:
     """Return the level subdirectories of a queue; empty if it has no priorities."""
     return [name for name in disk.names(directory) if LEVEL.fullmatch(name)]

@@ -452,6 +452,7 @@ class VariableQueue:
     def _drop_unreadable(self, run: Run) -> None:
         """Remove and count messages whose contents cannot be read."""
         log.error("skipping damaged messages", count=len(run), first_seq=run.first)
+        self._index.report_unreadable(run.seqs)
         self.lost += len(run)
         if run.filed:
             self._lost_entries += len(run) - sum(map(len, self._index.holding(run.seqs)))

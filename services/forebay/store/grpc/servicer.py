@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import grpc
 
+from forebay.lifecycle.losses import Loss
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as GeneratedServicer
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
@@ -17,7 +18,7 @@ from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import BATCH_BYTES, M, batches
 from forebay.runtime.memory import PROCESS
-from forebay.store.access.principal import Principal
+from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.grpc.consume_stream import ConsumeStream
@@ -61,6 +62,7 @@ class StoreServicer(GeneratedServicer):
         principal: Callable[[Context], Principal],
         connections: Connections,
         members: Callable[[], Sequence[str]],
+        losses: Callable[[], Sequence[Loss]],
     ) -> None:
         """`broker` and `mqtt` raise `UnavailableError` unless this pod serves. `members` lists the in-sync replicas."""
         self._broker = broker
@@ -68,6 +70,7 @@ class StoreServicer(GeneratedServicer):
         self._principal = principal
         self._connections = connections
         self._members = members
+        self._losses = losses
         self._publishing: set[PublishStream] = set()
         self._consuming: set[ConsumeStream] = set()
         self._blocked = ""
@@ -161,6 +164,8 @@ class StoreServicer(GeneratedServicer):
         session = self._session(context)
         status = store_status(session.broker.snapshot(), self._members())
         status.usage.extend(list_usage(self._connections, session.principal))
+        if session.principal is UNRESTRICTED:  # They name the queues of all tenants.
+            status.losses.extend(map(str, self._losses()))
         return status
 
     async def ClaimQueue(self, request: pb.ClaimQueueRequest, context: Context) -> pb.ClaimQueueResponse:

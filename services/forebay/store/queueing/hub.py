@@ -174,6 +174,8 @@ class QueueHub:
         else:
             for process, count in zip(processes, missing, strict=True):
                 process.missing = count
+                if count:
+                    self._storage.damage.add(queue_path(process.spec.uid), records=count)
 
     # Publishing
     @property
@@ -290,6 +292,11 @@ class QueueHub:
             indexes=self._storage.indexes.total,
             reserve=self._storage.reserve.size,
         )
+
+    def spec_of(self, uid: str) -> QueueSpec | None:
+        """Return the settings of a queue, unless it is detached or deleted."""
+        process = self._queues.get(uid)
+        return process.spec if process else None
 
     def queue(self, name: str) -> QueueProcess:
         """Return a queue. Raises `NotFoundError`."""

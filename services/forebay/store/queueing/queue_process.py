@@ -368,6 +368,7 @@ class QueueProcess:
             runs, following = await live.core.backing.browse(position, count, live.response_bytes(BATCH_BYTES))
             response = pb.BrowseResponse.FromString(deliveries(runs, 0, live.core.backing.position))
             response.next = following
+            await self._unfenced()
             return response
 
     async def purge(self) -> int:
@@ -415,7 +416,14 @@ class QueueProcess:
         """Return a serialized `ReadRangeResponse` with the leading messages of a range, and remove nothing."""
         start, end = request.range.start, request.range.end
         async with self._reading_call(max(0, end - start)) as live:
-            return await live.claim.read(request)
+            response = await live.claim.read(request)
+            await self._unfenced()
+            return response
+
+    async def _unfenced(self) -> None:
+        """Hold back a response that needs no commit, while it may omit messages that a mirror can read."""
+        if self._followers:
+            await self._followers.unfenced()
 
     async def last_number(self, publisher: bytes) -> int | None:
         """Return the highest number accepted from a publisher, once it is durable, or None."""

@@ -142,16 +142,19 @@ class Candidate:
                 replicas = await self._survey([each.name for each in replicas], epoch)
                 decision = self._decide(replicas, evidence)
                 if decision.problem if forced else name in decision.eligible:
-                    self.won = await self._record(epoch, Decision() if forced else decision, forced=forced)
+                    anew = forced or decision.damaged
+                    self.won = await self._record(epoch, Decision() if anew else decision, anew=anew)
             if not self.won:
                 await self._lease.write(self._lease.record._replace(holder=""))
         finally:
             self._mirror.accepting = not self.won
         return self.won
 
-    async def _record(self, epoch: int, decision: Decision, *, forced: bool) -> bool:
+    async def _record(self, epoch: int, decision: Decision, *, anew: bool) -> bool:
         name, volume = self._cluster.name, self._mirror.volume
-        if forced:
+        if anew:
+            if volume.state.damaged and not volume.damage.pending:
+                volume.damage.add(records=1)  # so that the loss is recorded
             # A new identity makes the other replicas set their data aside rather than overwrite it.
             fresh = {"position": pb.ReplicaPosition(), "in_sync": pb.ReplicaSetRecord(members=[name])}
             await volume.save(cluster=str(uuid4()), incomplete=False, damaged=False, suspect=False, **fresh)

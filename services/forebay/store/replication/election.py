@@ -19,6 +19,8 @@ class Decision(NamedTuple):
     """The Lease was used. Otherwise it is missing or outdated, and all replicas were compared."""
     problem: str = ""
     """Reason why none is eligible; empty if there already is a primary."""
+    damaged: bool = False
+    """No replica is intact. The eligible one goes on with what it has, and the others must keep their data."""
 
 
 def decide(lease: LeaseState, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> Decision:
@@ -66,6 +68,10 @@ def _choose(
             names = _names(each.name for each in intact)
             return Decision(problem=f"{names} may have lost data that {others} may still hold")
     if not intact:
+        copies = sorted((each for each in cluster if each.name in members), key=lambda each: each.name)
+        if copies and all(_is_only_damaged(each, floor) for each in copies) and not _absent(members, answered):
+            best = max(copies, key=lambda each: (each.messages, _position(each)))
+            return Decision((best.name,), damaged=True)
         defects = {each.name: "has an empty or unrelated volume" for each in answered}
         defects |= {each.name: _defect(each, floor) for each in cluster}
         reasons = ", ".join(f"{name} {defects.get(name, 'did not answer')}" for name in members)
@@ -82,7 +88,8 @@ def has_faster_successor(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus],
     """Return whether one of these mirrors could be elected, and has a much faster disk than the primary's."""
     if not (mirrors and lease.members):
         return False
-    eligible = decide(lease, mirrors, lease.members).eligible
+    decision = decide(lease, mirrors, lease.members)
+    eligible = () if decision.damaged else decision.eligible
     return any(
         each.name in eligible and each.available and each.sync_seconds * FASTER <= sync_seconds for each in mirrors
     )
@@ -113,6 +120,10 @@ def _defect(replica: pb.ReplicaStatus, floor: Position) -> str:
     if replica.state.incomplete:
         return "has not finished catching up"
     return "has an outdated volume" if _position(replica) < floor else ""
+
+
+def _is_only_damaged(replica: pb.ReplicaStatus, floor: Position) -> bool:
+    return replica.state.damaged and not replica.state.incomplete and _position(replica) >= floor
 
 
 def _position(replica: pb.ReplicaStatus) -> Position:

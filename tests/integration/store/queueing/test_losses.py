@@ -6,7 +6,6 @@ import pytest
 
 from forebay.msgstore.disk import RealFile
 from forebay.runtime import UnavailableError
-from forebay.store.service import degradations
 from forebay.store.service_metrics import service_metrics
 from support.store.hub import queue
 
@@ -32,6 +31,7 @@ async def test_a_missing_message_file_is_reported_before_it_is_read(stopped, tmp
     assert stopped.problems() == {("MessagesLost", "q"), ("Damage", "")}
     assert len((await stopped.hub.queue("q").get(3)).deliveries) == 1
     assert by_queue(stopped, "messages_lost_total") == {"q": 2, "intact": 0}
+    assert {loss.name: loss.messages for loss in stopped.losses()} == {"": 0, "q": 2}
 
 
 async def test_an_index_file_that_vanishes_while_running_is_counted(stopped, tmp_path):
@@ -51,9 +51,7 @@ async def test_a_missing_or_truncated_index_file_is_reported(stopped, tmp_path, 
     await stopped.reopen()
     assert by_queue(stopped, "index_damage_total") == {"q": 1, "intact": 0}
     assert stopped.problems() == {("MessagesLost", "q")}
-    assert "messages may be missing" in degradations(stopped.hub)[0].message
-    stopped.hub.queue("q").counters.lost = 3
-    assert "3 of the queue's messages" in degradations(stopped.hub)[0].message
+    assert "messages may be missing" in stopped.losses()[0].describe()
 
 
 async def test_a_temporary_read_error_discards_nothing(stopped, monkeypatch):

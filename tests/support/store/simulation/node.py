@@ -206,6 +206,17 @@ class Node:
                 )
         self.synced.clear()
 
+    def corrupt(self, content):
+        """Change a bit of some content in the files of bodies and the segments, and return whether one has it."""
+        found = False
+        for path in sorted((self.directory / "data").rglob("*")):
+            if path.suffix in (".messages", ".segment") and (at := path.read_bytes().find(content)) >= 0:
+                with path.open("r+b") as file:
+                    file.seek(at + len(content) - 1)
+                    file.write(bytes([content[-1] ^ 1]))
+                found = True
+        return found
+
     def wipe(self):
         self.kill()
         self.synced.clear()

@@ -171,20 +171,6 @@ def test_a_crash_at_any_disk_operation_of_a_swap_leaves_the_old_or_the_new_data(
 
 
 @scenario
-async def test_primary_that_finds_corruption_steps_down_and_is_repaired(world):
-    assert await world.publish("plain", 8, LARGE)
-    for node in [*world.mirrors(), world.primary.node]:
-        await stopped(world, node)
-    damage(node)
-    await world.start()
-    assert world.primary.node is node
-    assert len(await world.contents("plain")) == 7
-    await world.until(lambda: world.primary and world.primary.node is not node)
-    await world.check_replicas()
-    await world.check_messages()
-
-
-@scenario
 async def test_a_store_that_gets_its_first_mirrors_keeps_its_data(world):
     for node in world.nodes.values():
         node.wipe()

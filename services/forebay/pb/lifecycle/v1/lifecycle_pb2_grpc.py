@@ -8,7 +8,7 @@ from forebay.pb.lifecycle.v1 import lifecycle_pb2 as forebay_dot_lifecycle_dot_v
 
 
 class LifecycleServiceStub:
-    """Manages detached data. Served by every Outfeed and by the primary pod of every Store.
+    """Manages detached data and the record of losses. Served by every Outfeed and by the primary pod of every Store.
 
     `ConfigService.Apply` detaches the data of a resource that it omits, and adopts it when the name returns.
     """
@@ -34,10 +34,20 @@ class LifecycleServiceStub:
                 request_serializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.PurgeDetachedRequest.SerializeToString,
                 response_deserializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.PurgeDetachedResponse.FromString,
                 _registered_method=True)
+        self.ListLosses = channel.unary_unary(
+                '/forebay.lifecycle.v1.LifecycleService/ListLosses',
+                request_serializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ListLossesRequest.SerializeToString,
+                response_deserializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ListLossesResponse.FromString,
+                _registered_method=True)
+        self.ClearLosses = channel.unary_unary(
+                '/forebay.lifecycle.v1.LifecycleService/ClearLosses',
+                request_serializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ClearLossesRequest.SerializeToString,
+                response_deserializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ClearLossesResponse.FromString,
+                _registered_method=True)
 
 
 class LifecycleServiceServicer:
-    """Manages detached data. Served by every Outfeed and by the primary pod of every Store.
+    """Manages detached data and the record of losses. Served by every Outfeed and by the primary pod of every Store.
 
     `ConfigService.Apply` detaches the data of a resource that it omits, and adopts it when the name returns.
     """
@@ -63,6 +73,20 @@ class LifecycleServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ListLosses(self, request, context):
+        """Lists what was found missing or damaged on disk since the last `ClearLosses`.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ClearLosses(self, request, context):
+        """Empties the record of losses, which ends their conditions. It restores and deletes no message.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_LifecycleServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -81,6 +105,16 @@ def add_LifecycleServiceServicer_to_server(servicer, server):
                     request_deserializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.PurgeDetachedRequest.FromString,
                     response_serializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.PurgeDetachedResponse.SerializeToString,
             ),
+            'ListLosses': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListLosses,
+                    request_deserializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ListLossesRequest.FromString,
+                    response_serializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ListLossesResponse.SerializeToString,
+            ),
+            'ClearLosses': grpc.unary_unary_rpc_method_handler(
+                    servicer.ClearLosses,
+                    request_deserializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ClearLossesRequest.FromString,
+                    response_serializer=forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ClearLossesResponse.SerializeToString,
+            ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
             'forebay.lifecycle.v1.LifecycleService', rpc_method_handlers)
@@ -90,7 +124,7 @@ def add_LifecycleServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class LifecycleService:
-    """Manages detached data. Served by every Outfeed and by the primary pod of every Store.
+    """Manages detached data and the record of losses. Served by every Outfeed and by the primary pod of every Store.
 
     `ConfigService.Apply` detaches the data of a resource that it omits, and adopts it when the name returns.
     """
@@ -166,6 +200,60 @@ class LifecycleService:
             '/forebay.lifecycle.v1.LifecycleService/PurgeDetached',
             forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.PurgeDetachedRequest.SerializeToString,
             forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.PurgeDetachedResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListLosses(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.lifecycle.v1.LifecycleService/ListLosses',
+            forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ListLossesRequest.SerializeToString,
+            forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ListLossesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ClearLosses(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.lifecycle.v1.LifecycleService/ClearLosses',
+            forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ClearLossesRequest.SerializeToString,
+            forebay_dot_lifecycle_dot_v1_dot_lifecycle__pb2.ClearLossesResponse.FromString,
             options,
             channel_credentials,
             insecure,

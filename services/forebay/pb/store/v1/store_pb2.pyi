@@ -665,7 +665,7 @@ class GetStoreRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStoreResponse(_message.Message):
-    __slots__ = ("alarms", "messages", "live_bytes", "garbage_bytes", "disk_free", "memory_bytes", "members", "index_bytes", "resident_bytes", "resident_limit", "usage")
+    __slots__ = ("alarms", "messages", "live_bytes", "garbage_bytes", "disk_free", "memory_bytes", "members", "index_bytes", "resident_bytes", "resident_limit", "usage", "losses")
     ALARMS_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     LIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -677,6 +677,7 @@ class GetStoreResponse(_message.Message):
     RESIDENT_BYTES_FIELD_NUMBER: _ClassVar[int]
     RESIDENT_LIMIT_FIELD_NUMBER: _ClassVar[int]
     USAGE_FIELD_NUMBER: _ClassVar[int]
+    LOSSES_FIELD_NUMBER: _ClassVar[int]
     alarms: _containers.RepeatedCompositeFieldContainer[Alarm]
     messages: int
     live_bytes: int
@@ -688,7 +689,8 @@ class GetStoreResponse(_message.Message):
     resident_bytes: int
     resident_limit: int
     usage: _containers.RepeatedCompositeFieldContainer[Usage]
-    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., messages: _Optional[int] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., disk_free: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., members: _Optional[_Iterable[str]] = ..., index_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., resident_limit: _Optional[int] = ..., usage: _Optional[_Iterable[_Union[Usage, _Mapping]]] = ...) -> None: ...
+    losses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., messages: _Optional[int] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., disk_free: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., members: _Optional[_Iterable[str]] = ..., index_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., resident_limit: _Optional[int] = ..., usage: _Optional[_Iterable[_Union[Usage, _Mapping]]] = ..., losses: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Usage(_message.Message):
     __slots__ = ("virtual_host", "user", "resource", "used", "limit", "configured")

@@ -85,13 +85,6 @@ class Replica:
         """Messages in all queues."""
         return sum(map(len, self._indexes()))
 
-    def has_damage(self) -> bool:
-        """Return whether recovery, or any read since, has found data missing or unreadable."""
-        report, stats = self.storage.persistent.report, self.storage.persistent.stats
-        return bool(report.damaged or stats.damaged or stats.missing) or any(
-            index.incomplete or index.report.damaged or index.stats.damaged for index in self._indexes()
-        )
-
     def was_cut_off(self) -> bool:
         """Return whether recovery found a file missing or torn, which a power loss and damage both cause."""
         return bool(self.storage.wal.report.torn) or any(

@@ -66,7 +66,7 @@ class Mirror:
         volume = self.volume
         if not volume.is_open:
             raise UnavailableError(f"{self._name} is opening its data", retry_after=1.0)
-        return pb.ReplicaStatus(
+        status = pb.ReplicaStatus(
             name=self._name,
             state=volume.state,
             has_data=bool(volume.replica.queues),
@@ -75,6 +75,8 @@ class Mirror:
             available=self.available,
             sync_seconds=volume.disk.worst_seconds,
         )
+        status.state.damaged |= volume.damage.pending
+        return status
 
     @property
     def in_sync(self) -> bool:
@@ -281,6 +283,7 @@ class Mirror:
         if last.repair and not volume.state.incomplete:
             await volume.save(incomplete=True)
         await volume.replica.apply(step, sync=not begin.relaxed or is_checkpoint)
+        await volume.check_damage()
         if last.complete:
             self._complete, self._in_sync_at = True, self._clock.monotonic()
             volume.verified, self.disk_problem = True, ""

@@ -14,6 +14,7 @@ from forebay.lifecycle import catalog_file
 from forebay.msgstore import MessageStoreError, RealDisk
 from forebay.msgstore.bodies.recovery import kept_name, snapshot_name
 from forebay.msgstore.bodies.store import PERSISTENT
+from forebay.msgstore.damage_log import DamageLog
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Identity
@@ -87,7 +88,7 @@ class Volume:
             entry.expected and len(self.replica.queues.get(entry.id, ())) <= entry.immutable.get("maxPriority", 0)
             for entry in catalog.entries.values()
         )
-        damaged = state.damaged or self.replica.has_damage() or (lacks_queue and not state.incomplete)
+        damaged = state.damaged or self.damage.pending or (lacks_queue and not state.incomplete)
         if damaged:
             log.error("this replica is damaged, and will be replaced by a copy from the primary")
         # A log that was cut between two records looks intact.
@@ -129,6 +130,12 @@ class Volume:
             await self.close()
             await self.open()
 
+    async def check_damage(self) -> None:
+        """On a mirror, mark the replica if damage has been found since it was opened, and raise `MessageStoreError`."""
+        if self.damage.pending and not self.state.damaged:
+            await self.save(damaged=True)
+            raise MessageStoreError("it is damaged, and needs a new copy")
+
     def retained(self) -> list[str]:
         """Return the paths of the data that was set aside."""
         return sorted(map(str, (self.directory / RETAINED).glob("*")))
@@ -140,9 +147,10 @@ class Volume:
         indexes = await in_thread(lambda: _size_of(self.directory / DATA / QUEUES))
         return indexes + storage.indexes.total.memory + storage.persistent.stats.live_bytes
 
-    def has_damage(self) -> bool:
+    @property
+    def damage(self) -> DamageLog:
         """See `Source`."""
-        return self.replica.has_damage()
+        return self.replica.storage.damage
 
     async def catalog(self) -> bytes:
         """Return the content of the catalog file, if there is one."""
@@ -180,7 +188,7 @@ class Volume:
         for name in (snapshot_name(PERSISTENT), kept_name(PERSISTENT)):  # without them, recovery reads every body
             (directory / DATA / name).unlink(missing_ok=True)
         self._incoming = await Replica.open(directory, self._clock, self.index_location)
-        if self._incoming.has_damage() or self._incoming.inventory() != written:
+        if self._incoming.storage.damage.pending or self._incoming.inventory() != written:
             self._incoming.failed = True
             raise MessageStoreError("the new copy does not read back as it was written: check the disk")
 

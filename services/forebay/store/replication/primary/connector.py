@@ -10,6 +10,7 @@ from typing import Protocol, cast
 import structlog
 from grpc.aio import AioRpcError
 
+from forebay.msgstore.damage_log import DamageLog
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.runtime.backoff import Backoff, BackoffSettings
@@ -45,12 +46,13 @@ class Source(Protocol):
 
     disk: DiskMonitor
 
-    async def size(self) -> int:
-        """Return the disk space that a copy needs, in bytes."""
+    @property
+    def damage(self) -> DamageLog:
+        """The damage that it has found."""
         ...
 
-    def has_damage(self) -> bool:
-        """Return whether any of its data is known to be missing or unreadable."""
+    async def size(self) -> int:
+        """Return the disk space that a copy needs, in bytes."""
         ...
 
 
@@ -68,11 +70,6 @@ class Connector:
         self._relaxed = False
         self._wanted: Collection[str] = ()
         self._reconfigured = asyncio.Event()
-
-    @property
-    def must_step_down(self) -> bool:
-        """Whether this replica is damaged while a mirror is not. Catching up would spread the damage."""
-        return self._in_sync.has_successor and self._source.has_damage()
 
     def configure(self, mirrors: Collection[str], *, relaxed: bool) -> None:
         """Set the pods to replicate to, and whether they may answer without syncing."""
@@ -150,7 +147,6 @@ class Connector:
         return catch_up
 
     async def _stream(self, name: str, call: ReplicateCall, catch_up: CatchUp) -> None:
-        self._check_damage()
         link = self._in_sync.links[name] = Link(name, call, self._clock, self._source.disk, self._in_sync.notify)
         link.accepts_pieces = catch_up.accepts_pieces
         running = asyncio.ensure_future(link.run())
@@ -158,7 +154,7 @@ class Connector:
             catch_up.begin(link)
             self.problems.pop(name, None)
             await catch_up.copy(link)
-            self._check_damage()
+            await self._until_losses_recorded(link)
             if catch_up.full_copy:
                 # The mirror ends the stream to verify the copy. It catches up on the rest over the next connection.
                 self._in_sync.send(link, Step(pb.FollowRequest(complete=True)))
@@ -171,9 +167,11 @@ class Connector:
             link.fail("the stream was closed")
             await asyncio.wait([running])
 
-    def _check_damage(self) -> None:
-        if self.must_step_down:
-            raise LinkError("the primary's data is damaged")
+    async def _until_losses_recorded(self, link: Link) -> None:
+        """Keep a copy that may lack messages from replacing this replica before the record of losses says so."""
+        await self._in_sync.until(lambda: bool(link.failure) or not self._source.damage.pending)
+        if link.failure:
+            raise LinkError(link.failure)
 
 
 async def _ask(call: ReplicateCall, request: pb.FollowRequest) -> pb.FollowResponse:

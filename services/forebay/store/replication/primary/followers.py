@@ -31,6 +31,8 @@ class Followers:
         self._leading = True
         self._running: set[str] = set()
         self._writing: Sequence[Put] = ()
+        for indexes in queues.values():
+            _set_replicated(indexes, replicated=True)
 
     def attach(self, uid: str, indexes: list[QueueIndex]) -> None:
         """Start replicating a queue that has been opened."""
@@ -39,6 +41,8 @@ class Followers:
             for link in self.in_sync.links.values():
                 link.fail(f"queue {uid} was restarted")
         self._running.add(uid)
+        _set_replicated(self.queues.get(uid, ()), replicated=False)
+        _set_replicated(indexes, replicated=True)
         self.queues[uid] = indexes
         self.pending.append(changes.opened(uid, indexes))
 
@@ -50,7 +54,8 @@ class Followers:
     def forget(self, uid: str) -> None:
         """Make the mirrors erase a queue."""
         self._running.discard(uid)
-        if self.queues.pop(uid, None) is not None:
+        if (indexes := self.queues.pop(uid, None)) is not None:
+            _set_replicated(indexes, replicated=False)
             self.pending.append(changes.removed(uid))
 
     def ship(self, puts: Sequence[Put]) -> None:
@@ -69,6 +74,10 @@ class Followers:
     def leads(self, resume: Callable[[], None]) -> bool:
         """See `InSyncSet.leads`."""
         return self._leading and self.in_sync.leads(resume)
+
+    async def unfenced(self) -> None:
+        """Wait while `InSyncSet.fenced` is true."""
+        await self.in_sync.until(lambda: not self.in_sync.fenced)
 
     def stop_leading(self) -> None:
         """Make `leads` false for good, while commits go on."""
@@ -100,3 +109,8 @@ class Followers:
         wanted = set(ids)
         unwritten = {put.id: b"".join(put.parts) for put in writing if put.id in wanted}
         return [unwritten.get(id) if body is None else body for id, body in zip(ids, found, strict=True)]
+
+
+def _set_replicated(indexes: Sequence[QueueIndex], *, replicated: bool) -> None:
+    for index in indexes:
+        index.replicated = replicated

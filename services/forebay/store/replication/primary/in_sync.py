@@ -6,6 +6,9 @@ Two invariants make a failover safe without relying on clocks:
   before it is, so a replaced primary confirms nothing.
 - After the set has changed, nothing is committed until all remaining replicas have stored a checkpoint. Their positions
   are then above that of any replica that left, which is what an election without the Lease relies on.
+
+A third keeps damage from spreading: from the moment that the primary has found any, no member is sent a change, nothing
+is committed and nothing is delivered. Whatever the primary does with the unreadable messages stays on its own volume.
 """
 
 import asyncio
@@ -15,6 +18,7 @@ from math import inf
 
 import structlog
 
+from forebay.msgstore.damage_log import DamageLog
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import LeaseError
@@ -41,7 +45,7 @@ Save = Callable[[Position, pb.ReplicaSetRecord], Awaitable[None]]
 class InSyncSet:
     """Broadcasts steps and decides when they are committed. `run` has to be running."""
 
-    def __init__(self, lease: StoreLease, save: Save, clock: Clock) -> None:
+    def __init__(self, lease: StoreLease, save: Save, damage: DamageLog, clock: Clock) -> None:
         """`lease` has just been written by this pod. `save` stores a checkpoint on the local replica."""
         self.term = lease.record
         """This primary's name, epoch and cluster."""
@@ -53,6 +57,7 @@ class InSyncSet:
         """Called with `copies` whenever it may have changed, before any commit can depend on that."""
         self._lease = lease
         self._save = save
+        self._damage = damage
         self._clock = clock
         self._awaited = dict.fromkeys(self.term.members[1:], clock.monotonic() + REJOIN_SECONDS)
         """The mirrors that commits wait for, each with the time at which it is removed if it is not connected."""
@@ -100,13 +105,19 @@ class InSyncSet:
         return len(self._lease.record.members) > 1
 
     @property
+    def fenced(self) -> bool:
+        """Whether this replica is damaged while a member may be intact. Without members, the damage is a loss."""
+        return self._damage.pending and (bool(self._awaited) or self._handed_over)
+
+    @property
     def can_commit(self) -> bool:
         """Whether mirrors or a valid Lease vouch for this primary."""
         return bool(self._awaited) or self._clock.monotonic() < self._valid_until
 
     def leads(self, resume: Callable[[], None] | None = None) -> bool:
         """Return whether no successor can have been elected yet. If not, call `resume` once that is certain again."""
-        if not self._handed_over and self._clock.monotonic() < max(self._valid_until, self._vouched_until):
+        stopped = self._handed_over or (self._damage.pending and self.fenced)
+        if not stopped and self._clock.monotonic() < max(self._valid_until, self._vouched_until):
             return True
         if resume:
             self._waiting_to_lead[resume] = None
@@ -124,12 +135,24 @@ class InSyncSet:
     # Steps
     def send(self, link: Link, step: Step) -> None:
         """Send a step to one mirror."""
-        self._send([link], step)
+        self._send(self._receivers([link]), step)
 
     def broadcast(self, step: Step) -> None:
         """Send a step to all mirrors. The next commit includes it."""
-        self._last_change = self._send(self.links.values(), step)
+        self._last_change = self._send(self._receivers(self.links.values()), step)
         self._uncommitted_bytes += max((link.last_step_bytes for link in self.links.values()), default=0)
+
+    def _receivers(self, links: Collection[Link]) -> Collection[Link]:
+        """Return the links that may be sent a change.
+
+        A member that misses one is either elected or removed, which ends its link. The others start again.
+        """
+        if not self.fenced:
+            return links
+        for link in links:
+            if not link.complete_at:
+                link.fail("the primary's data is damaged")
+        return ()
 
     def _send(self, links: Collection[Link], step: Step) -> int:
         self._step += 1
@@ -157,7 +180,7 @@ class InSyncSet:
 
     def _is_committed(self, step: int) -> bool:
         return (
-            not self._handed_over
+            not (self._handed_over or self.fenced)
             and self._stable >= self._last_membership
             and self._is_acknowledged(step)
             and self.can_commit

@@ -2,6 +2,7 @@
 
 import asyncio
 
+from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.store.errors import DeposedError
@@ -19,12 +20,13 @@ class Primary:
     """The replication tasks of a pod that has won an election."""
 
     def __init__(self, cluster: Cluster, volume: Volume, catalog: bytes, clock: Clock) -> None:
-        self.in_sync = InSyncSet(cluster.lease, self._save, clock)
+        self.in_sync = InSyncSet(cluster.lease, self._save, volume.damage, clock)
         self.followers = Followers(self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog)
         self.connector = Connector(self.followers, volume, cluster.stub, clock)
         self._cluster = cluster
         self._volume = volume
         self._clock = clock
+        self._recorder: asyncio.Future[LossRecorder] = asyncio.get_running_loop().create_future()
         self._tasks: list[asyncio.Task[None]] = []
 
     async def run(self) -> None:
@@ -32,6 +34,10 @@ class Primary:
         async with asyncio.TaskGroup() as group:
             works = self.in_sync.run, self.connector.run, self._watch_damage, self._watch_disk
             self._tasks = [group.create_task(work()) for work in works]
+
+    def record_losses_with(self, recorder: LossRecorder) -> None:
+        """Provide the record of losses, once the catalog is open."""
+        self._recorder.set_result(recorder)
 
     async def hand_over(self) -> None:
         """Stop committing and release the Lease. The end of their streams makes the mirrors elect a successor."""
@@ -45,9 +51,17 @@ class Primary:
         await asyncio.shield(self._volume.save(position=position.message(), in_sync=record, suspect=False))
 
     async def _watch_damage(self) -> None:
-        while not self.connector.must_step_down:
-            await self._clock.sleep(HEARTBEAT_SECONDS)
-        await self.in_sync.hand_over()
+        """Hand over if a mirror can repair damage, and otherwise record it as a loss. `fenced` covers the delay."""
+        in_sync = self.in_sync
+        while True:
+            await self._volume.damage.wait()
+            await in_sync.until(lambda: in_sync.has_successor or not in_sync.fenced)
+            if in_sync.has_successor:
+                break
+            recorder = await asyncio.shield(self._recorder)
+            await recorder.record()
+            in_sync.notify()
+        await in_sync.hand_over()
         await self._volume.save(damaged=True)
         raise DeposedError("the primary's data is damaged, so a mirror takes over and repairs it")
 

@@ -1,0 +1,28 @@
+"""`forebay losses`: what a Store or an Outfeed has found missing or damaged on its disk."""
+
+import typer
+
+from forebay.cli.detached.commands import AddressOption
+from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, TlsOption
+
+HELP = "List or clear the record of what a Store or an Outfeed has found missing or damaged on its disk."
+
+group = typer.Typer(no_args_is_help=True, help=HELP)
+
+
+@group.command("list", epilog=f"Example: `forebay losses list --address {DEFAULT_STORE}`")
+def list_(address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
+    """List the losses that have not been cleared."""
+    from forebay.cli import async_runner
+    from forebay.cli.losses import views
+
+    async_runner.run_call(views.list_losses(address, tls, output))
+
+
+@group.command(epilog=f"Example: `forebay losses clear --address {DEFAULT_STORE}`")
+def clear(address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
+    """Clear all losses, which ends their conditions, and list them a last time. No message is restored or deleted."""
+    from forebay.cli import async_runner
+    from forebay.cli.losses import views
+
+    async_runner.run_call(views.clear_losses(address, tls, output))
