@@ -1,12 +1,14 @@
 """Collects the damage that is found in a data directory, on any thread, until its owner has dealt with it."""
 
 import asyncio
-from collections.abc import Callable
 from contextlib import suppress
 from threading import Lock
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.msgstore.disk import Disk
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 MARKER = "damaged"
 """An empty file that exists while damage is pending. A record is discarded only once, so a crash must leave a trace."""

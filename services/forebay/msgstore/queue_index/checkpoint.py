@@ -5,11 +5,11 @@ from contextlib import closing, contextmanager, suppress
 from threading import Lock
 from typing import TypeVar
 
-from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import File
 from forebay.msgstore.disk_health import DiskHealth
 from forebay.msgstore.errors import StoreFailedError
 from forebay.msgstore.queue_index.compaction import SegmentCopy, Survivors, copy_segment
+from forebay.msgstore.queue_index.damage import IndexDamage
 from forebay.msgstore.queue_index.files import IndexDirectory, Kind
 from forebay.msgstore.queue_index.journal import Journal, coalesce
 from forebay.msgstore.queue_index.records import encode_horizon
@@ -49,7 +49,7 @@ class Checkpoint:
         stats: QueueIndexStats,
         reserve: Reserve,
         memory: Lock,
-        damage: DamageLog,
+        damage: IndexDamage,
     ) -> None:
         self._files = files
         self._journal = journal
@@ -140,7 +140,7 @@ class Checkpoint:
             )
         copy = copy_segment(files, self._health, number, survivors)
         if copy is None:
-            self._damage.add(files.directory)  # The reader counts the messages when it gets there.
+            self._damage.add_records(1)  # The reader counts the messages when it gets there.
             log.error("a segment has unreadable entries, so it is not compacted", file=files.name(Kind.SEGMENT, number))
             segment.damaged = True
             return None

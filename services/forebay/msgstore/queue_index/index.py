@@ -23,6 +23,7 @@ from forebay.msgstore.disk_health import DiskFault, DiskHealth
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.msgstore.queue_index.checkpoint import Checkpoint, Steps, run_steps
 from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
+from forebay.msgstore.queue_index.damage import IndexDamage
 from forebay.msgstore.queue_index.entry_batch import EntryBatch, to_batches
 from forebay.msgstore.queue_index.entry_reader import EntryReader
 from forebay.msgstore.queue_index.files import IndexDirectory
@@ -82,9 +83,6 @@ MAX_UNMARKED_BYTES = 1 << 20
 CROWDED_DIVISOR = 32
 """Divides the journal limits of a queue that has had to release its file: thousands of journals could fill the disk."""
 
-MAX_REMEMBERED_UNREADABLE = 65536
-"""Beyond this number, an unreadable message that is read twice may be counted twice."""
-
 log = LibraryLogger(__name__)
 
 
@@ -121,6 +119,9 @@ class QueueIndex:
     `damage` is told of everything that is missing or damaged.
     """
 
+    replicated = False
+    """Mirrors are compared with it, also after it has been closed."""
+
     @renamed(folder="directory")
     def __init__(
         self,
@@ -135,10 +136,7 @@ class QueueIndex:
         damage: DamageLog | None = None,
     ) -> None:
         begun = perf_counter()
-        self.replicated = False
-        """Mirrors are compared with it, also after it has been closed."""
-        self._damage = damage or DamageLog()
-        self._unreadable: set[int] = set()
+        self._damage = IndexDamage(damage, directory)
         self.report = RecoveryReport()
         """The result of recovery."""
         self.stats = QueueIndexStats()
@@ -183,8 +181,7 @@ class QueueIndex:
         """Whether recovery found an index file missing or truncated."""
         if self.incomplete:
             log.error("an index file is missing or truncated: its messages are lost", directory=directory)
-        if records := self.report.damaged + self.incomplete:
-            self._damage.add(directory, records=records)
+        self._damage.add_records(self.report.damaged + self.incomplete)
         self.recovered_bytes = recovery.total_bytes()
         """Total size of the recovered messages."""
         self.saved_section = recovery.saved_section
@@ -619,18 +616,13 @@ class QueueIndex:
 
     def report_unreadable(self, seqs: Collection[int]) -> None:
         """Report messages whose entries or bodies cannot be read. Call it before they are skipped or removed."""
-        if self._closed and not self.replicated:  # Another index may have changed or deleted the files.
-            return
-        if len(self._unreadable) > MAX_REMEMBERED_UNREADABLE:
-            self._unreadable.clear()
-        new = set(seqs) - self._unreadable
-        self._unreadable |= new
-        self._damage.add(self._files.directory, messages=len(new))
+        if self.replicated or not self._closed:  # Otherwise another index may have changed or deleted the files.
+            self._damage.add_messages(seqs)
 
     def report_gap(self) -> None:
         """Report that changes are missing from the write-ahead log."""
         self.report.damaged += 1
-        self._damage.add(self._files.directory, records=1)
+        self._damage.add_records(1)
 
     def holding(self, seqs: range) -> list[range]:
         """Return the unacknowledged sequence numbers in a range."""

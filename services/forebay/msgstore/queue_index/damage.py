@@ -1,0 +1,32 @@
+"""Reports the damage of one queue index."""
+
+from collections.abc import Collection
+
+from forebay.msgstore.damage_log import DamageLog
+
+MAX_REMEMBERED = 65536
+"""Beyond this number, an unreadable message that is read twice may be counted twice."""
+
+
+class IndexDamage:
+    """Passes findings to a `DamageLog`, under the index's directory."""
+
+    __slots__ = ("_counted", "_directory", "_log")
+
+    def __init__(self, log: DamageLog | None, directory: str) -> None:
+        self._log = log or DamageLog()
+        self._directory = directory
+        self._counted: set[int] = set()
+
+    def add_messages(self, seqs: Collection[int]) -> None:
+        """Report unreadable messages. Those that were reported before are damage again, but are counted once."""
+        if len(self._counted) > MAX_REMEMBERED:
+            self._counted.clear()
+        new = set(seqs) - self._counted
+        self._counted |= new
+        self._log.add(self._directory, messages=len(new))
+
+    def add_records(self, count: int) -> None:
+        """Report damaged or missing records and files, if there are any."""
+        if count:
+            self._log.add(self._directory, records=count)
