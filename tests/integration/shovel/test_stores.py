@@ -44,7 +44,8 @@ async def test_amqp_properties_are_copied_but_neither_route_nor_delay_the_copy(d
         await store.publish_message(Message(exchange="", address="in", delay_ms=1, amqp_properties=amqp))
     await deployment.shovel(destination={"store": {"name": "target"}})
     [moved] = await messages(target, "out", 1)
-    assert (moved.amqp_properties, moved.headers["x-shovel-hops"]) == (amqp, "1")
+    copied = pika.BasicProperties(message_id="7", headers={"x-forebay-delay": 3_600_000, "x-shovel-hops": "1"})
+    assert (moved.amqp_properties, moved.headers["x-shovel-hops"]) == (b"".join(copied.encode()), "1")
 
 
 async def test_mqtt_sender_and_properties_are_forwarded_but_not_retained(deployment, source, target):

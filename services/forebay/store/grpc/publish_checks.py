@@ -7,6 +7,7 @@ from google.protobuf.message import DecodeError
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.copy_keys import copies_of
+from forebay.store.amqp_codec.edited_fields import apply_edits
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
 from forebay.store.amqp_codec.properties import Properties
@@ -57,8 +58,9 @@ class CheckedBatches:
             routes |= {(each.exchange, key) for each in messages.read for key in copies_of(each)}
         for exchange, address in routes:
             session.check_publish(exchange, address)
-        for encoded in {each.amqp_properties for each in messages.read} - {b""}:
-            self._check_properties(encoded)
+        for at, message in enumerate(messages.read):
+            if message.amqp_properties and self._check_properties(message):
+                messages.contents[at] = message.SerializeToString()
         if (delay_ms := max(each.delay_ms for each in messages.read)) > MAX_DELAY_MS:
             raise invalid("messages.delay_ms", delay_ms, f"at most {MAX_DELAY_MS}")
         for_mqtt = [each for each in messages.read if each.retain or each.HasField("mqtt")]
@@ -77,13 +79,20 @@ class CheckedBatches:
             if not self._session.principal.may_impersonate:
                 origin.user = origin.device = origin.client_id = ""
 
-    def _check_properties(self, encoded: bytes) -> None:
-        """Refuse bytes that would break the connection of an AMQP consumer, or that claim another user."""
-        if len(encoded) > (limit := FRAME_MAX - CONTENT.size):
-            raise invalid("messages.amqp_properties", encoded[:20], f"at most {limit} bytes")
+    def _check_properties(self, message: pb.Message) -> bool:
+        """Refuse bytes that would break the connection of an AMQP consumer, or that claim another user.
+
+        Returns whether it has changed the message, because its fields and its properties disagreed.
+        """
+        start = message.amqp_properties[:20]
+        limit = FRAME_MAX - CONTENT.size
         try:
-            properties = Properties.decode(encoded)
+            is_changed = len(message.amqp_properties) <= limit and apply_edits(message)
+            if len(message.amqp_properties) > limit:
+                raise invalid("messages.amqp_properties", start, f"at most {limit} bytes, including edited headers")
+            properties = Properties.decode(message.amqp_properties)
             properties.headers()
         except AmqpError as error:
-            raise invalid("messages.amqp_properties", encoded[:20], f"those of a delivered message ({error})") from None
+            raise invalid("messages.amqp_properties", start, f"those of a delivered message ({error})") from None
         self._session.check_user_id(properties.text("user_id"))
+        return is_changed
