@@ -24,6 +24,7 @@ from forebay.store.broker.mqtt_gateway import MqttGateway
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.payloads import Payloads
 from forebay.store.broker.publish_gate import PublishGate
+from forebay.store.broker.publisher_owners import PublisherOwners
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
@@ -84,6 +85,7 @@ class Broker:
         self.mqtt_state = Table(InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged), clock)
         self.mqtt_log = InternalQueue(hub, MQTT_LOG_QUEUE, lifecycle.allow_unmanaged)
         self.quorum_queues = QuorumQueues(self.table)
+        self.publisher_owners = PublisherOwners(self.table)
         levels = Quota(quotas.tenants, "queues", lambda: self.shares.declared_levels, setting="max_queues")
         definitions = Quota(
             quotas.tenants, "exchanges and bindings", lambda: self.shares.definitions, item_cost=RECORD_BYTES
@@ -108,6 +110,7 @@ class Broker:
         configured = list(self._hub.router.queues.values())
         await self.table.load()
         self._delays = RequeueDelays.load(self.table)
+        self.publisher_owners.load()
         self._hub.listeners.started.append(self._on_started)
         for process in configured:
             if process.live:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
+from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import split
 from forebay.store.budgets.intake import Intake
 from forebay.store.grpc.sessions import PublisherSession
@@ -37,19 +37,20 @@ class PublishStream:
         """Number of messages passed to the session."""
         self._written = 0
         """Number of messages whose outcome has been sent."""
-        self._ended: UnavailableError | None = None
+        self._ended: ServiceError | None = None
         self._reading: asyncio.Task[None] | None = None
 
     def end(self) -> None:
         """Stop reading. The stream ends once every message read has its outcome."""
         problem = "the store is shutting down: republish the unconfirmed messages"
-        self._end(UnavailableError(problem, retry_after=RETRY_SECONDS))
+        self.fail(UnavailableError(problem, retry_after=RETRY_SECONDS))
 
     def _shed(self) -> None:
         problem = "the store is out of memory: republish the unconfirmed messages, or raise its spec.memory.limit"
-        self._end(UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=SHED_RETRY_SECONDS))
+        self.fail(UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=SHED_RETRY_SECONDS))
 
-    def _end(self, error: UnavailableError) -> None:
+    def fail(self, error: ServiceError) -> None:
+        """Like `end`, with another error."""
         self._ended = error
         if self._reading:
             self._reading.cancel()

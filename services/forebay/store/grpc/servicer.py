@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
-from contextlib import aclosing, contextmanager
+from contextlib import aclosing, closing, contextmanager
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -23,6 +23,7 @@ from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.grpc.consume_stream import ConsumeStream
 from forebay.store.grpc.consumer import StreamConsumer
+from forebay.store.grpc.owned_batches import OwnedBatches
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.grpc.sessions import MqttSessions
@@ -100,8 +101,9 @@ class StoreServicer(GeneratedServicer):
             raise shutdown_error()
         with counted_stream(self._connections, session.principal):
             stream = PublishStream(session.broker.open_publisher, self._blocked, session.broker.intake)
-            with _registered(self._publishing, stream):
-                async with aclosing(stream.run(CheckedBatches(requests, session))) as responses:
+            batches = OwnedBatches(CheckedBatches(requests, session), session.broker.publisher_owners, stream.fail)
+            with _registered(self._publishing, stream), closing(batches):
+                async with aclosing(stream.run(batches)) as responses:
                     async for response in responses:
                         yield response
 

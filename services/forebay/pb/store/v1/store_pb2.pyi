@@ -159,16 +159,20 @@ class Death(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("publisher", "first", "messages", "origin")
+    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire")
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_FIELD_NUMBER: _ClassVar[int]
     publisher: str
     first: int
     messages: _containers.RepeatedCompositeFieldContainer[Message]
     origin: Origin
-    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., origin: _Optional[_Union[Origin, _Mapping]] = ...) -> None: ...
+    owner: str
+    acquire: bool
+    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., origin: _Optional[_Union[Origin, _Mapping]] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ...) -> None: ...
 
 class Origin(_message.Message):
     __slots__ = ("publisher", "numbers", "ordered")

@@ -77,6 +77,8 @@ class PublishBatch(NamedTuple):
     messages: Messages
     size_bytes: int = 0
     """Size of the request."""
+    owner: str = ""
+    acquire: bool = False
 
 
 def read_batch(request: bytes) -> PublishBatch:
@@ -84,4 +86,4 @@ def read_batch(request: bytes) -> PublishBatch:
     raw = PublishOctets.FromString(request)
     origin = pb.Origin.FromString(raw.origin) if raw.HasField("origin") else None
     messages = Messages(list(raw.messages), lambda: pb.PublishRequest.FromString(request).messages, origin)
-    return PublishBatch(raw.publisher, raw.first, messages, len(request))
+    return PublishBatch(raw.publisher, raw.first, messages, len(request), raw.owner, raw.acquire)

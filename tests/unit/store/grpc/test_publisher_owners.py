@@ -1,0 +1,118 @@
+"""A publisher name has one owner at a time."""
+
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import AbortedError, FailedPreconditionError, InvalidArgumentError
+from forebay.store.broker import publisher_owners
+from forebay.store.queueing.publishing.messages import read_batch
+from support.store.socketless import SocketlessStore
+from unit.store.grpc.streams import Requests
+
+
+class Stream:
+    def __init__(self, store, publisher="billing", **opening):
+        self._requests = Requests(read_batch(pb.PublishRequest(publisher=publisher, **opening).SerializeToString()))
+        self._responses = store.handle("Publish", self._requests)
+
+    async def publish(self, number, body):
+        request = pb.PublishRequest(first=number, messages=[pb.Message(address="invoices", body=body)])
+        self._requests.send(read_batch(request.SerializeToString()))
+        while not (confirms := (await anext(self._responses)).confirms):
+            pass
+        return confirms[0].outcome
+
+    async def close(self):
+        self._requests.end()
+        async for _ in self._responses:
+            pass
+
+
+async def acquire(store, owner, publisher="billing"):
+    await Stream(store, publisher, owner=owner, acquire=True).close()
+
+
+@pytest.fixture
+def stopped(tmp_path):
+    store = SocketlessStore(tmp_path)
+    store.add("StoreQueue", "invoices")
+    return store
+
+
+@pytest.fixture
+async def store(stopped):
+    async with stopped.running():
+        yield stopped
+
+
+async def test_name_can_be_acquired_only_once_its_stream_has_ended(store):
+    first = Stream(store, owner="a", acquire=True)
+    await first.publish(1, b"a1")
+    with pytest.raises(FailedPreconditionError, match="'billing' is in use"):
+        await acquire(store, "b")
+    assert await first.publish(2, b"a2") == pb.OUTCOME_CONFIRMED
+    await first.close()
+    await acquire(store, "b")
+
+
+@pytest.mark.parametrize("owner", ["a", ""])
+async def test_reconnect_replaces_its_own_stream(store, owner):
+    dead = Stream(store, owner=owner)
+    await dead.publish(1, b"one")
+    reconnect = Stream(store, owner=owner)
+    assert await reconnect.publish(1, b"one") == pb.OUTCOME_DUPLICATE
+    with pytest.raises(AbortedError):
+        await dead.publish(2, b"late")
+    with pytest.raises(FailedPreconditionError):
+        await acquire(store, "b")
+    await reconnect.close()
+    assert await store.bodies("invoices") == [b"one"]
+
+
+async def test_dead_stream_that_is_read_late_does_not_replace_its_reconnect(store):
+    dead = Stream(store)
+    await anext(dead._responses)
+    reconnect = Stream(store)
+    await reconnect.publish(1, b"one")
+    with pytest.raises(FailedPreconditionError):
+        await dead.publish(1, b"one")
+    assert await reconnect.publish(2, b"two") == pb.OUTCOME_CONFIRMED
+    await reconnect.close()
+
+
+@pytest.mark.parametrize(("owner", "number"), [("", 1), ("", 5), ("a", 5)])
+async def test_second_replica_without_an_owner_is_refused(store, owner, number):
+    first = Stream(store, owner=owner)
+    await first.publish(number, b"a1")
+    with pytest.raises(FailedPreconditionError):
+        await Stream(store).publish(1, b"b1")
+    await first.close()
+
+
+@pytest.mark.parametrize("successor", ["b", ""])
+async def test_replaced_owner_cannot_return_after_a_restart(stopped, successor):
+    async with stopped.running():
+        await acquire(stopped, "a")
+        stream = Stream(stopped, owner=successor, acquire=bool(successor))
+        await stream.publish(1, b"b1")
+        await stream.close()
+    async with stopped.running():
+        with pytest.raises(AbortedError, match="has taken over"):
+            await Stream(stopped, owner="a").publish(1, b"a1")
+        reconnect = Stream(stopped, owner=successor)
+        assert await reconnect.publish(2, b"b2") == pb.OUTCOME_CONFIRMED
+        await reconnect.close()
+
+
+async def test_only_the_latest_owners_are_stored(store, monkeypatch):
+    monkeypatch.setattr(publisher_owners, "MAX_RECORDS", 2)
+    for name in "xyxz":
+        await acquire(store, "a", name)
+    keys = {key for key in store.session().broker.table.values if key.startswith(publisher_owners.PREFIX)}
+    assert keys == {"publisher/x", "publisher/z"}
+
+
+@pytest.mark.parametrize(("owner", "publisher"), [("a" * 65, "billing"), ("", "billing"), ("a", "")])
+async def test_invalid_owner_is_refused(store, owner, publisher):
+    with pytest.raises(InvalidArgumentError):
+        await acquire(store, owner, publisher)
