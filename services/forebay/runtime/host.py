@@ -35,7 +35,7 @@ from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.server import GrpcSettings, bind, make_server
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketService
 from forebay.runtime.grpc.stream_monitor import StreamMonitor
-from forebay.runtime.memory import CLIENTS_SHARE, PROCESS, headroom
+from forebay.runtime.memory import CLIENTS_SHARE, headroom
 from forebay.runtime.monitoring.host_metrics import host_metrics
 from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
@@ -131,9 +131,6 @@ class Host:
         streams, memory = self.service.stream_limit(), self.service.memory_limit()
         if streams is None or not memory:
             return streams
-        if PROCESS.pressure():
-            # Waiting calls and large messages need the rest. Below half, streams are not the cause.
-            streams //= 2
         used = connections * (TLS_CONNECTION_BYTES if self.settings.grpc.tls else CONNECTION_BYTES)
         return max(0, int(streams * (1 - used / (headroom(memory) * CLIENTS_SHARE))))
 

@@ -19,6 +19,7 @@ from forebay.runtime import (
     from_rpc_error,
 )
 from forebay.runtime.python_gc import collection_paused
+from forebay.runtime.state import Phase
 from forebay.runtime.tasks import finished
 from integration.runtime.echo import NAME, connected, hosted
 from support.common.eventually import eventually
@@ -199,3 +200,10 @@ async def test_reflection_lists_all_services(service):
 def services_of(port):
     with grpc.insecure_channel(f"localhost:{port}") as channel:
         return list(ProtoReflectionDescriptorDatabase(channel).get_services())
+
+
+async def test_unary_call_is_checked_before_its_request_is_received(host, client):
+    host.state.phase = Phase.STARTING
+    with pytest.raises(AioRpcError) as caught:
+        await client.channel.get().stream_unary(f"/{NAME}/Unary")(timeout=10)  # It never sends a request.
+    assert caught.value.code() is grpc.StatusCode.UNAVAILABLE

@@ -104,7 +104,7 @@ async def test_connections_count_against_the_memory_for_streams(service, monkeyp
             chat.cancel()
 
 
-async def test_half_of_the_streams_are_admitted_under_memory_pressure(service, monkeypatch):
+async def test_only_tenant_gets_half_of_the_streams_under_memory_pressure(service, monkeypatch):
     service.stream_limit, service.memory_limit = lambda: 6, lambda: 128 << 20
     monkeypatch.setattr(host, "CONNECTION_BYTES", 0)
     monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.HIGH)

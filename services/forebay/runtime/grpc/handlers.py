@@ -3,13 +3,15 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, aclosing, suppress
-from functools import partial
 from inspect import isawaitable
 from time import monotonic
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 import grpc
+from google.protobuf.message import DecodeError
 from grpc.aio import EOF, ServicerContext
+
+from forebay.runtime.errors import InvalidArgumentError
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.open_calls import OpenCall
@@ -19,6 +21,8 @@ Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 Around: TypeAlias = Callable[[Context], AbstractAsyncContextManager["OpenCall"]]
 """Returns the context manager for one call."""
 Behavior: TypeAlias = Callable[[Any, Context], Any]
+Receive: TypeAlias = Callable[[Context], Awaitable[Any]]
+"""Returns the first argument of a behavior."""
 
 LOCAL = "forebay-local"
 """Metadata key of a call that the pod which receives it must answer itself, and not forward."""
@@ -28,15 +32,14 @@ def wrap_handler(handler: Handler, around: Around) -> Handler:
     """Return a handler that runs each call inside `around(context)`.
 
     Stream responses are written here instead of being yielded, so that the context manager always exits in the call's
-    own task, even if that task is cancelled during a write.
+    own task, even if that task is cancelled during a write. A single request is read here too, because gRPC would
+    receive all of it before the caller could be refused.
     """
-    name = shape_of(handler)
-    behavior = getattr(handler, name)
-    if handler.request_streaming:
-        behavior = partial(_with_requests, behavior)
+    behavior = getattr(handler, shape_of(handler))
+    receive = _all_requests if handler.request_streaming else _single_request
     wrap = _streaming if handler.response_streaming else _unary
-    make = getattr(grpc, f"{name}_rpc_method_handler")
-    wrapper: Handler = make(wrap(behavior, around), handler.request_deserializer, handler.response_serializer)
+    make = getattr(grpc, f"stream_{_side(handler.response_streaming)}_rpc_method_handler")
+    wrapper: Handler = make(wrap(behavior, receive, around), handler.request_deserializer, handler.response_serializer)
     return wrapper
 
 
@@ -85,28 +88,38 @@ def shape_of(handler: Handler) -> str:
     return f"{_side(handler.request_streaming)}_{_side(handler.response_streaming)}"
 
 
-def _with_requests(behavior: Behavior, _: Any, context: Context) -> Any:
-    return behavior(Requests(context), context)
+async def _all_requests(context: Context) -> Requests:
+    return Requests(context)
+
+
+async def _single_request(context: Context) -> Any:
+    try:
+        request = await context.read()
+    except DecodeError:
+        raise InvalidArgumentError("the request cannot be parsed: send the method's request message") from None
+    if request is EOF:
+        raise InvalidArgumentError("the call has no request: send one")
+    return request
 
 
 def _side(streaming: bool) -> str:
     return "stream" if streaming else "unary"
 
 
-def _unary(behavior: Behavior, around: Around) -> Callable[[Any, Context], Awaitable[Any]]:
-    async def call(request: Any, context: Context) -> Any:
+def _unary(behavior: Behavior, receive: Receive, around: Around) -> Callable[[Any, Context], Awaitable[Any]]:
+    async def call(_: Any, context: Context) -> Any:
         async with around(context):
-            response = behavior(request, context)
+            response = behavior(await receive(context), context)
             # An unimplemented method is a synchronous function of the generated base class.
             return await response if isawaitable(response) else response
 
     return call
 
 
-def _streaming(behavior: Behavior, around: Around) -> Callable[[Any, Context], Awaitable[None]]:
-    async def call(request: Any, context: Context) -> None:
+def _streaming(behavior: Behavior, receive: Receive, around: Around) -> Callable[[Any, Context], Awaitable[None]]:
+    async def call(_: Any, context: Context) -> None:
         async with around(context) as open_call, aclosing(StreamContext(context)) as stream:
-            responses = behavior(request, cast("Context", stream))
+            responses = behavior(await receive(context), cast("Context", stream))
             if isawaitable(responses):
                 await responses
                 return

@@ -9,6 +9,7 @@ from enum import Enum
 from typing import TYPE_CHECKING
 
 from forebay.runtime.errors import ResourceExhaustedError, ServiceError
+from forebay.runtime.memory import PROCESS
 from forebay.runtime.security.access import CONFIG, HEALTH, REFLECTION, Caller
 
 if TYPE_CHECKING:
@@ -20,11 +21,20 @@ ADMINISTRATIVE = (
     "forebay.backup.v1.BackupService",
     "forebay.lifecycle.v1.LifecycleService",
     "forebay.store.v1.MirrorService",
+    "forebay.store.v1.StoreService/CloseConnections",
     "forebay.store.v1.StoreService/GetQueue",
+    "forebay.store.v1.StoreService/ListClientEvents",
+    "forebay.store.v1.StoreService/ListConnections",
     "forebay.store.v1.StoreService/Purge",
 )
-"""Services and methods whose calls have a limit of their own, as have those that the operator watches."""
+"""Services and methods whose calls have a limit of their own, as have those that the operator watches.
+
+A tenant's calls of them do not count as administrative, so that it cannot use that limit up."""
 MAX_ADMINISTRATIVE_CALLS = 1000
+MIN_UNARY_CALLS = 200
+"""Unary calls may use the memory that streams leave, and always this many."""
+UNARY_SHARE, PRESSURE_SHARE = 0.75, 0.5
+"""Fractions of a limit above which a tenant gets only an equal part: for unary calls, and near the memory limit."""
 STREAM_CONNECTIONS = 0.8
 """Fraction of the connections that may carry clients' streams. The rest remain for other calls."""
 MAX_REFUSED_CONNECTIONS = 50
@@ -51,6 +61,10 @@ class OpenCall:
     peer: str
     """Address of the client's end of the connection."""
     certificate: "PeerCertificate | None" = None
+    tenant: str = ""
+    """The group of callers that pays for it. All callers without one form a group too."""
+    is_administrator: bool = False
+    """Whether it may make administrative calls although it has a tenant."""
     deadline: asyncio.Timeout | None = None
     """The scope that interrupts a stream's handler; None once that has ended."""
     error: ServiceError | None = None
@@ -89,6 +103,7 @@ class OpenCalls:
         self._stream_connections = int(connections * STREAM_CONNECTIONS)
         self._administrative = {*ADMINISTRATIVE, *watched}
         self._counts = dict.fromkeys(CallKind, 0)
+        self._tenants = {kind: Counter[str]() for kind in CallKind}
         self._peers: Counter[str] = Counter()
         self._refused_peers: set[str] = set()
         self._tracked = 0
@@ -119,35 +134,79 @@ class OpenCalls:
     @contextmanager
     def admit(self, call: OpenCall, *, streaming: bool) -> Iterator[None]:
         """Count a call against its limit for the duration of the block. Raises `ResourceExhaustedError` above it."""
-        kind = CallKind.STREAM if streaming else CallKind.UNARY
-        service = call.method.partition("/")[0]
-        if streaming and service in (HEALTH, REFLECTION):
-            kind = CallKind.WATCH
-        elif call.method in self._administrative or service in self._administrative:
-            kind = CallKind.ADMINISTRATIVE
-        self._check(kind, call.peer)
-        self._counts[kind] += 1
-        self._peers[call.peer] += 1
+        kind = self._kind(call, streaming)
+        self._check(kind, call)
+        self._count(kind, call, 1)
         try:
             yield
         finally:
-            self._counts[kind] -= 1
-            self._peers[call.peer] -= 1
-            if not self._peers[call.peer]:
-                del self._peers[call.peer]
+            self._count(kind, call, -1)
 
-    def _check(self, kind: CallKind, peer: str) -> None:
-        if kind is not CallKind.STREAM:
-            limit = MAX_ADMINISTRATIVE_CALLS if kind is CallKind.ADMINISTRATIVE else self._limit
-            limit = self.stream_limit if kind is CallKind.WATCH else limit
-            if self._counts[kind] >= limit:
-                raise _exhausted("TOO_MANY_CALLS", limit, f"{kind.value}: make fewer at a time")
-        elif self._counts[kind] >= (limit := self.stream_limit):
-            self._note_refused(peer)
+    def _kind(self, call: OpenCall, streaming: bool) -> CallKind:
+        service = call.method.partition("/")[0]
+        if streaming and service in (HEALTH, REFLECTION):
+            return CallKind.WATCH
+        is_listed = call.method in self._administrative or service in self._administrative
+        if is_listed and (call.is_administrator or not call.tenant):
+            return CallKind.ADMINISTRATIVE
+        return CallKind.STREAM if streaming else CallKind.UNARY
+
+    def _count(self, kind: CallKind, call: OpenCall, change: int) -> None:
+        self._counts[kind] += change
+        for counts, key in (self._peers, call.peer), (self._tenants[kind], call.tenant):
+            counts[key] += change
+            if not counts[key]:
+                del counts[key]
+
+    def _check(self, kind: CallKind, call: OpenCall) -> None:
+        if kind is CallKind.STREAM:
+            try:
+                self._check_stream(call)
+            except ResourceExhaustedError:
+                self._note_refused(call.peer)
+                raise
+        elif kind is CallKind.UNARY:
+            self._check_unary(call)
+        else:
+            self._check_total(kind, MAX_ADMINISTRATIVE_CALLS if kind is CallKind.ADMINISTRATIVE else self.stream_limit)
+
+    def _check_total(self, kind: CallKind, limit: int) -> None:
+        if self._counts[kind] >= limit:
+            raise _exhausted("TOO_MANY_CALLS", limit, f"{kind.value}: make fewer at a time")
+
+    def _check_unary(self, call: OpenCall) -> None:
+        limit = self._limit
+        if self._counts[CallKind.UNARY] < min(limit, MIN_UNARY_CALLS) * PRESSURE_SHARE:
+            return  # Nothing below can refuse it, and measuring the memory is not free.
+        if (fitting := self._stream_limit(len(self._peers))) is not None:
+            limit = min(limit, max(MIN_UNARY_CALLS, fitting - self._counts[CallKind.STREAM]))
+        self._check_total(CallKind.UNARY, limit)
+        self._check_share(CallKind.UNARY, call.tenant, limit, UNARY_SHARE if call.tenant else 1.0)
+
+    def _check_share(self, kind: CallKind, tenant: str, limit: int, share: float) -> None:
+        """Above a fraction of the limit, refuse the tenants that have an equal part of that fraction, or more."""
+        is_short = PROCESS.pressure()
+        divided = int(limit * (PRESSURE_SHARE if is_short else share))
+        tenants = self._tenants[kind]
+        part = max(1, divided // (len(tenants) + (tenant not in tenants)))
+        if self._counts[kind] < divided or tenants[tenant] < part:
+            return
+        subject = f"virtual host {tenant!r} has" if tenant else "callers without a user have"
+        cause = "near its memory limit" if is_short else "busy"
+        problem = f"the service is {cause}, and {subject} {tenants[tenant]} {kind.value}"
+        raise ResourceExhaustedError(
+            f"{problem}: use fewer at a time, or raise the service's memory limit",
+            reason="TOO_MANY_STREAMS" if kind is CallKind.STREAM else "TOO_MANY_CALLS",
+            retry_after=RETRY_SECONDS,
+            facts={"limit": str(part)},
+        )
+
+    def _check_stream(self, call: OpenCall) -> None:
+        if self._counts[CallKind.STREAM] >= (limit := self.stream_limit):
             remedy = "close some" if limit == self._limit else "close some, or raise the service's memory limit"
             raise _exhausted("TOO_MANY_STREAMS", limit, f"streams: {remedy}")
-        elif len(self._peers) >= self._stream_connections and peer not in self._peers:
-            self._note_refused(peer)
+        self._check_share(CallKind.STREAM, call.tenant, limit, 1.0)
+        if len(self._peers) >= self._stream_connections and call.peer not in self._peers:
             remedy = "share connections between streams, or raise the service's limit of open files"
             raise _exhausted("TOO_MANY_STREAMS", self._stream_connections, f"connections with streams: {remedy}")
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import grpc
 
 from forebay.runtime.errors import AddressError
+from forebay.runtime.grpc.accepts import create_server
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.interceptor import DeadlineSettings
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT as LARGE_MESSAGE_LIMIT
@@ -58,7 +59,10 @@ class GrpcSettings:
 
     @property
     def pending_calls(self) -> int:
-        """The number of calls that may wait to be accepted. gRPC cancels further ones."""
+        """The number of calls of one method that may wait to be accepted. gRPC cancels further ones.
+
+        It only protects the memory from calls that arrive faster than `OpenCalls` can refuse them.
+        """
         calls = max(self.concurrent_calls, MAX_PENDING_CALLS)
         if self.memory_limit:
             calls = min(calls, int(headroom(self.memory_limit) * PENDING_SHARE / PENDING_CALL_BYTES))
@@ -90,7 +94,7 @@ def make_server(
 ) -> grpc.aio.Server:
     """Create a server that is not listening yet. See `Service.fixed_window`."""
     options = [*settings.options(), ("grpc.http2.bdp_probe", int(not fixed_window))]
-    return grpc.aio.server(interceptors=interceptors, options=options)
+    return create_server(interceptors, options)
 
 
 def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: CertificateDirectory | None) -> int:
