@@ -32,6 +32,8 @@ def with_uids(manifests: Manifests, directory: Path, make: Callable[[], str] = l
     }
     if uids != known:
         write_uids(path, uids)
+    elif known:
+        _sync_directory(directory)  # The call that wrote the file may have failed just before this.
     return Manifests(tuple(with_uid(resource, uids) for resource in manifests.resources), manifests.secrets)
 
 
@@ -72,7 +74,11 @@ def write_uids(path: Path, uids: dict[str, str]) -> None:
         file.flush()
         os.fsync(file.fileno())
     new.replace(path)
-    directory = os.open(path.parent, os.O_RDONLY)
+    _sync_directory(path.parent)
+
+
+def _sync_directory(path: Path) -> None:
+    directory = os.open(path, os.O_RDONLY)
     try:
         os.fsync(directory)
     finally:

@@ -69,6 +69,8 @@ class QueueBackend(LifecycleBackend):
         self.policies = PolicySet()
         self._policies: dict[str, Policy] = {}
         self._saved_policies: dict[str, Policy] | None = None
+        self._save_failed = False
+        """Whether the file may have the policies from before or after the last attempt to save them."""
         self._imports: dict[str, StoreImportSpec] = {}
         self._directory = directory
         self._open_store = open_store
@@ -96,9 +98,8 @@ class QueueBackend(LifecycleBackend):
         policies = PolicySet(self._policies.values(), store.spec)
         if not policies.is_like(self.policies):
             self.policies = policies
-        if self._policies != self._saved_policies and await in_thread(
-            lambda: policy_file.write(self._directory, self._policies)
-        ):
+        if self._policies != self._saved_policies or self._save_failed:
+            self._save_failed = not await in_thread(lambda: policy_file.write(self._directory, self._policies))
             self._saved_policies = self._policies
 
     async def prepare(self) -> None:

@@ -1,6 +1,8 @@
 """Resource UIDs that are persisted in the data directory."""
 
+from contextlib import suppress
 from itertools import count
+from unittest.mock import patch
 
 import pytest
 
@@ -89,3 +91,11 @@ def test_uids_are_replaced_atomically_and_survive_a_power_loss(tmp_path):
         write_uids(path, {"Store/default/main": "uid"})
         assert syncs.durable() == syncs.current()
         assert syncs.versions(UIDS_FILE) == {None, path.read_bytes()}
+
+
+def test_uids_whose_rename_was_not_synced_survive_a_power_loss_after_the_next_call(tmp_path, new_uid):
+    with recorded_syncs(tmp_path) as syncs:
+        with patch("forebay.api.uids._sync_directory", side_effect=OSError), suppress(OSError):
+            with_uids(manifests(SPILL), tmp_path, new_uid)
+        with_uids(manifests(SPILL), tmp_path, new_uid)
+        assert syncs.durable() == syncs.current()

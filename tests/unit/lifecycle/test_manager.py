@@ -1,6 +1,7 @@
 """Retention and failures, with a fake backend that only holds counts."""
 
 import errno
+import os
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -94,6 +95,18 @@ async def test_a_full_disk_blocks_no_change_and_the_catalog_is_saved_later(rig, 
         assert (rig.counts, rig.reasons()) == ({}, ["CatalogUnsaved"])
     await rig.until([])
     assert catalog_file.read(rig.directory, ("Store", "n", "s")).entries == {}
+
+
+@pytest.mark.parametrize("step", ["fdatasync", "fsync"], ids=["content", "rename"])
+async def test_catalog_counts_as_unsaved_after_a_failed_sync_until_it_is_written_again(rig, monkeypatch, step):
+    with monkeypatch.context() as patch:
+        patch.setattr(os, step, Mock(side_effect=OSError(errno.EIO, "sync failed")))
+        await rig.apply(a="1", b="2")
+    assert rig.reasons() == ["CatalogUnsaved"]
+    monkeypatch.setattr(catalog_file, "write", write := Mock(wraps=catalog_file.write))
+    await rig.until([])
+    assert write.called
+    assert catalog_file.read(rig.directory, ("Store", "n", "s")).entries.keys() == {"1", "2"}
 
 
 async def test_only_unambiguous_detached_data_is_purged(rig):
