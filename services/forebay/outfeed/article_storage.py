@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
@@ -11,9 +11,10 @@ import structlog
 
 from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
-from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreSettings
+from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreFailedError, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.damage_log import DamageLog
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reclaimer import Reclaimer
 from forebay.msgstore.reserve import Reserve
@@ -24,6 +25,7 @@ from forebay.outfeed.log.outcome_files import DIRECTORY as OUTCOMES
 from forebay.outfeed.log.outcome_files import OutcomeLogSettings
 from forebay.outfeed.log.outcome_log import OutcomeLog
 from forebay.runtime.clock import Clock
+from forebay.runtime.errors import SettingsError
 from forebay.runtime.tasks import finished
 
 log = structlog.stdlib.get_logger(__name__)
@@ -48,20 +50,33 @@ class ArticleStorage:
 
     @classmethod
     async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
-        """Open a data directory and recover its state. Takes seconds for millions of articles."""
-        return await asyncio.to_thread(cls._open, directory, log_limit, remember, clock)
+        """Open a data directory and recover its state. Takes seconds for millions of articles.
+
+        Raises `SettingsError` if the disk fails. Nothing is left open then, so that the call can be repeated.
+        """
+        try:
+            return await asyncio.to_thread(cls._open, directory, log_limit, remember, clock)
+        except (OSError, StoreFailedError) as error:
+            problem = f"the articles in {directory} cannot be opened ({error})"
+            raise SettingsError(f"{problem}: check the disk, then start again") from error
 
     @classmethod
     def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
         damage = DamageLog(RealDisk(directory))
-        feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit), damage)
-        disk, reserve = RealDisk(directory / "messages"), Reserve.in_directory(directory)
-        store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve, damage=damage)
-        reserve.adjust(store.size_bytes)
-        missing = store.recount(feedlog.references())
-        history = History.open(directory / HISTORY, remember)
-        if history.dirty:
-            history.rebuild(feedlog.articles())
+        fault = DiskFault()
+        with ExitStack() as on_error:
+            feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit), damage, fault)
+            on_error.callback(feedlog.abandon)
+            disk, reserve = RealDisk(directory / "messages"), Reserve.in_directory(directory)
+            store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve, fault=fault, damage=damage)
+            on_error.callback(store.close)
+            reserve.adjust(store.size_bytes)
+            missing = store.recount(feedlog.references())
+            history = History.open(directory / HISTORY, remember)
+            if history.dirty:
+                history.rebuild(feedlog.articles())
+            history.flush()  # The log may forget only the articles that the history has on disk.
+            on_error.pop_all()
         feedlog.history_mark = feedlog.head - 1
         outcomes = OutcomeLog(RealDisk(directory), OutcomeLogSettings(), clock, feedlog.groups_of)
         log.info(
@@ -69,6 +84,11 @@ class ArticleStorage:
         )
         reclaimer = Reclaimer(disk, [store], IndexUsage(), reserve)
         return cls(directory, store, feedlog, history, outcomes, BodyCache(store), reserve, reclaimer)
+
+    @property
+    def fault(self) -> DiskFault:
+        """The first disk error of the bodies, the feed log or the history. None of them is written after it."""
+        return self.store.fault
 
     @property
     def disk_free(self) -> int:
@@ -108,7 +128,11 @@ class ArticleStorage:
         All articles before `fan_out_head` must already be in the history. Raises `StoreFailedError`.
         """
         self.history.expire(now)
-        await asyncio.to_thread(self.history.flush)
+        try:
+            await asyncio.to_thread(self.history.flush)
+        except OSError as error:
+            problem = f"history: sync failed ({error}); restart after checking the disk"
+            raise self.fault.record(StoreFailedError(problem)) from error
         self.feedlog.history_mark = fan_out_head - 1
         await self.feedlog.maintain()
         await self.reclaim()
@@ -119,9 +143,11 @@ class ArticleStorage:
             await finished(asyncio.to_thread(self.reclaimer.reclaim))
 
     async def close(self) -> None:
-        """Flush and close all stores."""
-        self.store.remove(await self.feedlog.close())
-        await self.bodies.close()
-        await asyncio.to_thread(self.outcomes.close)
-        await asyncio.to_thread(self.history.close)
-        await asyncio.to_thread(self.store.close)
+        """Flush and close all stores. After a disk error, it raises that, and the next start recovers."""
+        try:
+            self.store.remove(await self.feedlog.close())
+            await asyncio.to_thread(self.history.close)
+        finally:
+            await self.bodies.close()
+            await asyncio.to_thread(self.outcomes.close)
+            await asyncio.to_thread(self.store.close)

@@ -98,8 +98,6 @@ class Masterfeed:
         self.routing = Routing([])
         self.peerfeeds: Mapping[int, Peerfeed] = {}
         """Peerfeeds by peer number."""
-        self.failure: StoreFailedError | None = None
-        """The disk failure that stopped intake, if any."""
         self.closed = ""
         """Reason for refusing all articles; empty while intake is open."""
         self.counts = IntakeCounts()
@@ -198,7 +196,7 @@ class Masterfeed:
             raise IntakeFullError(str(error)) from error
         except StoreFailedError as error:
             self.closed = str(error)
-            self.failure = error
+            self._storage.fault.record(error)
             raise
         finally:
             self._finish_batch(batch)
@@ -323,6 +321,8 @@ class Masterfeed:
         await storage.store.put(puts)
         try:
             first = await storage.feedlog.append(records)
+        except StoreFailedError:
+            raise  # The next start may find the records, and then refuses these articles as duplicates.
         except Exception:
             storage.store.remove([put.id for put in puts for _ in range(put.refs)])
             raise

@@ -1,6 +1,7 @@
 """The outfeed service: builds its components from a configuration and runs them."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 from pathlib import Path
@@ -18,6 +19,7 @@ from forebay.backup.servicer import BackupServicer
 from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.servicer import LifecycleServicer
+from forebay.msgstore import StoreFailedError
 from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.catalog_backend import PeerBackend, PeerConfiguration
 from forebay.outfeed.components import OutfeedComponents
@@ -158,6 +160,7 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         self._components = OutfeedComponents(storage, masterfeed, spill, peers)
         self._backend.peers = peers
         components = self._components
+        self._tasks.spawn("disk errors", storage.fault.watch)
         self._tasks.spawn("outfeed periodic tasks", lambda: self._run_periodic_tasks(components))
         return components
 
@@ -209,13 +212,11 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             self._listener = None
 
     async def _run_periodic_tasks(self, components: OutfeedComponents) -> None:
-        """Poll the peers and flush storage every second. A disk failure stops the service."""
+        """Poll the peers and flush storage every second."""
         polls = 0
         while True:
             await self._clock.sleep(POLL_SECONDS)
             polls += 1
-            if components.masterfeed.failure:
-                raise components.masterfeed.failure
             components.masterfeed.poll()
             if self._listener:
                 self._listener.poll()
@@ -249,7 +250,8 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             await self._lifecycle.close()
             await components.peers.stop(SHUTDOWN_GRACE)
             await self._tasks.close()
-            await components.peers.flush()
+            with suppress(StoreFailedError):  # Closing raises it again.
+                await components.peers.flush()
             await components.storage.close()
             await components.spill.close()
         await super().drain()

@@ -1,12 +1,23 @@
 """Article storage is opened, flushed, maintained and closed in the right order."""
 
+import errno
+import os
+import shutil
+from datetime import timedelta
+from itertools import chain, count, repeat
+from unittest.mock import Mock, patch
+
 import pytest
 
 from forebay.feed_log.log_segment import LogRecord
-from forebay.msgstore import DiskFullError, Put
+from forebay.msgstore import DiskFullError, Put, StoreFailedError
+from forebay.msgstore.disk import RealFile
+from forebay.outfeed.article_storage import ArticleStorage
+from forebay.outfeed.incoming.id_table import HEADER_BYTES, IdTable
 from forebay.outfeed.token import Token, message_key
+from forebay.runtime.errors import SettingsError
 from support.common.fake_clock import FakeClock
-from support.outfeed.article_storage import message_id, open_article_storage, wire
+from support.outfeed.article_storage import LOG_LIMIT, message_id, open_article_storage, wire
 
 NAMES = ("a", "b")
 KEYS = [message_key(message_id(name)) for name in NAMES]
@@ -54,8 +65,8 @@ async def test_full_disk_postpones_deletion_until_the_next_flush(tmp_path, clock
         async def full():
             raise DiskFullError("full")
 
-        with monkeypatch.context() as patch:
-            patch.setattr(storage.feedlog, "flush", full)
+        with monkeypatch.context() as failing:
+            failing.setattr(storage.feedlog, "flush", full)
             await storage.flush({0: 1})
         assert storage.store.stats.messages == 2
         await storage.flush({0: 1})
@@ -102,3 +113,53 @@ async def test_maintenance_expires_old_history_entries(tmp_path, clock):
         await storage.maintain(2, int(clock.wall() * 1000))
         assert not any(map(storage.history.seen, KEYS))
         assert storage.feedlog.history_mark == 1
+
+
+async def test_history_is_written_again_after_a_failed_sync_before_the_log_forgets_it(tmp_path, clock, monkeypatch):
+    async with open_article_storage(tmp_path, clock) as storage:
+        await store_articles(storage)
+        with monkeypatch.context() as failing:
+            failing.setattr(IdTable, "sync", Mock(side_effect=OSError(errno.EIO, "sync failed")))
+            with pytest.raises(StoreFailedError):
+                await storage.maintain(2, NOW)
+        with pytest.raises(StoreFailedError):
+            await storage.maintain(2, NOW)
+        assert storage.feedlog.history_mark == -1
+
+    def lose_unwritten_keys(file):
+        if file.name.endswith(".ids"):
+            dropped.append(file.name)
+            file._overwrite(bytes(file.size() - HEADER_BYTES), HEADER_BYTES)
+
+    dropped = []
+    monkeypatch.setattr(RealFile, "drop_cache", lose_unwritten_keys)
+    monkeypatch.setattr(IdTable, "sync", sync := Mock())
+    async with open_article_storage(tmp_path, clock) as storage:
+        assert dropped
+        assert sync.called
+        assert all(map(storage.history.seen, KEYS))
+
+
+async def test_any_failed_sync_during_recovery_is_explained_and_the_next_attempt_succeeds(tmp_path, clock):
+    async with open_article_storage(tmp_path / "killed", clock) as storage:
+        await store_articles(storage)
+        shutil.copytree(tmp_path / "killed", tmp_path / "copy", ignore=shutil.ignore_patterns("reserve"))
+    for fail_at in count():
+        directory = shutil.copytree(tmp_path / "copy", tmp_path / "recovered")
+        sync = Mock(side_effect=chain(repeat(None, fail_at), [OSError(errno.EIO, "sync failed")], repeat(None)))
+        with patch.multiple(os, fsync=sync, fdatasync=sync):
+            try:
+                storage = await ArticleStorage.open(directory, LOG_LIMIT, timedelta(days=10), clock)
+            except SettingsError as error:
+                assert "check the disk" in str(error)  # noqa: PT017 - some syncs are optional
+            else:
+                has_failed = sync.call_count > fail_at
+                sync.side_effect = None
+                await storage.close()
+                if not has_failed:
+                    break
+            async with open_article_storage(directory, clock) as storage:
+                assert [bytes(body) for body in storage.store.read(KEYS)] == [wire(name) for name in NAMES]
+                assert all(map(storage.history.seen, KEYS))
+        shutil.rmtree(directory)
+    assert fail_at > 8

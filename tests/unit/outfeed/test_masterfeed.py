@@ -1,8 +1,9 @@
 """The masterfeed: a verdict for each article, once it is durable, and what goes to which peer."""
 
 import asyncio
+import errno
 import gc
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from operator import attrgetter
 from types import SimpleNamespace
 
@@ -10,6 +11,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from forebay.msgstore import DiskFullError, StoreFailedError
+from forebay.msgstore.disk import RealFile
 from forebay.outfeed.disk_space import RESERVE
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.intake import CheckResult, Verdict
@@ -350,12 +352,33 @@ async def test_logged_article_is_fanned_out_even_if_the_history_fills_up(intake)
             assert intake.peers[0].names == ["a"]
 
 
+async def test_article_whose_log_sync_has_failed_keeps_its_body_for_the_next_start(intake, tmp_path, monkeypatch):
+    """The start finds its record, so the sender's second attempt is a duplicate."""
+    flush = RealFile._flush
+
+    def fail_for_the_log(file):
+        if file.name.endswith(".log"):
+            raise OSError(errno.EIO, "sync failed")
+        flush(file)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(RealFile, "_flush", fail_for_the_log)
+        with pytest.raises(StoreFailedError):
+            await offer(intake, content("a"))
+    with suppress(StoreFailedError):
+        await intake.storage.close()
+    async with open_article_storage(tmp_path, intake.clock) as storage:
+        masterfeed = Masterfeed(storage, intake.clock)
+        assert await masterfeed.stored_body(message_id("a")) == wire("a")
+        assert masterfeed.wanted([message_id("a")]) == [CheckResult.HAVE]
+
+
 async def test_disk_failure_stops_the_intake(intake):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(intake.storage.store, "put", failing_async(StoreFailedError("sync failed")))
         with pytest.raises(StoreFailedError):
             await offer(intake, content("a"))
-    assert intake.masterfeed.failure
+    assert intake.storage.fault.error
     assert intake.masterfeed.wanted([message_id("b")]) == [CheckResult.PAUSED]
     with pytest.raises(IntakeFullError, match="sync failed"):
         await offer(intake, content("b"))

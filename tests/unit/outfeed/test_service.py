@@ -409,11 +409,12 @@ async def test_periodic_task_polls_peers_and_deletes_settled_bodies(env, service
 
 async def test_disk_failure_crashes_the_service(env, service):
     await apply(env, service, spill(), outfeed())
-    service._components.masterfeed.failure = StoreFailedError("sync failed")
-    env.clock.advance(1)
+    service._components.storage.fault.record(StoreFailedError("sync failed"))
     crash = await env.tasks.crashed()
     assert isinstance(crash, TaskCrashedError)
-    assert "outfeed periodic tasks" in str(crash)
+    assert "disk errors" in str(crash)
+    with pytest.raises(StoreFailedError):
+        await service.drain()
 
 
 async def test_backlogs_are_sampled_once_a_minute(env, service, monkeypatch):

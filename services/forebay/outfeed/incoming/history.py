@@ -3,11 +3,13 @@
 import os
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from contextlib import closing
 from datetime import date, timedelta
 from pathlib import Path
 
 import structlog
 
+from forebay.msgstore.disk import RealDisk, settle
 from forebay.outfeed.errors import HistoryFullError
 from forebay.outfeed.incoming.dates import DAY_MS
 from forebay.outfeed.incoming.id_table import IdTable, TableDamagedError, halves, unpack_key
@@ -77,6 +79,7 @@ class History:
         self._days: defaultdict[int, list[IdTable]] = defaultdict(list)
         self._candidates: list[tuple[IdTable, ...]] = []
         self._unsynced: set[IdTable] = set()
+        self._sync_error: OSError | None = None
 
     @classmethod
     def open(cls, directory: Path, remember: timedelta) -> "History":
@@ -86,6 +89,9 @@ class History:
         (directory / _CLEAN).unlink(missing_ok=True)
         _sync_directory(directory)
         for path in sorted(directory.glob("*.ids")):
+            if history.dirty:  # Or `rebuild` would skip the keys that only the page cache has.
+                with closing(RealDisk(directory).open(path.name)) as file:
+                    settle(file)
             history._load(path)
         history._index_candidates()
         return history
@@ -165,7 +171,20 @@ class History:
         return sum(table.count for table in expired)
 
     def flush(self) -> None:
-        """Sync all keys added so far to disk. Call it from a worker thread. Raises `OSError`."""
+        """Sync all keys added so far to disk. Call it from a worker thread.
+
+        Raises `OSError`, and then always: another sync would succeed without writing the keys, which only `rebuild`
+        does after the next start.
+        """
+        if self._sync_error:
+            raise self._sync_error
+        try:
+            self._sync()
+        except OSError as error:
+            self._sync_error = error
+            raise
+
+    def _sync(self) -> None:
         # Remove before syncing, so that a concurrent add marks the table as unsynced again.
         for table in list(self._unsynced):
             self._unsynced.discard(table)

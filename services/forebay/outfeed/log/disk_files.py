@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from forebay.msgstore.disk import Buffer, Disk
+from forebay.msgstore.errors import StoreFailedError
 
 DISK_FULL_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT})
 
@@ -32,6 +33,19 @@ def write_fresh(disk: Disk, name: str, chunks: Sequence[Buffer]) -> None:
         raise
     finally:
         file.close()
+
+
+def sync_names(disk: Disk, directory: str = "") -> None:
+    """Make a rename or deletion durable. It cannot be taken back, so even a full disk raises `StoreFailedError`."""
+    try:
+        disk.sync_folder(directory)
+    except OSError as error:
+        raise disk_failure(error) from error
+
+
+def disk_failure(error: OSError) -> StoreFailedError:
+    """Return the error after which the state of the feed log's files is unknown."""
+    return StoreFailedError(f"feed log: a write or sync failed ({error}); restart after checking the disk")
 
 
 def truncate_file(disk: Disk, name: str, size: int) -> None:

@@ -17,9 +17,10 @@ from forebay.feed_log.releases import state
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.outfeed.errors import LogFullError
-from forebay.outfeed.log.disk_files import DISK_FULL_ERRNOS
+from forebay.outfeed.log.disk_files import DISK_FULL_ERRNOS, disk_failure
 from forebay.outfeed.log.log_files import LogFiles
 from forebay.outfeed.log.log_recovery import Recovered, recover, write_clean_marker
 from forebay.outfeed.log.log_writer import Batch, LogWriter
@@ -51,20 +52,26 @@ class FeedLogSettings:
 class LogThread:
     """The worker thread that runs flushes and compaction, one job at a time."""
 
-    def __init__(self) -> None:
+    def __init__(self, fault: DiskFault) -> None:
+        self._fault = fault
         self._pool = ThreadPoolExecutor(1, "feedlog-files")
 
     async def run(self, work: Callable[[], T]) -> T:
         """Run `work` in the thread.
 
-        Raises `DiskFullError` if the disk is full, `StoreFailedError` on other I/O errors.
+        Raises `DiskFullError` if the disk is full, `StoreFailedError` on other I/O errors and ever after.
         """
+        if self._fault.error:
+            raise self._fault.error
         try:
             return await asyncio.get_running_loop().run_in_executor(self._pool, work)
         except OSError as error:
             if error.errno in DISK_FULL_ERRNOS:
                 raise DiskFullError("feed log: the disk is full; free disk space") from error
-            raise StoreFailedError(f"feed log: {error}; restart after checking the disk") from error
+            raise self._fault.record(disk_failure(error)) from error
+        except StoreFailedError as error:
+            self._fault.record(error)
+            raise
 
     def close(self) -> None:
         """Wait for the current job and stop the thread."""
@@ -166,7 +173,7 @@ class LogCompactor:
 class FeedLog:
     """The feed log. Used from one event loop; one thread appends, and another flushes and compacts."""
 
-    def __init__(self, disk: Disk, settings: FeedLogSettings, recovered: Recovered) -> None:
+    def __init__(self, disk: Disk, settings: FeedLogSettings, recovered: Recovered, fault: DiskFault) -> None:
         self.was_clean = recovered.was_clean
         """Whether the previous process closed the log cleanly."""
         self.flushed = 0
@@ -178,9 +185,9 @@ class FeedLog:
         self._ownership = recovered.ownership
         self._journal = recovered.journal
         self._peers = recovered.peers
-        self._writer = LogWriter(disk, recovered.files, recovered.next_number, settings.reserve)
+        self._writer = LogWriter(disk, recovered.files, recovered.next_number, settings.reserve, fault)
         self._committer: Committer[Batch] = Committer("feedlog-append", self._writer.commit, limit=MAX_PENDING)
-        self._thread = LogThread()
+        self._thread = LogThread(fault)
         self._compactor = LogCompactor(self._files, self._ownership, self._journal, self._thread)
         self._maintenance = asyncio.Lock()
         self._closed = False
@@ -188,12 +195,15 @@ class FeedLog:
         self.capacity = LogCapacity(settings.limit, self._files, self._ownership, self._writer)
 
     @classmethod
-    def open(cls, disk: Disk, settings: FeedLogSettings, damage: DamageLog | None = None) -> "FeedLog":
+    def open(
+        cls, disk: Disk, settings: FeedLogSettings, damage: DamageLog | None = None, fault: DiskFault | None = None
+    ) -> "FeedLog":
         """Open and recover the log. Blocks for about one second per million records.
 
-        Raises `FormatError` if it was written by a newer release or the peer numbers are missing, or `OSError`.
+        Nothing is written once `fault` has an error. Raises `FormatError` if the log was written by a newer release or
+        the peer numbers are missing, and `OSError` or `StoreFailedError` if the disk fails.
         """
-        return cls(disk, settings, recover(disk, damage or DamageLog()))
+        return cls(disk, settings, recover(disk, damage or DamageLog()), fault or DiskFault())
 
     # Queries
 
@@ -268,8 +278,8 @@ class FeedLog:
     async def append(self, records: Sequence[LogRecord]) -> int:
         """Append records durably and return the first of their consecutive sequence numbers.
 
-        The records are written even if the caller is cancelled. Raises `LogFullError`, `DiskFullError` or
-        `StoreFailedError`, in which case nothing is stored.
+        The records are written even if the caller is cancelled. After `LogFullError` or `DiskFullError`, nothing is
+        stored. After `StoreFailedError`, the next start may find the records.
         """
         self.capacity.check()
         if not records:
@@ -400,11 +410,15 @@ class FeedLog:
             self._committer.close()
             await self._thread.run(lambda: write_clean_marker(self._disk))
         finally:
-            self._committer.close()
-            self._thread.close()
-            self._writer.close()
-            self._journal.close()
+            self.abandon()
         return keys
+
+    def abandon(self) -> None:
+        """Stop the threads and close the files, so that the next start recovers as after a crash."""
+        self._committer.close()
+        self._thread.close()
+        self._writer.close()
+        self._journal.close()
 
     async def _make_durable(self, pending: PendingChanges) -> None:
         try:

@@ -14,7 +14,7 @@ from forebay.feed_log.log_segment import (
 )
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
-from forebay.outfeed.log.disk_files import read_file, write_fresh
+from forebay.outfeed.log.disk_files import read_file, sync_names, write_fresh
 from forebay.outfeed.log.segment_index import SegmentIndex
 from forebay.outfeed.token import Token, message_key
 
@@ -82,7 +82,7 @@ class LogFiles:
                 self.damage[region] = None
 
     def compact(self, number: int, slots: Container[int]) -> None:
-        """Rewrite a closed segment, keeping only the given slots. Raises `OSError`, leaving it unchanged."""
+        """Rewrite a closed segment, keeping only the given slots. After `OSError`, it is unchanged."""
         name = segment_name(number)
         pieces, kept, starts, at = [header(KIND, number)], [], [], HEADER_SIZE
         data = read_file(self._disk, name)
@@ -99,7 +99,7 @@ class LogFiles:
             self._disk.rename(f"{name}.new", name)
             self.indexes[number] = index
         # The rename must be durable before a new journal omits the removed records.
-        self._disk.sync_folder(DIRECTORY)
+        sync_names(self._disk, DIRECTORY)
 
     def delete(self, numbers: Iterable[int]) -> None:
         """Delete segments durably."""
@@ -107,7 +107,7 @@ class LogFiles:
             if number in self.indexes:
                 self._disk.unlink(segment_name(number))
                 del self.indexes[number]
-        self._disk.sync_folder(DIRECTORY)
+        sync_names(self._disk, DIRECTORY)
 
     def bytes_from(self, number: int, slot: int) -> int:
         """Return the log's size from a segment and slot onward, accurate to a few hundred records."""

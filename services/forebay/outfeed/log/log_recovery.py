@@ -11,7 +11,7 @@ from forebay.feed_log.releases import DIRECTORY as JOURNAL_DIRECTORY
 from forebay.feed_log.releases import KIND, journal_name, journal_number, replay, state
 from forebay.feed_log.segment_bits import SegmentBits
 from forebay.msgstore.damage_log import DamageLog
-from forebay.msgstore.disk import Disk
+from forebay.msgstore.disk import Disk, settle
 from forebay.msgstore.errors import FormatError
 from forebay.outfeed.log.disk_files import read_file, truncate_file
 from forebay.outfeed.log.log_files import LogFiles
@@ -89,12 +89,12 @@ def _prepare(disk: Disk, directory: str) -> None:
 
 
 def _sync_leftovers(disk: Disk) -> None:
-    """Sync what a killed process may have left in the page cache, because duplicates are refused on its account."""
+    """Sync or forget what only the page cache has, because duplicates are refused on its account."""
     for directory, number_of in ((LOG_DIRECTORY, segment_number), (JOURNAL_DIRECTORY, journal_number)):
         for name in disk.names(directory):
             if number_of(name) is not None:
                 with closing(disk.open(f"{directory}/{name}")) as file:
-                    file.datasync()
+                    settle(file)
         disk.sync_folder(directory)
     disk.sync_folder()  # for the peer numbers
 

@@ -18,8 +18,9 @@ from forebay.feed_log.log_segment import (
     segment_name,
 )
 from forebay.msgstore.disk import Disk, File
-from forebay.msgstore.errors import DiskFullError, StoreFailedError
-from forebay.outfeed.log.disk_files import DISK_FULL_ERRNOS
+from forebay.msgstore.disk_health import DiskFault
+from forebay.msgstore.errors import DiskFullError
+from forebay.outfeed.log.disk_files import DISK_FULL_ERRNOS, disk_failure
 from forebay.outfeed.log.log_files import LogFiles
 from forebay.outfeed.log.ownership import DurableRecords
 from forebay.outfeed.log.segment_index import SegmentIndex
@@ -50,7 +51,7 @@ class _Chunk(NamedTuple):
 class LogWriter:
     """Appends to the newest segment, starting a new one when it is full. Used by one thread."""
 
-    def __init__(self, disk: Disk, files: LogFiles, next_number: int, reserve: int) -> None:
+    def __init__(self, disk: Disk, files: LogFiles, next_number: int, reserve: int, fault: DiskFault) -> None:
         """Appends fail below `reserve` bytes of free disk space, so that releases can still be written."""
         self.size_bytes = 0
         """Bytes appended so far."""
@@ -61,7 +62,7 @@ class LogWriter:
         self._next_number = next_number
         self._reserve = reserve
         self._current: _OpenSegment | None = None
-        self._failed = False
+        self._fault = fault
 
     def commit(self, batches: list[Batch]) -> None:
         """Append all batches durably, or none.
@@ -69,18 +70,17 @@ class LogWriter:
         Raises `DiskFullError` if the disk is full. After an I/O failure, this and every later call raise
         `StoreFailedError`.
         """
-        if self._failed:
-            raise StoreFailedError("feed log: an earlier write or sync failed; restart after checking the disk")
+        if self._fault.error:
+            raise self._fault.error
         if self._disk.free_bytes() < self._reserve:
             raise DiskFullError(f"feed log: less than {self._reserve} bytes are free; free disk space")
         touched = [self._current] if self._current else []
         try:
             chunks = self._write(list(chain.from_iterable(batch.records for batch in batches)), touched)
         except OSError as error:
-            if error.errno in DISK_FULL_ERRNOS and not self._failed:
+            if error.errno in DISK_FULL_ERRNOS:
                 raise DiskFullError("feed log: the disk is full; free disk space") from error
-            self._failed = True
-            raise StoreFailedError(f"feed log: write failed ({error}); restart after checking the disk") from error
+            raise self._fault.record(disk_failure(error)) from error
         self._sync(touched)
         self._publish(chunks)
         seq = (chunks[0].number << SEGMENT_BITS) + chunks[0].first_slot
@@ -122,16 +122,17 @@ class LogWriter:
 
     def _roll_back(self, before: list[tuple[_OpenSegment, int, int]], fresh: list[_OpenSegment]) -> None:
         """Undo a partial commit."""
-        self._failed = True
         self._current = None
-        for segment in fresh:
-            segment.file.close()
-            self._disk.unlink(segment_name(segment.number))
-        for segment, count, size in before:
-            segment.file.truncate(size)
-            segment.count = count
-            self._current = segment
-        self._failed = False
+        try:
+            for segment in fresh:
+                segment.file.close()
+                self._disk.unlink(segment_name(segment.number))
+            for segment, count, size in before:
+                segment.file.truncate(size)
+                segment.count = count
+                self._current = segment
+        except OSError as error:
+            raise self._fault.record(disk_failure(error)) from error
 
     def _sync(self, touched: list[_OpenSegment]) -> None:
         try:
@@ -140,8 +141,7 @@ class LogWriter:
             if len(touched) > 1 or self._files.indexes.get(touched[0].number) is None:
                 self._disk.sync_folder(DIRECTORY)
         except OSError as error:
-            self._failed = True
-            raise StoreFailedError(f"feed log: sync failed ({error}); restart after checking the disk") from error
+            raise self._fault.record(disk_failure(error)) from error
         for segment in touched[:-1]:
             segment.file.close()
 

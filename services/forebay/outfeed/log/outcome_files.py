@@ -4,11 +4,12 @@ A file is named `<epoch milliseconds>.part` while it is written and renamed to `
 complete files are deleted if the total size exceeds the limit.
 """
 
+from contextlib import closing
 from dataclasses import dataclass
 from itertools import count
 
-from forebay.msgstore.disk import Disk, File
-from forebay.outfeed.log.disk_files import read_file
+from forebay.msgstore.disk import Disk, File, settle
+from forebay.outfeed.log.disk_files import read_file, truncate_file
 from forebay.runtime.clock import Clock
 
 DIRECTORY = "outcomes"
@@ -45,7 +46,7 @@ class OutcomeFiles:
         self._opened_at = 0.0
 
     def recover(self) -> None:
-        """Complete the files that the last run left open, truncating them after the last full line."""
+        """Complete the files that a crash or an error left open, truncating them after the last full line."""
         self._disk.make_folder(DIRECTORY)
         for name in self._disk.names(DIRECTORY):
             if name.endswith(PART):
@@ -79,19 +80,17 @@ class OutcomeFiles:
         finally:
             file.close()
         self._publish(file.name)
+        self.recover()  # The disk works again, so the files whose sync has failed can follow.
         self._delete_oldest()
 
     def _recover(self, name: str) -> None:
+        with closing(self._disk.open(name)) as file:
+            settle(file)
         whole = read_file(self._disk, name).rfind(b"\n") + 1
         if not whole:
             self._disk.unlink(name)
             return
-        file = self._disk.open(name)
-        try:
-            file.truncate(whole)
-            file.datasync()
-        finally:
-            file.close()
+        truncate_file(self._disk, name, whole)
         self._publish(name)
 
     def _create(self) -> File:

@@ -9,8 +9,7 @@ from contextlib import suppress
 from forebay.feed_log.frames import header
 from forebay.feed_log.releases import DIRECTORY, KIND, checkpoints, journal_name, releases, runs
 from forebay.msgstore.disk import Disk, File
-from forebay.msgstore.errors import StoreFailedError
-from forebay.outfeed.log.disk_files import write_fresh
+from forebay.outfeed.log.disk_files import disk_failure, sync_names, write_fresh
 from forebay.outfeed.log.ownership import PendingChanges
 
 MIN_GROWTH = 1 << 20
@@ -33,7 +32,6 @@ class OwnershipJournal:
         self._number = number
         self._file = file
         self._state_size = state_size
-        self._failed = False
 
     @classmethod
     def create(cls, disk: Disk, number: int, frames: Iterable[bytes]) -> "OwnershipJournal":
@@ -44,10 +42,7 @@ class OwnershipJournal:
         name = journal_name(number)
         write_fresh(disk, f"{name}.new", [header(KIND, number), *frames])
         disk.rename(f"{name}.new", name)
-        try:
-            disk.sync_folder(DIRECTORY)
-        except OSError as error:
-            raise StoreFailedError(f"{DIRECTORY}: sync failed ({error}); restart after checking the disk") from error
+        sync_names(disk, DIRECTORY)
         return cls.open(disk, number)
 
     @classmethod
@@ -64,28 +59,20 @@ class OwnershipJournal:
     def append(self, frames: list[bytes]) -> None:
         """Append frames durably.
 
-        Raises `OSError` if nothing was written. If the result is unknown, this and every later call raise
-        `StoreFailedError`.
+        Raises `OSError` if nothing was written, or `StoreFailedError` if the result is unknown.
         """
-        if self._failed:
-            raise StoreFailedError(f"{self._file.name}: an earlier sync failed; restart after checking the disk")
         self._file.append([b"".join(frames)])
         try:
             self._file.datasync()
         except OSError as error:
-            self._failed = True
-            raise StoreFailedError(f"{self._file.name}: sync failed ({error}); restart after checking it") from error
+            raise disk_failure(error) from error
 
     def replace(self, frames: Iterable[bytes]) -> None:
         """Switch to a new journal that starts with `frames`.
 
         Raises `OSError` if the old journal remains in use, or `StoreFailedError` if the result is unknown.
         """
-        try:
-            successor = self.create(self._disk, self._number + 1, frames)
-        except StoreFailedError:
-            self._failed = True
-            raise
+        successor = self.create(self._disk, self._number + 1, frames)
         self.close()
         with suppress(OSError):  # the next start removes it
             self._disk.unlink(self._file.name)

@@ -4,10 +4,10 @@ import json
 from collections.abc import Iterable
 
 from forebay.feed_log.frames import VERSION
-from forebay.msgstore.disk import Disk, replace
+from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import FormatError
 from forebay.outfeed.errors import OutfeedError
-from forebay.outfeed.log.disk_files import read_file
+from forebay.outfeed.log.disk_files import read_file, sync_names, write_fresh
 
 NAME = "peers.json"
 MAX_PEERS = 255 * 8
@@ -73,5 +73,7 @@ class PeerNumbers:
         self._save({other: number for other, number in self._numbers.items() if other != uid})
 
     def _save(self, numbers: dict[str, int]) -> None:
-        replace(self._disk, NAME, json.dumps({"version": VERSION, "peers": numbers}, indent=2).encode())
+        write_fresh(self._disk, f"{NAME}.new", [json.dumps({"version": VERSION, "peers": numbers}, indent=2).encode()])
+        self._disk.rename(f"{NAME}.new", NAME)
+        sync_names(self._disk)
         self._numbers = numbers

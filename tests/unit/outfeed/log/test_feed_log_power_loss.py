@@ -1,5 +1,6 @@
 """The feed log with a power loss injected at every disk operation."""
 
+import errno
 import random
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -10,7 +11,7 @@ import pytest
 
 from forebay.feed_log.log_segment import SEGMENT_ENTRIES, segment_name
 from forebay.msgstore import RealDisk
-from forebay.msgstore.errors import MessageStoreError
+from forebay.msgstore.errors import MessageStoreError, StoreFailedError
 from forebay.outfeed.log import ownership_journal
 from forebay.outfeed.log.feed_log import FeedLog
 from support.common.power_loss import PowerLossDisk
@@ -210,6 +211,36 @@ async def test_records_that_a_restart_has_recovered_after_a_kill_survive_a_power
         async with open_feed_log(survivor) as log:
             assert (replayed(log), log.damage) == (recovered, []), crash_at
     assert crash_at > 8
+
+
+@pytest.mark.parametrize("killed", [False, True], ids=["stopped", "killed"])
+async def test_what_a_restart_finds_after_any_failed_sync_survives_a_power_loss(killed):
+    for fail_at in count(1):
+        disk, state = PowerLossDisk(), ConfirmedState()
+        disk.fail_at = fail_at
+        disk.killed_in_sync = killed
+        with suppress(OSError, MessageStoreError):
+            await scenario(disk, state)
+        if disk.syncs < fail_at:
+            break
+        async with open_feed_log(disk.after_kill(), peers=("a", "b")) as log:
+            recovered = [replayed(log, peer) for peer in (0, 1)]
+            survivor = disk.after_power_loss()
+        async with open_feed_log(survivor) as log:
+            assert [replayed(log, peer) for peer in (0, 1)] == recovered, fail_at
+        await assert_recovered(survivor, state, exact=False)
+    assert fail_at > 30
+
+
+async def test_full_disk_at_the_sync_of_a_rename_is_fatal():
+    """The file no longer has the peer, so its later articles would belong to nobody."""
+    disk = PowerLossDisk()
+    async with open_feed_log(disk) as log:
+        with patch.object(disk, "sync_folder", side_effect=OSError(errno.ENOSPC, "full")), suppress(MessageStoreError):
+            async for _ in log.remove_peer("a"):
+                pass
+        with pytest.raises(StoreFailedError):
+            await log.append(records(0, 1))
 
 
 async def test_log_counts_as_closed_after_a_power_loss_only_if_it_was():

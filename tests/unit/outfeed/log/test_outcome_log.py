@@ -177,3 +177,26 @@ def test_lines_that_a_restart_has_published_after_a_kill_survive_a_power_loss(di
     outcome_files(disk, FakeClock()).write(b'{"a": 1}\n')
     outcome_files(disk, FakeClock())
     assert lines(disk.after_power_loss()) == [{"a": 1}]
+
+
+def test_file_whose_sync_has_failed_is_completed_with_the_next_one(disk):
+    files = outcome_files(disk, FakeClock())
+    files.write(b'{"n":1}\n')
+    disk.sync_errors = 1
+    with pytest.raises(OSError, match="sync failed"):
+        files.close()
+    assert lines(disk) == []
+    files.write(b'{"n":2}\n')
+    files.close()
+    assert lines(disk.after_power_loss()) == [{"n": 1}, {"n": 2}]
+
+
+def test_recovery_completes_no_file_with_lines_that_only_the_page_cache_has(disk):
+    files = outcome_files(disk, FakeClock())
+    files.write(b'{"n":1}\n')
+    disk.sync_errors = 1
+    disk.killed_in_sync = True
+    with pytest.raises(OSError, match="sync failed"):
+        files.close()
+    outcome_files(disk.after_kill(), FakeClock())
+    assert lines(disk) == lines(disk.after_power_loss())
