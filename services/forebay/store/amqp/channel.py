@@ -12,7 +12,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp.consuming import Consuming, Delivery
 from forebay.store.amqp.declarations import Declarations, Reply, Table
 from forebay.store.amqp.link import Link
-from forebay.store.amqp.publishing import DIRECT_REPLY_TO, Envelope, Publishing
+from forebay.store.amqp.publishing import Envelope, Publishing
 from forebay.store.amqp.routes import Routes
 from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.errors import AmqpError, Code
@@ -21,6 +21,7 @@ from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.arguments import checked
 from forebay.store.broker.broker import Broker
 from forebay.store.queueing.loop_pass import INPUT
+from forebay.util.reply_queues import DIRECT_REPLY_TO
 
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
 _ACK_FIELDS = Struct(">4xQB")

@@ -20,8 +20,8 @@ from forebay.store.amqp_codec.properties import Properties, exchange_of, millise
 from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, RETAIN_HEADER, translate
 from forebay.store.broker.arguments import short_text
 from forebay.store.broker.broker import Broker
+from forebay.util.reply_queues import DIRECT_REPLY_TO
 
-DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"
 MAX_METHOD_BYTES = 519
 """Size of `basic.publish` with the longest exchange and routing key."""
 _DIRECT_REPLY_TO = short_string(DIRECT_REPLY_TO)

@@ -10,6 +10,7 @@ from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.broker.queue import Queue
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing.delivery.consumers import MAX_OUTSTANDING, Consumer, Settlement
+from forebay.store.queueing.spec import QueueSpec
 
 _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJECT}
 
@@ -37,6 +38,7 @@ class StreamConsumer:
         )
         self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
+        self._reported_spec: object = None
         queue.attach(self._consumer)
 
     @property
@@ -89,7 +91,8 @@ class StreamConsumer:
         delivered = self._deliver() if consumer.batch and not consumer.removing else b""
         if len(delivered) > BATCH_BYTES // 2:
             return delivered  # Settlements could push it over the receive limit; they follow in the next response.
-        if consumer.settled or consumer.deferred or self._reported_active is not consumer.active:
+        is_outdated = self._reported_active is not consumer.active or self._reported_spec is not self._queue.spec
+        if consumer.settled or consumer.deferred or is_outdated:
             delivered += self._status_response().SerializeToString()
         return delivered or None
 
@@ -104,6 +107,9 @@ class StreamConsumer:
             response.settled.add(first=numbers.start, count=len(numbers))
         if self._reported_active is not consumer.active and not consumer.left:
             self._reported_active = response.active = consumer.active
+        if self._reported_spec is not self._queue.spec:
+            self._reported_spec = self._queue.spec
+            response.requeue_mode = _requeue_mode(self._queue.spec)
         return response
 
     def _deliver(self) -> bytes:
@@ -139,6 +145,12 @@ class StreamConsumer:
         self.leave()
         self._budget.release(self._consumer)
         self._consumer.disconnect()
+
+
+def _requeue_mode(spec: QueueSpec) -> pb.RequeueMode:
+    if spec.redelivery_delay_ms or spec.requeue_delay_ms:
+        return pb.REQUEUE_MODE_DELAYED
+    return pb.REQUEUE_MODE_ORDERED if spec.single_active_consumer else pb.REQUEUE_MODE_IMMEDIATE
 
 
 def _invalid_settlement(index: int, field: str, problem: str) -> InvalidArgumentError:

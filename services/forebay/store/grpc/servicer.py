@@ -26,6 +26,7 @@ from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.grpc.owned_batches import OwnedBatches
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
+from forebay.store.grpc.reply_queues import open_reply_queue
 from forebay.store.grpc.sessions import MqttSessions
 from forebay.store.listeners.connections import Connections
 from forebay.store.queueing.publishing.messages import PublishBatch, read_batch
@@ -117,10 +118,9 @@ class StoreServicer(GeneratedServicer):
         check_start(first_request)
         start = first_request.start
         budget = session.broker.deliveries
-        with counted_stream(self._connections, session.principal):
-            stream = ConsumeStream(
-                partial(StreamConsumer, session.queue(start.queue), start, peer_name(context), budget)
-            )
+        with counted_stream(self._connections, session.principal), closing(session):
+            queue = await open_reply_queue(session, start) if start.reply_key else session.queue(start.queue)
+            stream = ConsumeStream(partial(StreamConsumer, queue, start, peer_name(context), budget))
             with _registered(self._consuming, stream):
                 async with aclosing(stream.run(requests)) as responses:
                     async for response in responses:

@@ -34,6 +34,13 @@ class Disposition(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     DISPOSITION_REQUEUE: _ClassVar[Disposition]
     DISPOSITION_REJECT: _ClassVar[Disposition]
 
+class RequeueMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    REQUEUE_MODE_UNSPECIFIED: _ClassVar[RequeueMode]
+    REQUEUE_MODE_IMMEDIATE: _ClassVar[RequeueMode]
+    REQUEUE_MODE_DELAYED: _ClassVar[RequeueMode]
+    REQUEUE_MODE_ORDERED: _ClassVar[RequeueMode]
+
 class QueueState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     QUEUE_STATE_UNSPECIFIED: _ClassVar[QueueState]
@@ -54,6 +61,10 @@ DISPOSITION_UNSPECIFIED: Disposition
 DISPOSITION_ACK: Disposition
 DISPOSITION_REQUEUE: Disposition
 DISPOSITION_REJECT: Disposition
+REQUEUE_MODE_UNSPECIFIED: RequeueMode
+REQUEUE_MODE_IMMEDIATE: RequeueMode
+REQUEUE_MODE_DELAYED: RequeueMode
+REQUEUE_MODE_ORDERED: RequeueMode
 QUEUE_STATE_UNSPECIFIED: QueueState
 QUEUE_STATE_RECOVERING: QueueState
 QUEUE_STATE_RUNNING: QueueState
@@ -193,18 +204,20 @@ class PublishResponse(_message.Message):
     def __init__(self, confirms: _Optional[_Iterable[_Union[Confirm, _Mapping]]] = ..., blocked: _Optional[str] = ...) -> None: ...
 
 class Confirm(_message.Message):
-    __slots__ = ("first", "count", "outcome", "reason", "too_large")
+    __slots__ = ("first", "count", "outcome", "reason", "too_large", "code")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     outcome: Outcome
     reason: str
     too_large: bool
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ...) -> None: ...
+    code: int
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ...) -> None: ...
 
 class GetPublisherRequest(_message.Message):
     __slots__ = ("publisher",)
@@ -233,7 +246,7 @@ class ConsumeRequest(_message.Message):
     def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ..., last_seen: _Optional[int] = ..., credit_bytes: _Optional[int] = ...) -> None: ...
 
 class ConsumeStart(_message.Message):
-    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch")
+    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch", "reply_key")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
     PREFETCH_FIELD_NUMBER: _ClassVar[int]
@@ -244,6 +257,7 @@ class ConsumeStart(_message.Message):
     MAX_RESPONSE_BYTES_FIELD_NUMBER: _ClassVar[int]
     CREDIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     UNLIMITED_PREFETCH_FIELD_NUMBER: _ClassVar[int]
+    REPLY_KEY_FIELD_NUMBER: _ClassVar[int]
     queue: str
     consumer: str
     prefetch: int
@@ -254,7 +268,8 @@ class ConsumeStart(_message.Message):
     max_response_bytes: int
     credit_bytes: int
     unlimited_prefetch: bool
-    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ...) -> None: ...
+    reply_key: bytes
+    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., reply_key: _Optional[bytes] = ...) -> None: ...
 
 class Settlement(_message.Message):
     __slots__ = ("first", "count", "disposition", "delay_ms")
@@ -269,18 +284,20 @@ class Settlement(_message.Message):
     def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., delay_ms: _Optional[int] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
-    __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes")
+    __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes", "requeue_mode")
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     SETTLED_FIELD_NUMBER: _ClassVar[int]
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
     DEFERRED_FIELD_NUMBER: _ClassVar[int]
     CREDIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    REQUEUE_MODE_FIELD_NUMBER: _ClassVar[int]
     deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
     settled: _containers.RepeatedCompositeFieldContainer[Settled]
     active: bool
     deferred: _containers.RepeatedCompositeFieldContainer[Settled]
     credit_bytes: int
-    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ..., deferred: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., credit_bytes: _Optional[int] = ...) -> None: ...
+    requeue_mode: RequeueMode
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ..., deferred: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., credit_bytes: _Optional[int] = ..., requeue_mode: _Optional[_Union[RequeueMode, str]] = ...) -> None: ...
 
 class Settled(_message.Message):
     __slots__ = ("first", "count")
