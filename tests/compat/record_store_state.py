@@ -9,6 +9,8 @@ from compat import store_state as state
 from compat.channels import amqp_channel, publish
 from compat.volumes import kill_pods, pack_volumes, restart_pods
 from forebay.client import LifecycleClient
+from forebay.msgstore import RealDisk
+from forebay.msgstore.wal.synced_size import read_synced_size
 from integration.store_mqtt.clients import CONNACK, PUBACK, Paho, Raw, string
 from support.common.environment import FOREBAY
 from support.common.eventually import eventually
@@ -181,7 +183,9 @@ def is_settled(server: StoreServer) -> bool:
     """Return whether a volume has everything, and its state depends on no boot of this machine."""
     assert [key for key in STORED if not files_with(server, key)] == []
     replica = (server.data / "replica.state").read_text()
-    return f'"logSyncedBytes": "{log_file(server).stat().st_size}"' in replica and "unsyncedBoot" not in replica
+    log = log_file(server)
+    synced = read_synced_size(RealDisk(log.parent), log.with_suffix(".synced").name)
+    return synced == log.stat().st_size and "unsyncedBoot" not in replica
 
 
 async def record_store_state(directory: Path, target: Path) -> None:

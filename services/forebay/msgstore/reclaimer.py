@@ -29,6 +29,7 @@ class Reclaimer:
     """Runs `reclaim` every `ROUND_SECONDS` between `start` and `stop`.
 
     The stores share one `DiskFault`. `after_round` is called on the event loop, with whether space is low.
+    `before_round` may block.
     """
 
     def __init__(
@@ -38,10 +39,12 @@ class Reclaimer:
         indexes: IndexUsage,
         reserve: Reserve,
         after_round: Callable[[bool], None] = lambda _: None,
+        before_round: Callable[[], None] = lambda: None,
     ) -> None:
         self.low_space_bytes = LOW_SPACE_BYTES
         """Free space below which all garbage is reclaimed at once."""
         self._after_round = after_round
+        self._before_round = before_round
         self._low_space = False
         self._disk = disk
         self._stores = stores
@@ -71,6 +74,7 @@ class Reclaimer:
 
     def reclaim(self) -> None:
         """Run one round. Blocks."""
+        self._before_round()
         self._reserve.adjust(self._indexes.total.size + sum(store.size_bytes for store in self._stores))
         low_space = self._reserve.in_use or self._disk.free_bytes() < self.low_space_bytes
         self._low_space = low_space

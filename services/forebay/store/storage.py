@@ -192,7 +192,7 @@ class Storage:
         environment = QueueEnvironment(disk, "", bodies, transient, clock, checked, open_index)
         trimmer = LogTrimmer(disk, wal, logged, persistent, usage, spare, fault)
         trimmer.report_usage()
-        reclaimer = Reclaimer(disk, (persistent, transient), usage, spare, trimmer.run_round)
+        reclaimer = Reclaimer(disk, (persistent, transient), usage, spare, trimmer.run_round, wal.save_synced_size)
         reclaimer.start(clock)
         return cls(
             disk,

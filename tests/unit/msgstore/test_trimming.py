@@ -87,6 +87,7 @@ async def test_reclaiming_memory_shares_its_syncs():
         fill(queues, 2)
         queues.storage.trimmer.report_usage()
         queues.storage.indexes.memory_budget = 0
+        queues.storage.wal.save_synced_size()
         before = disk.syncs
         queues.storage.reclaimer.reclaim()
         assert disk.syncs - before == 3

@@ -11,8 +11,9 @@ import pytest
 
 from forebay.api.v1alpha1 import IndexStorage
 from forebay.msgstore import FormatError, MessageStoreError, QueueEntry, RealDisk
+from forebay.msgstore.damage_log import Finding
 from forebay.msgstore.record import FILE_HEAD_SIZE, FileHead, decode_file_head, encode_file_head
-from forebay.msgstore.wal.files import GUARD, MANIFEST, log_name
+from forebay.msgstore.wal.files import GUARD, MANIFEST, log_name, log_numbers
 from forebay.store.replication.mirror.replica import Replica
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
@@ -208,6 +209,33 @@ async def test_loss_in_a_former_file_is_reported(fault):
         assert queues.storage.persistent.stats.damaged == 1
 
 
+@pytest.mark.parametrize("kept_bytes", [0, 20])
+async def test_log_that_has_lost_synced_records_at_its_end_is_reported_after_a_power_loss(kept_bytes):
+    async with opened(PowerLossDisk()) as queues:
+        storage = queues.storage
+        for body in (b"first", b"second"):
+            boundary = storage.wal.current.size
+            queues.publish(*NAMES, body=body)
+            queues.commit()
+        storage.reclaimer.reclaim()
+        disk = storage.disk.after_power_loss()
+    del disk.contents(log_name(1))[boundary + kept_bytes :]
+    async with opened(disk) as queues:
+        assert await queues.bodies("queues/a") == [b"first"]
+        assert queues.storage.damage.take().by_owner == {"": Finding(records=1)}
+
+
+@pytest.mark.parametrize("seed", range(8))
+async def test_power_loss_during_a_commit_is_no_damage(seed):
+    async with opened(PowerLossDisk()) as queues:
+        for sync in (True, True, False):
+            queues.publish(*NAMES)
+            queues.commit(sync=sync)
+        disk = queues.storage.disk.after_power_loss(random.Random(seed))
+    async with opened(disk) as queues:
+        assert not queues.storage.damage.pending
+
+
 def make_unreadable(disk, name):
     """Give an index a file of a newer release, and return that file."""
     newer = disk.create(f"{name}/0000000009.segment")
@@ -220,11 +248,11 @@ async def test_log_keeps_the_changes_of_an_unreadable_index_until_it_opens():
     newer = make_unreadable(disk, "queues/b")
     async with opened(disk, NAMES[:1]) as queues:
         await queues.storage.trimmer.trim()
-        assert len(disk.names("wal")) == 2
+        assert len(log_numbers(disk.names("wal"))) == 2
         disk.unlink(newer.name)
         queues.indexes["queues/b"] = queues.open("queues/b")
         await queues.storage.trimmer.trim()
-        assert len(disk.names("wal")) == 1
+        assert len(log_numbers(disk.names("wal"))) == 1
         assert [await queues.bodies(name) for name in NAMES] == [[b"first"]] * 2
 
 

@@ -253,7 +253,7 @@ async def test_entries_table_includes_the_write_ahead_log_and_its_damage(tmp_pat
     await queues.hub.queue("q").get(1)
     killed = shutil.copytree(tmp_path / "running", tmp_path / "killed")
     await queues.close()
-    (log,) = killed.glob("wal/*")
+    (log,) = killed.glob("wal/*.wal")
     flip(log, log.read_bytes().index(b"damaged"))
     *entries, damage = rows(QueueEntries(DataDirectory(killed)))
     assert [(row["seq"], row["embedded"]) for row in entries] == [(1, True), (3, True), (4, True), (5, False)]

@@ -1,6 +1,7 @@
 """The files of the write-ahead log. All methods block and raise `OSError`. A clean shutdown leaves none of them.
 
 wal/0000000007.wal               records, which are only appended
+wal/0000000007.synced            how much of that file is synced, so that a cut is noticed
 wal.json                         the numbers of those files, so that a missing one is noticed
 persistent/0000000000.messages   only a header of version 2, for which releases without the log refuse the data
 """
@@ -8,7 +9,7 @@ persistent/0000000000.messages   only a header of version 2, for which releases 
 import json
 import re
 from collections.abc import Iterable, Iterator
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 
 from forebay.msgstore.bodies.recovery import GUARD_NUMBER
 from forebay.msgstore.bodies.store import PERSISTENT
@@ -25,6 +26,7 @@ from forebay.msgstore.record import (
 )
 from forebay.msgstore.scan import Damage, Scanner, guess_marker
 from forebay.msgstore.wal.records import Commit, decode_commit
+from forebay.msgstore.wal.synced_size import SyncedSizeWriter, read_synced_size
 
 DIRECTORY = "wal"
 MANIFEST = "wal.json"
@@ -38,6 +40,10 @@ _NAME = re.compile(r"(\d{10})\.wal")
 def log_name(number: int) -> str:
     """Return the path of a log file."""
     return f"{DIRECTORY}/{number:010d}.wal"
+
+
+def _synced_name(number: int) -> str:
+    return f"{DIRECTORY}/{number:010d}.synced"
 
 
 def log_numbers(names: Iterable[str]) -> list[int]:
@@ -56,7 +62,10 @@ def decode_manifest(content: bytes) -> list[int]:
 class LogReader:
     """Reads one log file. Raises `FormatError` for a newer format."""
 
-    def __init__(self, file: Readable, offset: int = FILE_HEAD_SIZE) -> None:
+    def __init__(self, file: Readable, offset: int = FILE_HEAD_SIZE, synced_size: int = 0) -> None:
+        self._name = file.name
+        self._size = file.size()
+        self._synced_size = synced_size
         self.offset = offset
         """The end of the last record that has been read."""
         head = decode_file_head(file.pread(FILE_HEAD_SIZE, 0), file.name, MAGIC)
@@ -68,8 +77,11 @@ class LogReader:
 
     @property
     def damages(self) -> list[Damage]:
-        """The ranges that `commits` has skipped."""
-        return self._header_damage + self._scanner.damages
+        """The ranges that `commits` has skipped or found missing. What was synced is never just a torn write."""
+        damages = [each._replace(torn=each.torn and each.offset >= self._synced_size) for each in self._scanner.damages]
+        if self.offset == self._size < self._synced_size:
+            damages.append(Damage(self._name, self._size, self._synced_size - self._size, "", torn=False))
+        return self._header_damage + damages
 
     def commits(self) -> Iterator[tuple[int, Commit]]:
         """Yield the stamp and the content of each valid record."""
@@ -105,27 +117,34 @@ class LogDirectory:
         with closing(self._disk.open(MANIFEST)) as file:
             return decode_manifest(file.pread(file.size(), 0))
 
-    def create(self, marker: bytes) -> tuple[int, File]:
-        """Create the next file durably, and return it with its number."""
+    def synced_size(self, number: int) -> int:
+        """Return a size up to which a file is known to have been synced."""
+        return read_synced_size(self._disk, _synced_name(number))
+
+    def create(self, marker: bytes) -> tuple[int, File, SyncedSizeWriter]:
+        """Create the next file durably, and return it with its number and the record of its synced size."""
         self._disk.make_folder(DIRECTORY)
         if not self._disk.exists(GUARD):
             self._list([])
             replace(self._disk, GUARD, encode_file_head(FileHead(GUARD_NUMBER, marker), version=GUARD_VERSION))
         number = self._highest + 1
-        with suppress(FileNotFoundError):  # left by a failed attempt
-            self._disk.unlink(log_name(number))
-        file = self._disk.create(log_name(number))
-        try:
+        self._unlink(number)  # left by a failed attempt
+        with ExitStack() as on_error:
+            file = on_error.enter_context(closing(self._disk.create(log_name(number))))
+            synced = on_error.enter_context(closing(self._disk.create(_synced_name(number))))
             file.append([encode_file_head(FileHead(number, marker), MAGIC)])
             file.datasync()
             self._disk.sync_folder(DIRECTORY)
             self._list([*filter(self._has_header, self.numbers), number])
             self.numbers.append(number)
-        except OSError:
-            file.close()
-            raise
+            on_error.pop_all()
         self._highest = number
-        return number, file
+        return number, file, SyncedSizeWriter(synced)
+
+    def _unlink(self, number: int) -> None:
+        for name in (_synced_name(number), log_name(number)):
+            with suppress(FileNotFoundError):
+                self._disk.unlink(name)
 
     def delete(self, numbers: list[int]) -> None:
         """Delete files. The manifest and the guard go with the last one."""
@@ -133,8 +152,7 @@ class LogDirectory:
         self._list([*filter(self._has_header, remaining)])
         self.numbers = remaining
         for number in numbers:
-            with suppress(FileNotFoundError):
-                self._disk.unlink(log_name(number))
+            self._unlink(number)
         self._disk.sync_folder(DIRECTORY)
         if not self.numbers:
             with suppress(FileNotFoundError):

@@ -21,6 +21,7 @@ from forebay.msgstore.scan import Damage
 from forebay.msgstore.stats import QueueIndexStats
 from forebay.msgstore.wal.files import DIRECTORY, LogDirectory, LogReader, log_name
 from forebay.msgstore.wal.records import ERASURE, Change, Commit, Section, encode_commit
+from forebay.msgstore.wal.synced_size import SyncedSizeWriter
 
 ITEM_WEIGHT = 100
 """Bytes that each item of a record counts beyond its size, for the memory and the time to replay it."""
@@ -49,7 +50,6 @@ class LogFile:
 
     number: int
     size: int = FILE_HEAD_SIZE
-    synced_bytes: int = 0
     weight: int = 0
     bodies_stored: bool = False
     """The message store has written those of its bodies that are still needed."""
@@ -87,6 +87,7 @@ class WriteAheadLog:
         self._codec = Codec(new_marker())
         self._health = DiskHealth(disk, DIRECTORY, self.stats, fault)
         self._file: File | None = None
+        self._synced_size: SyncedSizeWriter | None = None
         self._closed = False
         self._append_lock = Lock()
         self._directory_lock = Lock()
@@ -103,7 +104,7 @@ class WriteAheadLog:
 
     def _recover_file(self, file: File, found: LogFile) -> Iterator[Commit]:
         self._health.settle(file)
-        reader = LogReader(file)
+        reader = LogReader(file, synced_size=self._directory.synced_size(found.number))
         previous = self.files[-1] if self.files else None
         # Otherwise the records before this file may have been deleted, because they were no longer needed.
         continues = bool(previous and previous.number + 1 == found.number and previous.size > FILE_HEAD_SIZE)
@@ -122,13 +123,8 @@ class WriteAheadLog:
         if reader.damages and reader.damages[-1].torn:
             file.truncate(reader.damages[-1].offset)
             self._health.sync(file)
-        found.size = found.synced_bytes = file.size()
+        found.size = file.size()
         self.files = [*self.files, found]
-
-    def synced_end(self) -> tuple[int, int]:
-        """Return the file number and the offset at which the synced records end, or zeros. It does not block."""
-        ends = ((each.number, each.synced_bytes) for each in self.files if each.synced_bytes > FILE_HEAD_SIZE)
-        return max(ends, default=(0, 0))
 
     def ends_before(self, number: int, size: int) -> bool:
         """Return whether recovery has found the file with this number shorter than a size."""
@@ -234,7 +230,14 @@ class WriteAheadLog:
         if self.unsynced and self._file:
             self._health.sync(self._file)
             self.unsynced = False
-            self.current.synced_bytes = self.current.size
+            if self._synced_size:
+                self._synced_size.record(self.current.size)
+
+    def save_synced_size(self) -> None:
+        """Let the record of what is synced survive a power loss. Commits do not wait for it."""
+        with self._directory_lock:
+            if self._synced_size:
+                self._synced_size.sync()
 
     # Files
     def rotate(self) -> None:
@@ -243,10 +246,10 @@ class WriteAheadLog:
             if self._closed:
                 raise StoreClosedError("the write-ahead log is closed")
             self._health.check()
-            number, file = self._reserve.retry(lambda: self._directory.create(self._codec.marker))
-            self._switch(file, LogFile(number))
+            number, file, synced_size = self._reserve.retry(lambda: self._directory.create(self._codec.marker))
+            self._switch(file, synced_size, LogFile(number))
 
-    def _switch(self, file: File | None, current: LogFile) -> None:
+    def _switch(self, file: File | None, synced_size: SyncedSizeWriter | None, current: LogFile) -> None:
         with self._append_lock:
             try:
                 self._health.check()
@@ -254,7 +257,10 @@ class WriteAheadLog:
             finally:
                 if self._file:
                     self._file.close()
+                if self._synced_size:
+                    self._synced_size.close()
                 self._file = file
+                self._synced_size = synced_size
                 self.current = current
                 if file:
                     self.files = [*self.files, current]
@@ -271,7 +277,7 @@ class WriteAheadLog:
         """Sync and close the current file. Files can still be deleted afterwards."""
         with self._directory_lock:
             self._closed = True
-            self._switch(None, LogFile(0))
+            self._switch(None, None, LogFile(0))
 
     @contextmanager
     def _translating(self) -> Iterator[None]:

@@ -1,4 +1,4 @@
-"""A commit takes one write and one sync, whatever it holds."""
+"""A commit takes one write and one sync, whatever it holds. Then the synced size is noted, without a sync."""
 
 import pytest
 
@@ -12,11 +12,11 @@ from support.store.hub import CONFIRMED, HubHarness, RecordingPublisher, message
 async def test_commit_takes_one_write_and_one_sync(size, addresses):
     queues = HubHarness(PowerLossDisk(), FakeClock())
     await queues.open(*(queue(f"q{n}", bindings=(f"q{n}", "all"), max_priority=n % 3) for n in range(10)))
-    before = queues.disk.operations
+    operations, syncs = queues.disk.operations, queues.disk.syncs
     source = RecordingPublisher(queues.hub, "named")
     source.send([message(address, bytes(size), priority=1) for address in addresses])
     assert await source.outcomes(len(addresses)) == [CONFIRMED] * len(addresses)
-    assert queues.disk.operations - before == 2
+    assert (queues.disk.operations - operations, queues.disk.syncs - syncs) == (3, 1)
     await queues.restart(clean=False)
     assert await queues.contents("q0") == [bytes(size)]
     await queues.close()

@@ -4,9 +4,7 @@ import asyncio
 
 import pytest
 
-from forebay.store.replication.mirror import state_file
-from forebay.store.replication.primary.in_sync import HEARTBEAT_SECONDS
-from support.store.simulation.world import scenario, simulate
+from support.store.simulation.world import simulate
 
 
 def flip_earlier_record(content, boundary):
@@ -35,7 +33,6 @@ def test_damaged_log_of_the_primary_is_repaired_from_a_mirror(damage, kill_mirro
         path = max((primary.directory / "data/wal").iterdir())
         boundary = path.stat().st_size
         assert await world.publish("plain", 2, 100)
-        await asyncio.sleep(3 * HEARTBEAT_SECONDS)
         for node in world.nodes.values() if kill_mirrors else [primary]:
             node.kill()
         path = primary.directory / "data/wal" / path.name  # A simulated kill moves the directory.
@@ -51,27 +48,3 @@ def test_damaged_log_of_the_primary_is_repaired_from_a_mirror(damage, kill_mirro
         await world.check_messages()
 
     simulate(run)
-
-
-@scenario
-async def test_synced_size_is_still_recorded_after_a_rotation(world):
-    assert await world.publish("plain", 2, 100)
-    volume = world.mirrors()[0].process.pod.volume
-    wal = volume.replica.storage.wal
-    written = wal.current
-    wal.rotate()
-    await volume.save()
-    state = state_file.read(volume.directory)
-    assert (state.log_file, state.log_synced_bytes) == (written.number, written.size)
-
-
-@scenario
-async def test_state_after_a_clean_stop_does_not_refer_to_the_log(world):
-    assert await world.publish("plain", 2, 100)
-    await asyncio.sleep(3 * HEARTBEAT_SECONDS)
-    for node in [*world.mirrors(), world.primary.node]:
-        assert state_file.read(node.directory).log_synced_bytes
-        node.stop()
-        await world.until(lambda node=node: node.process is None)
-        state = state_file.read(node.directory)
-        assert (state.log_file, state.log_synced_bytes) == (0, 0)

@@ -91,16 +91,12 @@ class Volume:
         damaged = state.damaged or self.damage.pending or (lacks_queue and not state.incomplete)
         if damaged:
             log.error("this replica is damaged, and will be replaced by a copy from the primary")
-        # A log that was cut between two records looks intact.
+        # Only release 0.4.0 kept the synced size here instead of with the log.
         if self.replica.storage.wal.ends_before(state.log_file, state.log_synced_bytes):
             log.error("the write-ahead log has lost synced records: check the disk")
             suspect = True
         suspect = suspect or self.replica.was_cut_off()
-        self._note_log_end()
-        await self.save(suspect=suspect, damaged=damaged, unsynced_boot="")
-
-    def _note_log_end(self) -> None:
-        self.state.log_file, self.state.log_synced_bytes = self.replica.storage.wal.synced_end()
+        await self.save(suspect=suspect, damaged=damaged, unsynced_boot="", log_file=0, log_synced_bytes=0)
 
     async def save(self, **changes: Any) -> None:
         """Change fields of the state at once, and return when it is durable."""
@@ -110,8 +106,6 @@ class Volume:
             else:
                 setattr(self.state, name, value)
         async with self._saving:
-            if self.is_open:
-                self._note_log_end()
             state = pb.ReplicaState.FromString(self.state.SerializeToString())
             await finished(in_thread(lambda: state_file.write(self.directory, state)))
 
@@ -121,7 +115,6 @@ class Volume:
         if self.is_open:
             self.is_open = False
             await self.replica.storage.close()
-            self._note_log_end()
             await self.save(unsynced_boot="")
 
     async def reopen_if_needed(self) -> None:

@@ -1,0 +1,38 @@
+"""A catalog with losses, and a log with its synced size, as 0.5.0 first wrote them. Never record the files again.
+
+The Store had lost the directory of the queue `gone`, and was killed after confirming two messages for `orders`.
+"""
+
+import os
+import tarfile
+
+import pytest
+
+from support.common.environment import DATA
+from support.common.eventually import eventually
+from support.store.calls import take
+from support.store.server import StoreServer
+
+
+@pytest.mark.parametrize("cut", [False, True])
+async def test_recorded_losses_are_kept_and_a_cut_log_is_added(tmp_path, cut):
+    server = StoreServer(tmp_path)
+    with tarfile.open(DATA / "losses-v1.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(server.data)  # noqa: S202
+    if cut:
+        [log] = server.data.rglob("*.wal")
+        os.truncate(log, log.read_bytes().index(b"second"))
+    for name in ("orders", "gone"):
+        server.queue(name)
+
+    async def has_expected_losses():
+        return [each.reason for each in await server.degradations()] == ["DataMissing", "Damage"][: 1 + cut]
+
+    try:
+        await server.start()
+        async with server.open_channel() as channel:
+            assert await take(channel, "orders") == [b"first", b"second"][: 2 - cut]
+        await eventually(has_expected_losses)
+    finally:
+        await server.close()
