@@ -43,6 +43,12 @@ class LogWriter(Protocol):
     def note_logged(self, changes: list[Change]) -> None:
         """Handle the section that has just been appended."""
 
+    def note_moved(self, seqs: range) -> None:
+        """Remove entries whose move has just become durable."""
+
+
+_Sections = dict[LogWriter, tuple[str, int, list[Change]]]
+
 
 @dataclass
 class LogFile:
@@ -150,29 +156,37 @@ class WriteAheadLog:
         *,
         sync: bool,
         mode: type[JournalPosition] = JournalPosition,
+        moved: Sequence[tuple[LogWriter, range]] = (),
     ) -> None:
-        """Write the unlogged changes of these indexes, and bodies, as one record. `mode` applies on a full disk."""
+        """Write the unlogged changes of these indexes, and bodies, as one record. `mode` applies on a full disk.
+
+        The record also acknowledges the `moved` entries, which their indexes keep until then. It is then always synced,
+        because a checkpoint or the release of their bodies could otherwise make their removal durable without it.
+        """
         if self._file is None:
             self.rotate()
         with self._append_lock:
             self._health.check()
-            sections = {}
+            sections: _Sections = {}
             for index in indexes:
                 changes = index.unlogged.copy()
                 if mode is Removals:
                     changes = [change for change in changes if change[0] in REMOVALS]
                 if changes:
                     sections[index] = index.directory, index.section + 1, changes
-            if sections or bodies:
-                self._write(bodies, [*sections.values()], urgent=mode is Urgent)
-            if sync:
+            content = _with_acknowledgements(sections, moved) if moved else sections
+            if content or bodies:
+                self._write(bodies, [*content.values()], urgent=mode is Urgent)
+            if sync or moved:
                 self._sync()
             # Under the lock, so that whoever has rotated the log knows everything that the old file holds.
             if bodies:
                 self._bodies.add(bodies)
-            for index, (directory, number, changes) in sections.items():
+            for index, seqs in moved:  # First, or a checkpoint could claim a section that it does not include.
+                index.note_moved(seqs)
+            for index, (directory, number, _) in content.items():
                 self.current.sections[directory] = number
-                index.note_logged(changes)
+                index.note_logged(sections[index][2] if index in sections else [])
 
     def _write(self, bodies: Sequence[Put], sections: list[tuple[str, int, list[Change]]], *, urgent: bool) -> None:
         if (file := self._file) is None:
@@ -285,3 +299,12 @@ class WriteAheadLog:
             yield
         except OSError as error:
             raise self._health.translate_error(error) from error
+
+
+def _with_acknowledgements(sections: _Sections, moved: Sequence[tuple[LogWriter, range]]) -> _Sections:
+    """Return a copy of the sections, with acknowledgements at their ends."""
+    extended = {index: (directory, number, [*changes]) for index, (directory, number, changes) in sections.items()}
+    for index, seqs in moved:
+        _, _, changes = extended.setdefault(index, (index.directory, index.section + 1, []))
+        changes.append((ACKNOWLEDGE, seqs.start, len(seqs), 0))
+    return extended

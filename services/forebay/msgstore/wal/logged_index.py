@@ -70,6 +70,8 @@ class LoggedIndex(QueueIndex):
     ) -> None:
         self.directory = directory
         self.unlogged: list[Change] = []
+        self.moved: set[range] = set()
+        """Entries whose acknowledgement a move logs, so that `acknowledge` skips them once."""
         self.in_use = True
         """False after `close`. If its checkpoint did not fit, `save_logged` can still make up for it."""
         self._may_checkpoint_on_close = may_checkpoint_on_close
@@ -86,6 +88,7 @@ class LoggedIndex(QueueIndex):
         """No lower sequence number has been young since the last checkpoint of all changes."""
         self._segments_changed = False
         self._has_gap = False
+        self._ties = 0
         self._marks_section = 0
         """The last section with a mark."""
         self._levels: list[LoggedIndex] = []
@@ -171,7 +174,10 @@ class LoggedIndex(QueueIndex):
             self._changes.append((DELIVER, seqs.start, len(seqs), deliveries))
 
     def acknowledge(self, seqs: range) -> None:
-        """See `QueueIndex`."""
+        """See `QueueIndex`. A checkpoint may store it before the log does, so a move uses `note_moved` instead."""
+        if self.moved and seqs in self.moved:
+            self.moved.remove(seqs)
+            return
         with self._buffer_lock:
             young = self._young
             if seqs.start < young.first or not young.count:
@@ -180,6 +186,14 @@ class LoggedIndex(QueueIndex):
             if young.count:
                 young.acknowledge(seqs.start, seqs.stop)
             self._changes.append((ACKNOWLEDGE, seqs.start, len(seqs), 0))
+
+    def note_moved(self, seqs: range) -> None:
+        """See `LogWriter`."""
+        with self._buffer_lock:
+            self._table.acknowledge(seqs)
+            self._segments_changed = True
+            if self._young.count:
+                self._young.acknowledge(seqs.start, seqs.stop)
 
     def mark(self, name: bytes, value: int) -> None:
         """See `QueueIndex`."""
@@ -233,6 +247,23 @@ class LoggedIndex(QueueIndex):
             self._changes.clear()
             return self._position if self.unlogged else None
 
+    def tie(self) -> None:
+        """Until `untie`, no level of the queue writes new entries by itself: they belong in a record with others."""
+        self._first_level._ties += 1
+
+    def untie(self) -> None:
+        """Undo one `tie`."""
+        self._first_level._ties -= 1
+
+    @property
+    def tied(self) -> bool:
+        """See `tie`."""
+        return self._first_level._ties > 0
+
+    @property
+    def _first_level(self) -> "LoggedIndex":
+        return self._home if isinstance(self._home, LoggedIndex) else self
+
     def note_logged(self, changes: list[Change]) -> None:
         """See `LogWriter`."""
         with self._buffer_lock:
@@ -259,7 +290,8 @@ class LoggedIndex(QueueIndex):
         if not self.in_use:
             raise StoreClosedError(f"the index in {self.directory} is closed")
         indexes = [self, *(level for level in self._levels if level.in_use)]
-        if not isinstance(taken, Removals) and any(level._must_wait() for level in (self, *self._levels)):
+        must_wait = self.tied or any(level._must_wait() for level in (self, *self._levels))
+        if must_wait and not isinstance(taken, Removals):
             raise self._health.translate_error(OSError(errno.ENOSPC, "new messages do not fit"))
         self._wal.append(indexes, sync=sync, mode=type(taken))
 

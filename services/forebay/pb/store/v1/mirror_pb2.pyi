@@ -45,20 +45,22 @@ class FollowBegin(_message.Message):
     def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
-    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds")
+    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves")
     STEP_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     FULL_COPY_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_PIECES_FIELD_NUMBER: _ClassVar[int]
     SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTS_MOVES_FIELD_NUMBER: _ClassVar[int]
     step: int
     queues: _containers.RepeatedCompositeFieldContainer[QueueInventory]
     full_copy: bool
     ids: _containers.RepeatedScalarFieldContainer[bytes]
     accepts_pieces: bool
     sync_seconds: float
-    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ...) -> None: ...
+    accepts_moves: bool
+    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ...) -> None: ...
 
 class QueueInventory(_message.Message):
     __slots__ = ("uid", "levels")
@@ -189,7 +191,7 @@ class MirrorContent(_message.Message):
     def __init__(self, id: _Optional[bytes] = ..., data: _Optional[bytes] = ..., continued: _Optional[bool] = ...) -> None: ...
 
 class QueueChange(_message.Message):
-    __slots__ = ("uid", "level", "published", "acknowledged", "delivered", "marked", "removed", "opened", "marks")
+    __slots__ = ("uid", "level", "published", "acknowledged", "delivered", "marked", "removed", "opened", "marks", "moved")
     UID_FIELD_NUMBER: _ClassVar[int]
     LEVEL_FIELD_NUMBER: _ClassVar[int]
     PUBLISHED_FIELD_NUMBER: _ClassVar[int]
@@ -199,6 +201,7 @@ class QueueChange(_message.Message):
     REMOVED_FIELD_NUMBER: _ClassVar[int]
     OPENED_FIELD_NUMBER: _ClassVar[int]
     MARKS_FIELD_NUMBER: _ClassVar[int]
+    MOVED_FIELD_NUMBER: _ClassVar[int]
     uid: str
     level: int
     published: MirrorEntries
@@ -208,7 +211,8 @@ class QueueChange(_message.Message):
     removed: MirrorRemoved
     opened: MirrorOpened
     marks: MirrorMarks
-    def __init__(self, uid: _Optional[str] = ..., level: _Optional[int] = ..., published: _Optional[_Union[MirrorEntries, _Mapping]] = ..., acknowledged: _Optional[_Union[MirrorAcknowledged, _Mapping]] = ..., delivered: _Optional[_Union[MirrorDelivered, _Mapping]] = ..., marked: _Optional[_Union[MirrorMark, _Mapping]] = ..., removed: _Optional[_Union[MirrorRemoved, _Mapping]] = ..., opened: _Optional[_Union[MirrorOpened, _Mapping]] = ..., marks: _Optional[_Union[MirrorMarks, _Mapping]] = ...) -> None: ...
+    moved: MirrorAcknowledged
+    def __init__(self, uid: _Optional[str] = ..., level: _Optional[int] = ..., published: _Optional[_Union[MirrorEntries, _Mapping]] = ..., acknowledged: _Optional[_Union[MirrorAcknowledged, _Mapping]] = ..., delivered: _Optional[_Union[MirrorDelivered, _Mapping]] = ..., marked: _Optional[_Union[MirrorMark, _Mapping]] = ..., removed: _Optional[_Union[MirrorRemoved, _Mapping]] = ..., opened: _Optional[_Union[MirrorOpened, _Mapping]] = ..., marks: _Optional[_Union[MirrorMarks, _Mapping]] = ..., moved: _Optional[_Union[MirrorAcknowledged, _Mapping]] = ...) -> None: ...
 
 class MirrorOpened(_message.Message):
     __slots__ = ("next",)

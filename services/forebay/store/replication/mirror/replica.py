@@ -15,7 +15,7 @@ from forebay.api.v1alpha1 import IndexStorage
 from forebay.lifecycle import catalog_file
 from forebay.msgstore import DiskFullError, EntryBatch, Put, QueueIndex
 from forebay.msgstore.queue_index.shared_marks import share_marks
-from forebay.msgstore.wal.logged_index import LoggedPosition
+from forebay.msgstore.wal.logged_index import LoggedIndex, LoggedPosition
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished, in_thread
@@ -45,6 +45,7 @@ class Replica:
         self.failed = False
         """A step has failed, so the replica has to be reopened."""
         self._changed: dict[QueueIndex, None] = {}
+        self._moved: list[tuple[LoggedIndex, range]] = []
         self._released: list[bytes] = []
 
     @classmethod
@@ -118,12 +119,22 @@ class Replica:
             except DiskFullError:
                 self.failed = False  # nothing has changed
                 raise
-        for change in step.changes:
-            await self._change(change)
-        await self._write(puts if logs_bodies else [], sync=sync)
+        try:
+            for change in step.changes:
+                await self._change(change)
+            await self._write(puts if logs_bodies else [], sync=sync)
+        except BaseException:
+            self._withhold_changes()
+            raise
         if catalog := step.last.catalog:
             await in_thread(lambda: catalog_file.write(self.directory, catalog))
         self.failed = False
+
+    def _withhold_changes(self) -> None:
+        """Keep the indexes from writing their parts of a failed step when they close, which could split a move."""
+        for index in self._changed:
+            if isinstance(index, LoggedIndex):
+                index.tie()
 
     def _is_routine(self, change: pb.QueueChange) -> bool:
         """Return whether no checkpoint can store a change, or the earlier ones, before the log has the step."""
@@ -131,7 +142,7 @@ class Replica:
         if kind == "published":
             index = find_index(self.queues, change.uid, change.level)
             return index is not None and change.published.first >= index.next_seq
-        return kind in ("acknowledged", "delivered", "marked")
+        return kind in ("acknowledged", "moved", "delivered", "marked")
 
     def _puts(self, changes: Sequence[pb.QueueChange], bodies: dict[bytes, list[bytes]]) -> list[Put]:
         """Return the bodies of new messages, with a reference for each queue."""
@@ -152,7 +163,9 @@ class Replica:
         elif kind == "published":
             await self._publish(index, change.published)
         elif kind == "acknowledged":
-            await self._acknowledge(index, change.acknowledged)
+            await self._acknowledge(index, change.acknowledged, moved=False)
+        elif kind == "moved":
+            await self._acknowledge(index, change.moved, moved=True)
         elif kind == "delivered":
             index.deliver(_range(change.delivered.first, change.delivered.count), change.delivered.deliveries)
             self._changed[index] = None
@@ -199,7 +212,7 @@ class Replica:
                 index.deliver(range(seq, seq + 1), times)
         self._changed[index] = None
 
-    async def _acknowledge(self, index: QueueIndex, change: pb.MirrorAcknowledged) -> None:
+    async def _acknowledge(self, index: QueueIndex, change: pb.MirrorAcknowledged, *, moved: bool) -> None:
         # Numbers that are not held must not be journaled: they may still arrive while the mirror is catching up.
         held = index.holding(_range(change.first, change.count))
         if change.total_bytes and sum(map(len, held)) == change.count:
@@ -207,7 +220,10 @@ class Replica:
         else:
             size, ids = await in_thread(partial(_read_sizes_and_ids, index, held)) if held else (0, [])
         for seqs in held:
-            index.acknowledge(seqs)
+            if moved and isinstance(index, LoggedIndex):
+                self._moved.append((index, seqs))
+            else:
+                index.acknowledge(seqs)
         index.recovered_bytes -= size
         self._released += ids
         self._changed[index] = None
@@ -230,8 +246,9 @@ class Replica:
         wal = self.storage.wal
         taken = [index.take() for index in self._changed]
         indexes = [position.owner for position in taken if isinstance(position, LoggedPosition)]
-        if indexes or (sync and wal.unsynced):
-            await self.storage.writer.run(partial(wal.append, indexes, puts, sync=sync))
+        moved, self._moved = self._moved, []
+        if indexes or moved or (sync and wal.unsynced):
+            await self.storage.writer.run(partial(wal.append, indexes, puts, sync=sync, moved=moved))
         self.storage.persistent.postponed = {}
         released, self._released = self._released, []
         self.storage.persistent.remove(released)

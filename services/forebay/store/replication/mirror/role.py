@@ -182,6 +182,7 @@ class Mirror:
             queues=replica.inventory(),
             full_copy=replica is not self.volume.replica,
             accepts_pieces=True,
+            accepts_moves=True,
             sync_seconds=self.volume.disk.worst_seconds,
         )
 

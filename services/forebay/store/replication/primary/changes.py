@@ -67,6 +67,12 @@ def acknowledged(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
             yield pb.QueueChange(uid=uid, level=run.level, acknowledged=change)
 
 
+def moved(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
+    """Like `acknowledged`, for the source of a move."""
+    for change in acknowledged(uid, runs):
+        yield pb.QueueChange(uid=uid, level=change.level, moved=change.acknowledged)
+
+
 def delivered(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
     """Yield the changes that update the delivery counts of fetched messages."""
     for run in runs:

@@ -149,6 +149,7 @@ class Connector:
     async def _stream(self, name: str, call: ReplicateCall, catch_up: CatchUp) -> None:
         link = self._in_sync.links[name] = Link(name, call, self._clock, self._source.disk, self._in_sync.notify)
         link.accepts_pieces = catch_up.accepts_pieces
+        link.accepts_moves = catch_up.accepts_moves
         running = asyncio.ensure_future(link.run())
         try:
             catch_up.begin(link)

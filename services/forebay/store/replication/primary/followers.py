@@ -71,6 +71,11 @@ class Followers:
         self._writing, self.local_write = (), None
         await self.in_sync.commit()
 
+    @property
+    def store_moves(self) -> bool:
+        """Whether every mirror stores the removals of a move with it. One that is catching up may miss them."""
+        return all(link.accepts_moves and link.in_sync for link in self.in_sync.links.values())
+
     def leads(self, resume: Callable[[], None]) -> bool:
         """See `InSyncSet.leads`."""
         return self._leading and self.in_sync.leads(resume)

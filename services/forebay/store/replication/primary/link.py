@@ -53,6 +53,7 @@ class Link:
         """`disk` is the primary's. `on_change` is called after each answer, and after the failure."""
         self.name = name
         self.accepts_pieces = False
+        self.accepts_moves = False
         self.failure = ""
         self.stalled = False
         """It failed because the mirror stopped answering."""
