@@ -1,23 +1,21 @@
 """What a confirm promises: kind of queue, persistence, body size, targets and fsync mode, across a power loss."""
 
-from dataclasses import replace
 from random import Random
 
 import pytest
 from pika.spec import Basic, Confirm
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.msgstore import QueueIndex
 from forebay.msgstore.bodies import slab_index
 from forebay.msgstore.queue_index.records import EMBED_BELOW
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing import registry
-from forebay.store.backing.proxy import QueueProxy
 from forebay.store.backing.registry import BUILT_IN, opener
 from support.common.fake_clock import FakeClock, settle
 from support.common.power_loss import PowerLossDisk
 from support.store.amqp_peer import AmqpPeer
 from support.store.hub import CONFIRMED, HubHarness, queue
+from support.store.moves import PlugInQueue
 
 SIZES = 0, 10, EMBED_BELOW - 100, EMBED_BELOW - 1, EMBED_BELOW, 300_000
 """The threshold applies to the body together with its properties, which take less than 100 bytes."""
@@ -81,14 +79,6 @@ async def test_power_loss_right_after_a_confirm_keeps_exactly_the_durable_messag
     # A batch, as gRPC sends it, mixes the sizes in one commit.
     assert await core.publish("all", *BODIES, transient=transient) == [CONFIRMED] * len(BODIES)
     await lose_power(BODIES * 2)
-
-
-class PlugInQueue(QueueProxy):
-    """Keeps its own index files instead of using the write-ahead log."""
-
-    @classmethod
-    async def open(cls, environment):
-        return cls(await opener(BUILT_IN)(replace(environment, open_index=QueueIndex)))
 
 
 async def pass_interval(core):

@@ -20,6 +20,7 @@ from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.arguments import checked
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.subscription import Subscription
 from forebay.store.queueing.loop_pass import INPUT
 from forebay.util.reply_queues import DIRECT_REPLY_TO
 
@@ -262,18 +263,31 @@ class Channel:
         return (Method.TX_SELECT_OK,)
 
     async def _tx_commit(self) -> Reply:
-        """Store the messages before the settlements, which a full disk would otherwise commit without them."""
+        """Store the messages and the acknowledgements in one move. Other settlements follow it."""
         transaction = self._end_transaction()
+        for subscription in _subscriptions(transaction.settlements):
+            subscription.check()
         self.publishing.refusal = None
-        with self._broker.publisher.in_one_commit():
+        later = transaction.settlements
+        with self._broker.publisher.in_one_move() as move:
             for envelope, body in transaction.messages:
                 self.publishing.publish(envelope, [body])
+            self._broker.publisher.flush()
+            if move.atomic:
+                acknowledged = (each for deliveries, how in later if how == pb.DISPOSITION_ACK for each in deliveries)
+                self.consuming.settle(acknowledged, pb.DISPOSITION_ACK)
+                later = [(deliveries, how) for deliveries, how in later if how != pb.DISPOSITION_ACK]
         await self.publishing.drain()
         if self.publishing.refusal is not None:
             raise AmqpError(Code.PRECONDITION_FAILED, f"the commit is incomplete: {self.publishing.refusal}")
-        for settlement in transaction.settlements:
+        if self.closed:
+            return None
+        await move.committed()
+        for settlement in later:
             self.consuming.settle(*settlement)
-        for queue in {each.queue for deliveries, _ in transaction.settlements for _, (each, _) in deliveries}:
+        for queue in {
+            each.queue for each in _subscriptions(later if move.stores_removals else transaction.settlements)
+        }:
             await queue.flush_settlements()
         return (Method.TX_COMMIT_OK,)
 
@@ -287,3 +301,7 @@ class Channel:
         transaction = self.transaction
         self.transaction = Transaction()
         return transaction
+
+
+def _subscriptions(settlements: list[tuple[list[Delivery], int]]) -> set[Subscription]:
+    return {subscription for deliveries, _ in settlements for _, (subscription, _) in deliveries}

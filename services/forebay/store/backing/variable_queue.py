@@ -91,6 +91,11 @@ class VariableQueue:
         queue._after_operation()
         return queue
 
+    @property
+    def index(self) -> QueueIndex:
+        """The queue's index."""
+        return self._index
+
     # Publishing
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
         """See `BackingQueue`."""

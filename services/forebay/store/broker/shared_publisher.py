@@ -11,6 +11,7 @@ from operator import itemgetter
 from typing import NamedTuple, Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.queueing.commit.moves import Move
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.loop_pass import INPUT, LoopPass
 from forebay.store.queueing.publishing.messages import Messages
@@ -85,7 +86,6 @@ class SharedPublisher:
         """By `_Share.order`."""
         self._finished: deque[_Share] = deque()
         self._reporting = False
-        self._needs_commit = False
         self._waiting: dict[Callable[[], None], None] = {}
 
     @cached_property
@@ -137,14 +137,15 @@ class SharedPublisher:
             self.flush()
 
     @contextmanager
-    def in_one_commit(self) -> Iterator[None]:
-        """Make the messages of a block, which must not await, ready together, including the transient ones."""
-        self._needs_commit = True
-        try:
-            yield
+    def in_one_move(self) -> Iterator[Move]:
+        """Store what a block publishes and acknowledges together. It must not await.
+
+        After a `flush`, the move is `atomic` unless a message was refused, or a queue stores it separately.
+        """
+        self.flush()
+        with self._hub.moves.open() as move:
+            yield move
             self.flush()
-        finally:
-            self._needs_commit = False
 
     def flush(self) -> None:
         """Pass the pending messages to their queues."""
@@ -185,12 +186,13 @@ class SharedPublisher:
             contents.append(content)
             targets.append(names)
         messages = Messages.routed(contents, attributes, targets)
-        messages.needs_commit = self._needs_commit
         if self._origins:
             names, numbers, ordered = zip(*self._origins, strict=True)
             messages.origin = pb.Origin(publisher=names[0], numbers=numbers, ordered=all(ordered))
             self._origins = []
-        self._session.submit(messages, partial(self._finish, shares))
+        outcomes = self._session.submit(messages, partial(self._finish, shares))
+        if (move := self._hub.moves.current) and outcomes.has_refusals:
+            move.atomic = False
 
     def _finish(self, shares: list[_Share], outcomes: PendingConfirm) -> None:
         for share in shares:

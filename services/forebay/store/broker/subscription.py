@@ -5,7 +5,7 @@ from typing import Protocol
 
 import structlog
 
-from forebay.runtime.errors import ServiceError, UnavailableError
+from forebay.runtime.errors import NotFoundError, ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.broker.queue import Queue
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
@@ -148,6 +148,14 @@ class Subscription:
     def settle(self, settlements: Sequence[Settlement]) -> None:
         """Settle deliveries, unless the queue has already taken them back."""
         self._on_queue(self.queue.settle, settlements)
+
+    def check(self) -> None:
+        """Raise `ServiceError` if the queue still exists, but has taken back the deliveries or is about to."""
+        failure = self.consumer.failure
+        if failure and not isinstance(failure, NotFoundError):
+            raise failure
+        if not self.consumer.left:
+            self.queue.settle(self.consumer, ())
 
     def cancel(self) -> None:
         """Stop consuming. The deliveries so far can still be settled."""

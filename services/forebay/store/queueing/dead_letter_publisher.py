@@ -1,8 +1,13 @@
-"""Forwards a queue's dead letters. A message leaves the queue only after its dead letter is durable."""
+"""Forwards a queue's dead letters.
+
+A message leaves the queue in the same move in which its dead letter arrives. If a target keeps its own files, or none
+is durable, the message leaves once they have confirmed.
+"""
 
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence, Set
+from functools import partial
 from math import inf
 from typing import NamedTuple
 
@@ -12,6 +17,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Run, Span, spans_of, total
 from forebay.store.backing.run_queue import count_fitting
 from forebay.store.queueing import dead_letters
+from forebay.store.queueing.commit.moves import Move
 from forebay.store.queueing.dead_letters import Reason
 from forebay.store.queueing.parked_letters import (
     BATCH_BYTES,
@@ -23,6 +29,7 @@ from forebay.store.queueing.parked_letters import (
 )
 from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import QueueCore
+from forebay.store.queueing.queue_moves import QueueMoves
 from forebay.store.queueing.route_watch import RouteWatch
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.stored_rejections import StoredRejections
@@ -49,6 +56,8 @@ class Accepted(NamedTuple):
     """Reason why the others must wait; empty during a configuration change."""
     unrouted: Set[int] = frozenset()
     """Positions of those among `letters` that have no target, to which `problem` then refers."""
+    refused: Set[int] = frozenset()
+    """Positions of those among `letters` that a target has not taken."""
 
 
 class Forwarded(NamedTuple):
@@ -82,6 +91,7 @@ class DeadLetterPublisher:
         self,
         core: QueueCore,
         forward: Forward,
+        moves: QueueMoves,
         topology: Topology,
         guarded: Callable[[Callable[[], None]], None],
         *,
@@ -94,6 +104,7 @@ class DeadLetterPublisher:
         """Letters without a target, which count towards the queue's length limits."""
         self._core = core
         self._forward = forward
+        self._moves = moves
         self._topology = topology
         self._on_expired = on_expired
         self._guarded = guarded
@@ -297,9 +308,13 @@ class DeadLetterPublisher:
             return
         letters = self._letters([content for run in loaded for content in run.contents or ()], batch.cause.reason)
         size = sum(run.size_bytes for run in loaded)
-        accepted = self._forward(
-            self._core.spec, letters, lambda done: self._guarded(lambda: self._finish(batch, seqs, size, done))
-        )
+        moved: set[int] = set()
+        finish = partial(self._finish, batch, seqs, size, moved)
+        with self._moves.all.open() as move:
+            accepted = self._forward(self._core.spec, letters, lambda done: self._guarded(lambda: finish(done)))
+            if move.targets and move.atomic:
+                moved.update(set(range(accepted.letters)).difference(accepted.unrouted, accepted.refused))
+                self._release_with(move, batch.select([seqs[at] for at in sorted(moved)]))
         if accepted.letters:
             self._in_flight += 1
             self._in_flight_bytes += size
@@ -326,7 +341,9 @@ class DeadLetterPublisher:
             for content in contents
         ]
 
-    def _finish(self, batch: LetterBatch, seqs: Sequence[int], size: int, outcome: Forwarded) -> None:
+    def _finish(self, batch: LetterBatch, seqs: Sequence[int], size: int, moved: Set[int], outcome: Forwarded) -> None:
+        """Handle the outcome of a batch. The `moved` letters have left, even if a temporary target has crashed."""
+        outcome = outcome._replace(failed=outcome.failed - moved, parked=outcome.parked - moved)
         self._in_flight -= 1
         self._in_flight_bytes -= size
         self._count(outcome)
@@ -336,8 +353,8 @@ class DeadLetterPublisher:
             self._retry_seconds = MIN_RETRY_SECONDS
         if outcome.parked:
             self._park_refused(batch.select([seqs[at] for at in sorted(outcome.parked)]), outcome.problem)
-        waiting = outcome.failed | outcome.parked | outcome.unrouted
-        self._release(batch.select([seqs[at] for at in range(outcome.letters) if at not in waiting]))
+        skipped = outcome.failed | outcome.parked | outcome.unrouted | moved
+        self._release(batch.select([seqs[at] for at in range(outcome.letters) if at not in skipped]))
         self._core.wake()
 
     def _park_refused(self, batches: Sequence[LetterBatch], problem: str) -> None:
@@ -379,10 +396,25 @@ class DeadLetterPublisher:
         self.problem = problem
 
     def _release(self, batches: Sequence[LetterBatch]) -> None:
-        core = self._core
+        runs = self._core.backing.held([batch.span for batch in batches])
         for span, cause in batches:
-            core.end_dead_lettering(core.backing.held([span]))
             self._remove([span], cause.reason)
+        self._note_released(batches, runs)
+
+    def _release_with(self, move: Move, batches: Sequence[LetterBatch]) -> None:
+        core = self._core
+        if expired := [span for span, cause in batches if cause.reason == dead_letters.EXPIRED]:
+            self._on_expired(expired)
+            core.request_commit()
+        spans = [batch.span for batch in batches]
+        # Without their contents, which the queue may page out meanwhile.
+        runs = [run.with_contents(None) for run in core.backing.held(spans)]
+        self._moves.remove(move, spans, lambda: self._guarded(lambda: self._note_released(batches, runs)))
+
+    def _note_released(self, batches: Sequence[LetterBatch], runs: Sequence[Run]) -> None:
+        core = self._core
+        core.end_dead_lettering(runs)
+        for span, cause in batches:
             cause.remaining -= span.count
             if cause.rejection and not cause.remaining:
                 core.wait(cause.rejection)

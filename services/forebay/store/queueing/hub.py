@@ -96,13 +96,14 @@ class QueueHub:
             on_full=partial(self._on_disk_full, False),
             write_output=self.loop_pass.write_now,
         )
+        self.moves = self._committer.moves
         self._followers = followers
         self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
         self._temporary_committer: GroupCommitter | None = None
         self.router = MessageRouter(self._committer_of)
         memory = self.memory
         hooks = MemoryHooks(memory.queues.changed, memory.grew, memory.deliveries, memory.process.expect)
-        self._links = HubLinks(self._forward, self.router.topology, hooks, self.listeners)
+        self._links = HubLinks(self._forward, self.moves, self.router.topology, hooks, self.listeners)
         self.unmanaged: set[str] = set()
         """UIDs of the queues from `add`, which `apply` leaves alone unless it lists them."""
         self._bindings: list[Binding] = []
@@ -530,6 +531,9 @@ class QueueHub:
     async def close(self) -> None:
         """Flush and close all queues. All sessions must have been closed."""
         await self.flush()
+        self.router.reconfiguring = True  # Further dead letters wait for the next start.
+        await self.flush()  # The last moves,
+        await self.flush()  # and the release of the bodies that their sources had.
         self.memory.stop()
         self._storage.logged.begin_stop()
         await asyncio.gather(*(process.stop() for process in self._queues.values()))

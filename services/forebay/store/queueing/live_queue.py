@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import structlog
 
+from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
@@ -23,6 +24,7 @@ from forebay.store.backing.variable_queue import VariableQueue
 from forebay.store.queueing import dead_letters, limits
 from forebay.store.queueing.claims.claim import QueueClaim
 from forebay.store.queueing.commit.group_committer import GroupCommitter
+from forebay.store.queueing.commit.moves import Moves
 from forebay.store.queueing.commit.waiters import CommitWaiter, FutureWaiter, RemovalFuture
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher, Forward
 from forebay.store.queueing.delivery.dispatcher import DeliveryDispatcher
@@ -42,6 +44,7 @@ from forebay.store.queueing.publishing.pending_confirm import (
 )
 from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
+from forebay.store.queueing.queue_moves import QueueMoves
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
@@ -83,6 +86,7 @@ class HubLinks(NamedTuple):
     """What all queues of a hub share."""
 
     forward: Forward
+    moves: Moves
     topology: Topology
     memory: MemoryHooks
     listeners: QueueListeners
@@ -122,7 +126,7 @@ class LiveQueue:
         self._has_marks = False
         """Whether `sequences` may have marks to write."""
         self._letters_arrived = self.has_letters = False
-        """Dead letters are synced in every fsync mode, because their source is about to delete the originals."""
+        """Dead letters are synced in every fsync mode, because their source deletes the originals."""
         self._publishes_arrived = self.has_publishes = False
         self._committing: list[CommitWaiter] = []
         self._taken = (0, 0)
@@ -141,9 +145,11 @@ class LiveQueue:
             deliveries=links.memory.deliveries,
             on_growth=self._grew,
         )
+        indexes = [level.index for level in self._built_in_levels if isinstance(level.index, LoggedIndex)]
+        self._moves = QueueMoves(self, self.core, indexes, links.moves, committer.followers)
         self.claim = QueueClaim(self.core)
         self.dead_letters = DeadLetterPublisher(
-            self.core, links.forward, links.topology, self._guarded, on_expired=self.claim.note_expired
+            self.core, links.forward, self._moves, links.topology, self._guarded, on_expired=self.claim.note_expired
         )
         self._limiter = LengthLimiter(
             self.core, self.dead_letters, lambda *ready: self.dispatcher.demand(*ready), on_overflow=self._overflowed
@@ -151,6 +157,7 @@ class LiveQueue:
         self.dispatcher: DeliveryDispatcher = DeliveryDispatcher(
             self.core,
             self.dead_letters,
+            self._moves,
             self._limiter.trim,
             self._guarded,
             committer.followers,
@@ -279,6 +286,8 @@ class LiveQueue:
         dispatcher = self.dispatcher
         if core.uncommitted or arrivals.stored or incoming.needs_commit or not self._built_in_levels:
             return False
+        if self._moves.all.current:
+            return False
         ready = len(core.backing)
         if ready > MAX_READY_WITHOUT_COMMIT or not (len(dispatcher.consumers) and dispatcher.leads):
             return False
@@ -321,7 +330,11 @@ class LiveQueue:
         """
         confirm.note(positions, outcome)
         confirm.wait()
-        self.core.wait(ConfirmWaiter(confirm, positions))
+        waiter = ConfirmWaiter(confirm, positions)
+        if move := self._moves.all.current:
+            self._moves.receive(move, waiter)
+        else:
+            self.core.wait(waiter)
 
     def _dead_letter_refused(self, incoming: IncomingBatch, positions: Sequence[int], confirm: PendingConfirm) -> None:
         """Dead-letter refused messages. If that fails, their publisher still has them."""
@@ -336,22 +349,22 @@ class LiveQueue:
     # Group commit
     def take(self) -> Batch | None:
         """See `CommitParticipant`."""
+        self.has_letters |= self._letters_arrived
+        self.has_publishes |= self._publishes_arrived
+        self._letters_arrived = self._publishes_arrived = False
         if self._failure or self._ended:
-            return None
+            return self._moves.take_tied()
         core = self.core
         if core.waiting or core.waiting_lazily:
             self._committing += core.take_waiters()
         self._taken = (core.uncommitted, core.uncommitted_bytes)
-        self.has_letters |= self._letters_arrived
-        self.has_publishes |= self._publishes_arrived
-        self._letters_arrived = self._publishes_arrived = False
         try:
             if self._has_marks:
                 self._mark_sequences()
             return core.backing.take()
         except Exception as error:  # noqa: BLE001 - only this queue crashes
             self.crash(error)
-            return None
+            return self._moves.take_tied()
 
     def mark_sequences(self) -> None:
         """See `CommitParticipant`."""
@@ -370,27 +383,24 @@ class LiveQueue:
         """See `CommitParticipant`."""
         if self._failure or self._ended:
             return False
+        core = self.core
         try:
-            return self._settle(batch) > 0
+            self._memory.changed(self)
+            if core.may_expire:
+                self.dispatcher.expire()
+            became_ready = core.backing.settle(batch) if batch else 0
+            count, size_bytes = self._taken
+            core.uncommitted -= count
+            core.uncommitted_bytes -= size_bytes
+            self._taken = (0, 0)
+            self.has_letters = self.has_publishes = False
+            waiters, self._committing = self._committing, []
+            for waiter in waiters:
+                waiter.committed()
         except Exception as error:  # noqa: BLE001 - only this queue crashes
             self.crash(error)
             return False
-
-    def _settle(self, batch: Batch | None) -> int:
-        core = self.core
-        self._memory.changed(self)
-        if core.may_expire:
-            self.dispatcher.expire()
-        became_ready = core.backing.settle(batch) if batch else 0
-        count, size_bytes = self._taken
-        core.uncommitted -= count
-        core.uncommitted_bytes -= size_bytes
-        self._taken = (0, 0)
-        self.has_letters = self.has_publishes = False
-        waiters, self._committing = self._committing, []
-        for waiter in waiters:
-            waiter.committed()
-        return became_ready
+        return became_ready > 0
 
     def dispatch(self) -> None:
         """See `CommitParticipant`."""

@@ -170,6 +170,7 @@ class QueueProcess:
         Contents are committed first, as always, so that the index never refers to a missing body.
         """
         await self._committer.wait_for_checkpoint(live)
+        await self._links.moves.wait_for(live)  # They write to its index.
         await self._committer.barrier()
         backing = live.core.backing
         try:
@@ -208,6 +209,7 @@ class QueueProcess:
             await asyncio.wait(self._calls)
         # Pending publishers get their outcomes from this commit.
         with suppress(UnavailableError), self.running() as live:
+            await self._links.moves.wait_for(live)
             if self.spec.temporary:  # On a full disk, the commit may need this space.
                 await live.purge()
             await live.committed()

@@ -154,16 +154,17 @@ async def test_get_interrupted_by_a_queue_crash_raises_unavailable(queues):
         await queues.hub.queue("q").get(1)
 
 
-async def test_dead_letters_are_resent_after_their_target_queue_crashes(queues):
+async def test_dead_letters_arrive_once_although_their_target_queue_crashes(queues):
     await queues.open(queue("q", dead_letter_address="dead"), queue("dead"))
     await queues.publish("q", b"1", b"2")
     tap = RecordingConsumer(queues.hub, "q")
     await tap.deliveries(2)
+    before = live(queues, "dead")
     inject_fault(queues, "dead", "settle")
     tap.settle(1, 2, REJECT)
     await queues.until(lambda: tap.poll() or tap.settled == [1, 2])
-    bodies = set(await queues.contents("dead"))
-    assert bodies == {b"1", b"2"}
+    await queues.until(lambda: live(queues, "dead") not in (None, before))
+    assert await queues.contents("dead") == [b"1", b"2"]
     assert queues.status("q").unacked == 0
 
 

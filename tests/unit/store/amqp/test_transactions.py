@@ -36,13 +36,13 @@ async def commit_until_power_loss(operation, body):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [1000, 100_000])
-async def test_all_queues_or_none_have_its_messages_and_nothing_is_lost(monkeypatch, size):
+async def test_its_messages_and_acknowledgement_are_all_stored_or_none(monkeypatch, size):
     monkeypatch.setattr(shared_publisher, "MAX_BATCH_BYTES", 2 * size)
     body = bytes(size)
     stored = [[body]] * 3
     for operation in count(1):
         answered, (tasks, *results) = await commit_until_power_loss(operation, body)
-        assert results == stored or (tasks, results) == ([b"task"], [[]] * 3)
+        assert (tasks, results) in (([], stored), ([b"task"], [[]] * 3))
         if answered:
             assert (tasks, results) == ([], stored)
             break

@@ -54,9 +54,9 @@ def delay_index_writes(process, seconds):
     writer = process.hub._committer._writer
     write = writer.write
 
-    async def delayed(batches, **options):
+    async def delayed(*changes, **options):
         await asyncio.sleep(seconds)
-        return await write(batches, **options)
+        return await write(*changes, **options)
 
     writer.write = delayed
 

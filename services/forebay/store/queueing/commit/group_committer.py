@@ -9,10 +9,12 @@ from typing import Literal, Protocol
 import structlog
 
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
+from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.store.queueing.commit.checkpoints import Checkpoints
 from forebay.store.queueing.commit.contents import PendingContents
 from forebay.store.queueing.commit.full_disk import FullDisk
+from forebay.store.queueing.commit.moves import Move, Moves
 from forebay.store.queueing.commit.participant import Batches, CommitParticipant
 from forebay.store.queueing.commit.schedule import CommitSchedule
 from forebay.store.queueing.commit.unlogged_writer import WRITERS, UnloggedWriter
@@ -24,6 +26,14 @@ log = structlog.stdlib.get_logger(__name__)
 
 class Followers(Protocol):
     """Replicas that must store a change before it is committed; see `replication.primary.followers`."""
+
+    pending: list[pb.QueueChange]
+    """The changes that `ship` sends."""
+
+    @property
+    def store_moves(self) -> bool:
+        """Whether all of them store the removals of a move with it."""
+        ...
 
     def ship(self, puts: Sequence[Put]) -> None:
         """Send them the changes so far, with these bodies."""
@@ -75,6 +85,7 @@ class GroupCommitter:
         self._fault = storage.fault
         self._pool = ThreadPoolExecutor(WRITERS, "store-index")
         self._schedule = CommitSchedule()
+        self.moves = Moves(self._schedule.request)
         self._contents = PendingContents()
         self._full_disk = FullDisk(clock, self._schedule, self._contents, on_full)
         self.unlogged = UnloggedWriter(self._pool)
@@ -103,9 +114,7 @@ class GroupCommitter:
         await future
 
     def leave(self, participant: CommitParticipant) -> None:
-        """Remove a queue from future commits."""
-        self._schedule.changed.pop(participant, None)
-        self._full_disk.postponed.pop(participant, None)
+        """Stop syncing a queue that has stopped. It stays in the next commit, because a move may need its changes."""
         self.unlogged.forget(participant)
 
     def run(self) -> Coroutine[None, None, None]:
@@ -142,11 +151,12 @@ class GroupCommitter:
         # Take, without awaiting: the commit is the state of all queues at one instant, here and on the mirrors.
         # Whatever happens from now on belongs to the next commit.
         barriers, self._barriers = self._barriers, []
-        batches = self._take()
+        moves = [*self.moves.pending]
+        batches = self._take(moves)
 
         # Write. The mirrors have been sent the changes already, so their disks work at the same time as this one.
         outcome = await self._writer.write(
-            batches, sync=self.policy.mode == "always", complete=not self._schedule.changed
+            batches, moves, sync=self.policy.mode == "always", complete=not self._schedule.changed
         )
 
         # Replicate. Any mirror that is in sync may become the primary, so all of them need what a client will see.
@@ -154,13 +164,13 @@ class GroupCommitter:
             await self.followers.commit()
 
         # Confirm last: no crash or failover can now take back a message that is confirmed or delivered.
-        self._confirm(outcome)
+        self._confirm(outcome, moves)
         self._finish(batches, outcome, barriers)
         # Trimming runs in the background. If it lags, a pause between commits slows the publishers down.
         if self._uses_log and (pause := self._trimmer.check()):
             await asyncio.wait([pause])
 
-    def _take(self) -> Batches:
+    def _take(self, moves: Sequence[Move]) -> Batches:
         """Take the changes and contents of a commit, and send them to the mirrors."""
         if self._full_disk.problem:
             self._full_disk.begin_commit()
@@ -175,16 +185,20 @@ class GroupCommitter:
             # A queue that skips this commit has its messages shipped too, and they need their numbers.
             for participant in list(changed):
                 participant.mark_sequences()
+            for move in moves:  # Also a postponed one, for a mirror that has caught up since.
+                self.followers.pending += move.mirror_changes
             self.followers.ship(puts)
         return batches
 
-    def _confirm(self, outcome: Outcome) -> None:
+    def _confirm(self, outcome: Outcome, moves: Sequence[Move]) -> None:
         """Notify those who wait for the written changes, then deliver the new messages."""
         whole, removals, _ = outcome
         filled = []
         for participant, batch in whole:
             if participant.settle(batch):
                 filled.append(participant)
+        if moves:
+            self.moves.finish(moves)
         if filled:
             self._write_output()  # Publishers go on while the deliveries are encoded.
             for participant in filled:

@@ -4,7 +4,7 @@ A commit is one record in the write-ahead log. Large contents go to the message 
 not logged write their own changes after it.
 
 New messages that do not fit on the disk are postponed and retried. Meanwhile the acknowledgements of their queues are
-committed without them, because those free the space.
+committed without them, because those free the space. A move is written or postponed as a whole.
 """
 
 import asyncio
@@ -18,6 +18,7 @@ from forebay.msgstore.wal.logged_index import LoggedPosition
 from forebay.store.backing.protocol import Batch
 from forebay.store.queueing.commit.contents import PendingContents
 from forebay.store.queueing.commit.full_disk import FullDisk
+from forebay.store.queueing.commit.moves import Move, tie_queues
 from forebay.store.queueing.commit.participant import Batches, CommitParticipant, Errors
 from forebay.store.queueing.commit.unlogged_writer import UnloggedWriter
 from forebay.store.storage import Storage
@@ -42,21 +43,23 @@ class CommitWriter:
         self._full_disk = full_disk
         self._unlogged = unlogged
 
-    async def write(self, batches: Batches, *, sync: bool, complete: bool) -> Outcome:
-        """Write the taken contents and batches. `complete` says that no queue with changes skips this commit."""
+    async def write(self, batches: Batches, moves: Sequence[Move], *, sync: bool, complete: bool) -> Outcome:
+        """Write the contents, batches and moves. `complete` says that no queue with changes skips this commit."""
         # Contents come first, so that no index entry on disk refers to a missing one.
         if self._contents.present:
             if complete:
-                await self._log_contents(batches, sync)
+                await self._log_contents(batches, moves, sync)
             await self._store_contents()
             self._contents.note_stored()
         if self._full_disk.problem:
-            return await self._write_on_full_disk(batches, sync)
-        failed = await self._write_batches(batches, sync)
-        return await self._free_space(batches, (), failed, sync) if failed else (batches, (), failed)
+            return await self._write_on_full_disk(batches, moves, sync)
+        failed = await self._write_batches(batches, moves, sync)
+        if failed or (moves and not moves[0].logged):
+            return await self._free_space(batches, (), moves, failed, sync)
+        return batches, (), failed
 
     # Contents
-    async def _log_contents(self, batches: Batches, sync: bool) -> None:
+    async def _log_contents(self, batches: Batches, moves: Sequence[Move], sync: bool) -> None:
         """Write the persistent contents in one record with the changes that refer to them, if the log takes them."""
         published, transient = self._contents.published.taken
         letters, transient_letters = self._contents.letters.taken
@@ -67,8 +70,10 @@ class CommitWriter:
         if not (all(participant.logged for participant, _ in batches) and self._trimmer.accepts(puts)):
             return
         with suppress(DiskFullError):
-            if written := self._append(batches, puts, sync, JournalPosition):
+            if written := self._append(batches, moves, puts, sync, JournalPosition):
                 await written
+            for move in moves:
+                move.note_logged()
             published.clear()
             letters.clear()
 
@@ -95,15 +100,20 @@ class CommitWriter:
 
     # Batches
     async def _write_batches(
-        self, batches: Batches, sync: bool, mode: type[JournalPosition] = JournalPosition
+        self, batches: Batches, moves: Sequence[Move], sync: bool, mode: type[JournalPosition] = JournalPosition
     ) -> Errors:
-        """Write the batches that need it, and return the errors."""
+        """Write the batches and moves that need it, and return the errors."""
         failed: Errors = {}
-        if written := self._append(batches, (), sync, mode):
-            try:
+        moves = moves and [move for move in moves if not move.logged]
+        try:
+            if written := self._append(batches, moves, (), sync, mode):
                 await written
-            except DiskFullError as error:
-                failed = {each: error for each, batch in batches if each.logged and batch and batch.needs_disk}
+        except DiskFullError as error:
+            failed = {each: error for each, batch in batches if each.logged and batch and batch.needs_disk}
+            failed |= dict.fromkeys(_affected(moves, mode), error)
+        else:
+            for move in moves:
+                move.note_logged()
         others = []
         for participant, batch in batches:
             if not participant.logged and batch and batch.needs_disk:
@@ -112,7 +122,7 @@ class CommitWriter:
         return failed | await self._unlogged.write(others, sync=sync) if others else failed
 
     def _append(
-        self, batches: Batches, puts: Sequence[Put], sync: bool, mode: type[JournalPosition]
+        self, batches: Batches, moves: Sequence[Move], puts: Sequence[Put], sync: bool, mode: type[JournalPosition]
     ) -> asyncio.Future[None] | None:
         """Start writing the record of the logged queues, if there is anything to write."""
         indexes = []
@@ -122,32 +132,52 @@ class CommitWriter:
                 for position in batch.taken:
                     if type(position) is LoggedPosition and position.owner.unlogged:
                         indexes.append(position.owner)  # noqa: PERF401 - mostly there is one
-        if not (indexes or puts):
+        moved = [removal for move in moves for removal in move.removals] if moves else []
+        if not (indexes or puts or moved):
             return None
         self.sections += len(indexes)
-        return self._thread.run(partial(self._wal.append, indexes, puts, sync=sync, mode=mode))
+        return self._thread.run(partial(self._wal.append, indexes, puts, sync=sync, mode=mode, moved=moved))
 
     # A full disk
-    async def _write_on_full_disk(self, batches: Batches, sync: bool) -> Outcome:
-        postponed = [each for each in batches if self._full_disk.must_wait(each[0])]
-        ready = [each for each in batches if not self._full_disk.must_wait(each[0])]
-        failed = await self._write_batches(ready, sync)
-        return await self._free_space(ready, postponed, failed, sync)
+    async def _write_on_full_disk(self, batches: Batches, moves: Sequence[Move], sync: bool) -> Outcome:
+        waiting: set[CommitParticipant] = set()
+        for group in tie_queues((participant for participant, _ in batches), moves):
+            if any(map(self._full_disk.must_wait, group.queues)):
+                waiting.update(group.queues)
+        ready = [each for each in batches if each[0] not in waiting]
+        failed = await self._write_batches(ready, [move for move in moves if waiting.isdisjoint(move.targets)], sync)
+        return await self._free_space(ready, [each for each in batches if each[0] in waiting], moves, failed, sync)
 
-    async def _free_space(self, tried: Batches, postponed: Batches, failed: Errors, sync: bool) -> Outcome:
-        """Write what frees space, out of the batches that were postponed or did not fit."""
-        urgent = [
-            (participant, batch)
-            for participant, batch in tried
-            if isinstance(failed.get(participant), DiskFullError) and not participant.has_publishes
-        ]
-        for participant, batch in urgent:  # One by one, because the dead letters of another may not fit.
-            del failed[participant]
-            failed |= await self._write_batches([(participant, batch)], sync, Urgent)
+    async def _free_space(
+        self, tried: Batches, postponed: Batches, moves: Sequence[Move], failed: Errors, sync: bool
+    ) -> Outcome:
+        """Write what frees space, out of the batches and moves that were postponed or did not fit."""
+        failed = await self._write_letters(tried, moves, failed, sync)
         postponed = [*postponed, *(each for each in tried if isinstance(failed.get(each[0]), DiskFullError))]
         self._full_disk.postponed |= dict.fromkeys(participant for participant, _ in postponed)
         removals = [(each, batch._replace(arrivals=(0,) * len(batch.arrivals))) for each, batch in postponed if batch]
-        unwritten = await self._write_batches(removals, sync, Removals)
+        unwritten = await self._write_batches(removals, [move for move in moves if not move.targets], sync, Removals)
+        self._full_disk.postponed |= dict.fromkeys(unwritten)
         failed |= unwritten
         whole = [each for each in tried if each[0] not in failed]
         return whole, [each for each in removals if each[0] not in unwritten], failed
+
+    async def _write_letters(self, tried: Batches, moves: Sequence[Move], failed: Errors, sync: bool) -> Errors:
+        """Let the queues without publishes that did not fit use the reserve, and return the errors that remain."""
+        batch_of = dict(tried)
+        full = dict.fromkeys(queue for queue, error in failed.items() if isinstance(error, DiskFullError))
+        # One group at a time, because the dead letters of another may not fit.
+        for group in tie_queues(full, (move for move in moves if not full.keys().isdisjoint(move.targets))):
+            if not any(queue.has_publishes for queue in group.queues):
+                for queue in group.queues:
+                    del failed[queue]
+                batches = [(queue, batch_of[queue]) for queue in group.queues]
+                failed |= await self._write_batches(batches, group.moves, sync, Urgent)
+        return failed
+
+
+def _affected(moves: Sequence[Move], mode: type[JournalPosition]) -> list[CommitParticipant]:
+    """Return the queues that must wait because these moves did not fit. Sources do only if nothing else fits."""
+    if mode is Removals:
+        return [queue for move in moves for queue in move.sources if queue.logged]
+    return [queue for move in moves for queue in move.targets]

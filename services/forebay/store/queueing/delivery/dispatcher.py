@@ -21,6 +21,7 @@ from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
+from forebay.store.queueing.queue_moves import QueueMoves
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -81,6 +82,7 @@ class DeliveryDispatcher:
         self,
         core: QueueCore,
         dead_letters: DeadLetterPublisher,
+        moves: QueueMoves,
         returned: Callable[[], None],
         guarded: Callable[[Callable[[], object]], None],
         followers: Followers | None,
@@ -91,6 +93,7 @@ class DeliveryDispatcher:
         self._followers = followers
         self._core = core
         self._dead_letters = dead_letters
+        self._moves = moves
         self._resume = lambda: guarded(lambda: self.serve(has_turn=True))
         self._oldest: OrderedDict[Consumer, float] = OrderedDict()
         """For each consumer with unsettled deliveries, the time at which its oldest became the oldest. Ascending."""
@@ -350,12 +353,15 @@ class DeliveryDispatcher:
             self._dead_letters.discard(core.backing.held(spans), dead_letters_module.REJECTED, waiter)
         elif disposition == pb.DISPOSITION_REQUEUE and (delay_ms := delay_ms or core.spec.requeue_delay_ms):
             self.redelivery.postpone(spans, delay_ms, lambda: self._guarded(lambda: self._report(waiter)))
+        elif disposition == pb.DISPOSITION_REQUEUE:
+            self.redelivery.failed(spans)
+            self._report(waiter)
+        elif move := self._moves.all.current:
+            core.counters.acked += len(numbers)
+            self._moves.remove(move, spans, lambda: self._report(waiter))
         else:
-            if disposition == pb.DISPOSITION_REQUEUE:
-                self.redelivery.failed(spans)
-            else:
-                core.counters.acked += len(numbers)
-                core.ack(spans)
+            core.counters.acked += len(numbers)
+            core.ack(spans)
             if waiter:
                 core.wait_lazily(waiter)
 

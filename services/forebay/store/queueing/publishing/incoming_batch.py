@@ -48,7 +48,7 @@ class IncomingBatch:
         origin = messages.origin
         self.numbers = list(origin.numbers) if origin else None
         """The number of each message, if they are not consecutive from `first`."""
-        self.needs_commit = bool(origin or publisher or letters or messages.needs_commit)
+        self.needs_commit = bool(origin or publisher or letters)
         """Whether even its transient messages wait for a commit."""
         if origin or publisher:
             fields = server_fields(taken_ms, origin.publisher if origin else publisher, first, count, self.numbers)

@@ -22,8 +22,6 @@ class Messages:
         self.origin = origin
         self.contents = contents
         self._read = read
-        self.needs_commit = False
-        """Whether even the transient ones wait for a commit."""
         self.targets: list[tuple[str, ...]] | None = None
         """The queues of each message, if it has been routed already. `read` may then omit the bodies."""
 

@@ -49,6 +49,11 @@ class PendingConfirm:
         """Whether all outcomes are known."""
         return not self._waiting
 
+    @property
+    def has_refusals(self) -> bool:
+        """Whether a queue has refused any message so far."""
+        return self._highest >= REFUSED
+
     def note(self, positions: Sequence[int], outcome: int, reason: str = "") -> None:
         """Record one queue's outcome for the messages at these positions."""
         codes = self._codes

@@ -132,14 +132,14 @@ class MessageRouter:
         shares = [(queue, positions) for queue, positions in allowed if positions]
         admitted = [(queue, queue.admit(incoming, positions, b"", 0)) for queue, positions in shares]
         if refusal := _first_refusal(admitted):
-            if refusal.letters:
-                self.forward(source, letters[: refusal.letters], taken_ms, done)
-            return refusal
+            if not refusal.letters:
+                return refusal
+            return refusal._replace(refused=self.forward(source, letters[: refusal.letters], taken_ms, done).refused)
         incoming.ids = self._new_ids(len(letters))
         confirm = PendingConfirm(0, len(letters), 0, lambda confirm: done(_forwarded(confirm)))
         self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming.contents)))
         confirm.close()
-        return Accepted(len(letters), "")
+        return Accepted(len(letters), "", refused=frozenset(confirm.broken))
 
     def _forward_each(
         self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Callable[[Forwarded], None]
@@ -178,7 +178,8 @@ class MessageRouter:
         confirm = PendingConfirm(0, len(incoming.contents), 0, finish)
         self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming.contents)))
         confirm.close()
-        return Accepted(len(letters), _no_route(letters[min(unrouted)]) if unrouted else "", unrouted)
+        no_route = _no_route(letters[min(unrouted)]) if unrouted else ""
+        return Accepted(len(letters), no_route, unrouted, parked | confirm.broken)
 
     def _route_due(self, message: pb.Message) -> tuple[str, ...]:
         targets = delayed_routes.release(self.topology, message)

@@ -100,8 +100,8 @@ class HubPublisher:
         """Whether enough replicas are in sync to report outcomes. `wake` is called when that changes."""
         return not self._minimum.problem
 
-    def submit(self, messages: Messages, done: Callable[[PendingConfirm], None]) -> None:
-        """Like `publish`, without a place in a stream: `done` gets the outcomes whenever they are known."""
+    def submit(self, messages: Messages, done: Callable[[PendingConfirm], None]) -> PendingConfirm:
+        """Like `publish`, without a place in a stream. Returns the outcomes, which `done` gets once all are known."""
 
         def finish(confirm: PendingConfirm) -> None:
             self._submitted -= count
@@ -114,7 +114,9 @@ class HubPublisher:
         self._submitted += count
         self._pin(pinned)
         name = messages.origin.publisher.encode() if messages.origin else b""
-        self._publish(incoming, PendingConfirm(0, count, incoming.size_bytes, finish), name, 0)
+        confirm = PendingConfirm(0, count, incoming.size_bytes, finish)
+        self._publish(incoming, confirm, name, 0)
+        return confirm
 
     def _check(self, first: int, count: int) -> None:
         if self._next is not None and first != self._next:

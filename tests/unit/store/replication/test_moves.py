@@ -1,0 +1,147 @@
+"""A mirror stores a move as a whole, and a failover neither loses nor repeats it."""
+
+import asyncio
+from array import array
+
+import pytest
+
+from forebay.msgstore import DiskFullError
+from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.pb.store.v1 import store_pb2
+from forebay.store.backing.run import Run
+from forebay.store.replication.mirror.replica import Replica
+from forebay.store.replication.primary import changes
+from forebay.store.replication.steps import ReceivedStep
+from forebay.store.storage import Storage
+from support.common.fake_clock import FakeClock
+from support.store.hub import REJECT, RecordingConsumer
+from support.store.moves import RecordingDisk
+from support.store.simulation.world import scenario, simulate
+
+BODY = b"x" * 1000
+CONTENT = store_pb2.Message(body=BODY).SerializeToString()
+RUN = Run(0, [bytes(15) + b"1"], array("I", [len(CONTENT)]), [CONTENT], persistent=True)
+BEFORE, AFTER = ("source",), ("first", "second")
+UIDS = {name: name for name in (*BEFORE, *AFTER)}
+MOVE = ReceivedStep(
+    changes=[*changes.copied("first", RUN), *changes.copied("second", RUN), *changes.moved("source", [RUN])]
+)
+
+
+@pytest.fixture
+async def replica(tmp_path):
+    """A mirror whose queue `source` has the message in a segment file."""
+    replica = Replica(tmp_path, await Storage.open_on(RecordingDisk(), FakeClock()))
+    opened = [pb.QueueChange(uid=uid, opened=pb.MirrorOpened(next=[0])) for uid in UIDS]
+    await replica.apply(ReceivedStep(changes=[*opened, *changes.copied("source", RUN)]), sync=True)
+    await replica.storage.trimmer.trim()
+    replica.storage.disk.record()
+    yield replica
+    await replica.storage.close()
+
+
+@pytest.mark.parametrize("sync", [True, False])
+async def test_checkpoints_of_a_mirror_do_not_split_a_move(replica, sync):
+    write = replica._write
+    (source,) = replica.queues["source"]
+
+    async def write_between_checkpoints(*arguments, **options):
+        source.checkpoint(taken_only=True)
+        await write(*arguments, **options)
+        source.checkpoint(taken_only=True)
+
+    replica._write = write_between_checkpoints
+    await replica.apply(MOVE, sync=sync)
+    assert await replica.storage.disk.outcomes(BODY, **UIDS) == {BEFORE, AFTER}
+
+
+async def test_full_mirror_writes_no_part_of_a_move_when_it_closes(replica):
+    disk = replica.storage.disk
+    disk.limit = disk.used() + len(BODY) * 3 // 2
+    with pytest.raises(DiskFullError):
+        await replica.apply(MOVE, sync=True)
+    await asyncio.to_thread(replica.storage._close_preloaded)
+    assert await disk.outcomes(BODY, **UIDS) == {BEFORE}
+
+
+async def reject_first_message(world):
+    """Give the queue `work` a message, which goes to the other two queues when the function returned rejects it."""
+    world.queues["work"] = {"bindings": ["work"], "deadLetter": {"address": "both"}}
+    world.configure()
+    await world.until(lambda: "work" in world.primary.hub.router.queues)
+    assert await world.publish("work", size=5000)
+    primary = world.primary
+    consumer = primary.context.run(RecordingConsumer, primary.hub, "work")
+    await world.on(primary, consumer.deliveries(1))
+    await asyncio.sleep(1)
+    return lambda: primary.context.run(consumer.settle, 1, disposition=REJECT)
+
+
+async def counts(world):
+    return [len(await world.contents(name)) for name in ("work", "plain", "ranked")]
+
+
+@scenario
+async def test_dead_letter_that_has_reached_the_mirrors_has_left_its_source_there(world):
+    reject = await reject_first_message(world)
+    old = world.primary
+    followers = old.pod.primary.followers
+    commit = followers.commit
+
+    async def commit_and_die():
+        await commit()
+        if old.hub.moves.pending:
+            old.node.kill()
+            await asyncio.sleep(1000)
+
+    followers.commit = commit_and_die
+    reject()
+    await world.until(lambda: world.primary not in (None, old))
+    assert await counts(world) == [0, 1, 1]
+    old.node.start()
+    await world.check_replicas()
+
+
+@scenario
+async def test_mirror_of_an_earlier_release_removes_a_moved_message_one_step_later(world):
+    reject = await reject_first_message(world)
+    followers = world.primary.pod.primary.followers
+    assert followers.store_moves
+    old = world.mirrors()[0]
+    followers.in_sync.links[old.name].accepts_moves = False
+    replica = old.process.pod.volume.replica
+    change = replica._change
+
+    async def ignore_moves(each):
+        if not each.HasField("moved"):
+            await change(each)
+
+    replica._change = ignore_moves
+    reject()
+    await asyncio.sleep(1)
+    assert not followers.store_moves
+    assert await counts(world) == [0, 1, 1]
+    await world.check_replicas()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(3))
+def test_expired_messages_reach_each_target_once_while_pods_crash(seed):
+    async def run(world):
+        world.queues["work"] = {"bindings": ["work"], "ttl": "1s", "deadLetter": {"address": "both"}}
+        await world.start()
+        for _ in range(4):
+            for _ in range(3):
+                assert await world.publish("work", 3, size=world.random.choice([0, 5000]))
+            victim = world.random.choice([world.primary, world.random.choice(world.mirrors()).process])
+            victim.crash_loses_power = world.random.random() < 0.5
+            victim.crash_in = world.random.randint(1, 4)
+            await asyncio.sleep(20)
+            victim.crash_in = 0
+            await world.until(world.all_in_sync)
+        published = sorted(body for _, body in world.confirmed)
+        assert await world.contents("work") == []
+        assert [sorted(await world.contents(name)) for name in ("plain", "ranked")] == [published, published]
+        await world.check_replicas()
+
+    simulate(run, seed)
