@@ -16,7 +16,8 @@ from forebay.client.settings import ConsumeSettings, PublishSettings
 from forebay.client.store.consumer import Consumer, finish_settlements
 from forebay.client.store.messages import as_delay_ms
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
-from forebay.client.store.publisher import MESSAGES, Publisher
+from forebay.client.store.publish_window import MESSAGES
+from forebay.client.store.publisher import Publisher
 from forebay.client.store.topology import TIMEOUT, TopologyCalls
 from forebay.client.store.worker import Handler, Worker
 from forebay.pb.store.v1 import store_pb2 as pb

@@ -1,29 +1,25 @@
 """Publishes messages with confirms over a stream that reconnects and retransmits automatically."""
 
 import asyncio
-import heapq
-from bisect import bisect_right
-from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from itertools import accumulate, count
 from secrets import token_hex
 from types import TracebackType
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import Any, Self, TypeVar
 
 import grpc
-from google.protobuf.message import DecodeError
 from grpc.aio import AioRpcError
 
 from forebay.client.counts import PublishCounts
-from forebay.client.errors import ClosedError, OversizedError, ProtocolError, not_stored
+from forebay.client.errors import ClosedError, ProtocolError, not_stored
 from forebay.client.retrying import StreamRetry
 from forebay.client.settings import PublishSettings
+from forebay.client.store.confirm_waiters import STORED_OUTCOMES, ConfirmWaiters
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
+from forebay.client.store.publish_window import PublishWindow
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock
 from forebay.runtime.arguments import MAX_UINT64, as_integer, as_name
-from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.library_log import LibraryLogger
 
@@ -34,200 +30,6 @@ CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to end the stream."""
 
 log = LibraryLogger(__name__)
-
-
-STORED_OUTCOMES = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
-
-Waiter = asyncio.Future[pb.Confirm | None]
-
-
-class ConfirmWaiters:
-    """Futures that wait for outcomes, ordered by sequence number. Confirms must arrive in order."""
-
-    def __init__(self) -> None:
-        self._waiting: list[tuple[int, int, bool, Waiter]] = []
-        """A heap of sequence number, arrival order, whether the waiter claims the outcome, and the future."""
-        self._order = count()
-        self._failed = 0
-        """Number of messages that were not stored and whose outcome no waiter claimed."""
-        self._first: pb.Confirm | None = None
-        """The confirm of the first such message."""
-        self._first_address = ""
-
-    def wait_for_outcome(self, number: int) -> Waiter:
-        """Return a future for a message's confirm. The caller is responsible for handling a failure."""
-        return self._wait(number, claims=True)
-
-    def wait_through(self, number: int) -> Waiter:
-        """Return a future that resolves to None once all messages up to `number` have outcomes."""
-        return self._wait(number, claims=False)
-
-    def _wait(self, number: int, *, claims: bool) -> Waiter:
-        waiter: Waiter = asyncio.get_running_loop().create_future()
-        heapq.heappush(self._waiting, (number, next(self._order), claims, waiter))
-        return waiter
-
-    def confirm(self, confirm: pb.Confirm, address: str = "") -> None:
-        """Resolve the waiters for a confirmed range. `address` is that of its first message, if it was not stored."""
-        claimed = 0
-        while self._waiting and self._waiting[0][0] < confirm.first + confirm.count:
-            _, _, claims, waiter = heapq.heappop(self._waiting)
-            claimed += claims
-            if not waiter.done():
-                waiter.set_result(confirm if claims else None)
-        if confirm.outcome not in STORED_OUTCOMES and claimed < confirm.count:
-            self._failed += confirm.count - claimed
-            if self._first is None:
-                self._first, self._first_address = confirm, address
-
-    def fail(self, error: Exception) -> None:
-        """Fail all waiters."""
-        for *_, waiter in self._waiting:
-            if not waiter.done():
-                waiter.set_exception(error)
-        self._waiting.clear()
-
-    def raise_if_failed(self) -> None:
-        """Raise `NotStoredError` if any unclaimed message has failed since the last call."""
-        failed, first = self._failed, self._first
-        self._failed, self._first = 0, None
-        if first is not None:
-            raise not_stored(failed, first, self._first_address)
-
-
-MESSAGES = pb.PublishRequest.DESCRIPTOR.fields_by_name["messages"].number
-MAX_MESSAGE_BYTES = 64 << 20
-"""The highest `messages.maxSize` of any store. Sending more could break the stream that other messages share."""
-MAX_BATCH_BYTES = 16 << 20
-"""Keeps a request within gRPC's limit, whatever `PublishSettings.batch_bytes` is."""
-
-
-class Request(NamedTuple):
-    """Messages that are sent in one PublishRequest."""
-
-    first: int
-    """Sequence number of the first message."""
-    contents: list[bytes]
-    """The serialized messages."""
-    size_bytes: int
-
-    @property
-    def end(self) -> int:
-        """The sequence number after the last message."""
-        return self.first + len(self.contents)
-
-    def encoded(self) -> bytes:
-        """Return the serialized PublishRequest."""
-        return pb.PublishRequest(first=self.first).SerializeToString() + proto_wire.repeated(MESSAGES, self.contents)
-
-
-class PublishWindow:
-    """Numbers messages, batches them into requests, and keeps them for retransmission until they are confirmed."""
-
-    def __init__(self, settings: PublishSettings, first: int = 1) -> None:
-        """`first` is the number of the first message."""
-        self._settings = settings
-        self.next = first
-        """Sequence number of the next message."""
-        self.settled = first
-        """Number of the first message without an outcome."""
-        self.size_bytes = 0
-        """Size of the unconfirmed messages."""
-        self._waiting: list[bytes] = []
-        """Serialized messages that are not in a request yet."""
-        self._next_unbatched = first
-        """Sequence number of the first of those."""
-        self._requests: deque[Request] = deque()
-        """Requests that have been built and are not fully confirmed."""
-        self._sent = 0
-        """Number of those that were sent on the current stream."""
-        self._end = first
-        """The sequence number after the last message sent."""
-
-    def __len__(self) -> int:
-        return self.next - self.settled
-
-    @property
-    def full(self) -> bool:
-        """Whether the window has reached a limit."""
-        return len(self) >= self._settings.window_messages or self.size_bytes >= self._settings.window_bytes
-
-    @property
-    def ready(self) -> bool:
-        """Whether there is a request to send."""
-        return self._sent < len(self._requests) or bool(self._waiting)
-
-    def add(self, messages: Sequence[pb.Message]) -> int:
-        """Add messages and return the last one's number. Stops with `OversizedError` at one above 64 MiB."""
-        return self.add_serialized(list(map(pb.Message.SerializeToString, messages)))
-
-    def add_serialized(self, contents: Sequence[bytes]) -> int:
-        """Like `add`, for serialized messages."""
-        size = sum(map(len, contents))
-        for at, content in enumerate(contents if size > MAX_MESSAGE_BYTES else ()):
-            if len(content) > MAX_MESSAGE_BYTES:
-                self.add_serialized(contents[:at])
-                reason = f"its {len(content)} bytes exceed the limit of any store, {MAX_MESSAGE_BYTES}: split it"
-                refusal = pb.Confirm(
-                    first=self.next, count=1, outcome=pb.OUTCOME_REFUSED, reason=reason, too_large=True
-                )
-                raise OversizedError(1, refusal)
-        self._waiting += contents
-        self.next += len(contents)
-        self.size_bytes += size
-        return self.next - 1
-
-    def take(self) -> bytes:
-        """Return the next serialized request. Call it only if `ready`."""
-        if self._sent == len(self._requests):
-            self._requests.append(self._build_request())
-        request = self._requests[self._sent]
-        self._sent += 1
-        self._end = request.end
-        return request.encoded()
-
-    def _build_request(self) -> Request:
-        totals = list(accumulate(map(len, self._waiting[: self._settings.batch_messages])))
-        count = max(1, bisect_right(totals, min(self._settings.batch_bytes, MAX_BATCH_BYTES)))
-        request = Request(self._next_unbatched, self._waiting[:count], totals[count - 1])
-        del self._waiting[:count]
-        self._next_unbatched += count
-        return request
-
-    def oldest_address(self) -> str:
-        """Return the address of the first message without an outcome; empty if it is unknown."""
-        if not self._requests:
-            return ""
-        request = self._requests[0]
-        try:
-            return pb.Message.FromString(request.contents[self.settled - request.first]).address
-        except DecodeError:
-            return ""
-
-    def settle(self, confirm: pb.Confirm) -> None:
-        """Release confirmed messages. Raises `ProtocolError` for an unknown outcome or an out-of-order confirm."""
-        if confirm.outcome not in _OUTCOMES:
-            raise ProtocolError(f"the store returned unknown outcome {confirm.outcome}: upgrade the client")
-        if confirm.first != self.settled or not 0 < confirm.count <= self._end - self.settled:
-            raise ProtocolError(
-                f"the store confirmed {confirm.count} messages starting at {confirm.first} out of order: expected "
-                f"messages {self.settled} to {self._end - 1}"
-            )
-        self.settled += confirm.count
-        while self._requests and self._requests[0].end <= self.settled:
-            self.size_bytes -= self._requests.popleft().size_bytes
-            self._sent -= 1
-
-    def rewind(self) -> None:
-        """Prepare to resend all unconfirmed messages on a new stream."""
-        self._sent, self._end = 0, self.settled
-        if self._requests and self._requests[0].first < self.settled:
-            request = self._requests[0]
-            left = request.contents[self.settled - request.first :]
-            self._requests[0] = Request(self.settled, left, request.size_bytes)
-
-
-_OUTCOMES = {pb.OUTCOME_CONFIRMED, pb.OUTCOME_UNROUTED, pb.OUTCOME_REFUSED, pb.OUTCOME_DUPLICATE}
 
 
 class Publisher:

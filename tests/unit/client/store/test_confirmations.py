@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from forebay.client import ClosedError, NotStoredError
-from forebay.client.store.publisher import ConfirmWaiters
+from forebay.client.store.confirm_waiters import ConfirmWaiters
 from forebay.pb.store.v1 import store_pb2 as pb
 
 

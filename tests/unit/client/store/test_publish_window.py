@@ -2,7 +2,7 @@ import pytest
 
 from forebay.client import ProtocolError, PublishSettings
 from forebay.client.store.client import make_message
-from forebay.client.store.publisher import PublishWindow
+from forebay.client.store.publish_window import PublishWindow
 from forebay.pb.store.v1 import store_pb2 as pb
 
 SETTINGS = PublishSettings(batch_messages=3, batch_bytes=1000, window_messages=10, window_bytes=5000)
