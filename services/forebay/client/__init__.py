@@ -14,10 +14,13 @@ if TYPE_CHECKING:
     from forebay.client.errors import ArticleTooLargeError as ArticleTooLargeError
     from forebay.client.errors import ClientError as ClientError
     from forebay.client.errors import ClosedError as ClosedError
+    from forebay.client.errors import InvalidMessageError as InvalidMessageError
+    from forebay.client.errors import MissingExchangeError as MissingExchangeError
     from forebay.client.errors import NotKeptError as NotKeptError
     from forebay.client.errors import NotStoredError as NotStoredError
     from forebay.client.errors import OversizedError as OversizedError
     from forebay.client.errors import ProtocolError as ProtocolError
+    from forebay.client.errors import PublishDeniedError as PublishDeniedError
     from forebay.client.errors import SettledError as SettledError
     from forebay.client.lifecycle import LifecycleClient as LifecycleClient
     from forebay.client.outfeed.addressed_article import AddressedArticle as AddressedArticle
@@ -73,10 +76,13 @@ else:
             "ArticleTooLargeError",
             "ClientError",
             "ClosedError",
+            "InvalidMessageError",
+            "MissingExchangeError",
             "NotKeptError",
             "NotStoredError",
             "OversizedError",
             "ProtocolError",
+            "PublishDeniedError",
             "SettledError",
         ],
         "forebay.client.lifecycle": ["LifecycleClient"],

@@ -1,9 +1,12 @@
 """Errors that the clients raise themselves. Errors returned by a service are `ServiceError`s."""
 
+from copy import copy
+
 from forebay.pb.store.v1 import store_pb2
-from forebay.runtime import FieldViolation, InvalidArgumentError
+from forebay.runtime import FieldViolation, InvalidArgumentError, NotFoundError, PermissionDeniedError, ServiceError
 from forebay.runtime.errors import ClientError as ClientError
 from forebay.runtime.errors import ClosedError as ClosedError
+from forebay.runtime.errors import ForebayError
 
 
 class ArticleTooLargeError(ClientError):
@@ -38,17 +41,53 @@ NotKeptError = NotStoredError
 """Former name of `NotStoredError`."""
 
 
-class OversizedError(NotStoredError, InvalidArgumentError):
-    """A message exceeds the store's maximum size."""
+class InvalidMessageError(NotStoredError, InvalidArgumentError):
+    """A message has an invalid field."""
 
     def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
         super().__init__(count, confirm, message_address)
         self.violations = (FieldViolation("messages", confirm.reason),)
 
 
+class OversizedError(InvalidMessageError):
+    """A message exceeds the store's maximum size."""
+
+
+class MissingExchangeError(NotStoredError, NotFoundError):
+    """A message names an exchange that does not exist."""
+
+
+class PublishDeniedError(NotStoredError, PermissionDeniedError):
+    """The caller may not publish to a message's exchange or topic."""
+
+    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
+        super().__init__(count, confirm, message_address)
+        self.reason = "ACCESS_DENIED"
+
+
+MESSAGE_FAULTS: dict[int, type[NotStoredError]] = {
+    each.code.value[0]: each for each in (InvalidMessageError, MissingExchangeError, PublishDeniedError)
+}
+"""The error for each `Confirm.code`."""
+
+
 def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = "") -> NotStoredError:
     """Return the error for messages that were not stored, given the outcome and address of the first."""
-    return (OversizedError if confirm.too_large else NotStoredError)(count, confirm, message_address)
+    kind = OversizedError if confirm.too_large else MESSAGE_FAULTS.get(confirm.code, NotStoredError)
+    return kind(count, confirm, message_address)
+
+
+def with_fate(error: Exception, *, may_arrive: bool) -> Exception:
+    """Return a copy of a publisher's error that says what becomes of one message."""
+    if not isinstance(error, ForebayError):
+        return error
+    fate = "it was sent, and may still arrive" if may_arrive else "it was not sent, and never will be"
+    own = copy(error)
+    own.may_arrive = may_arrive
+    own.args = (f"{error.args[0]}. The message is not confirmed: {fate}",)
+    if isinstance(own, ServiceError):
+        own.message = own.args[0]
+    return own
 
 
 class SettledError(ClientError):

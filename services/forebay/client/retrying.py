@@ -47,15 +47,18 @@ class StreamRetry:
         if self._channel is not None:
             self._channel.problem, self._channel = "", None
 
-    async def wait_after(self, error: AioRpcError, channel: ClientChannel | None = None, *, led: bool = False) -> None:
+    async def wait_after(
+        self, error: AioRpcError, channel: ClientChannel | None = None, *, led: bool = False, retry: bool = False
+    ) -> None:
         """Wait before the next attempt, or raise `ServiceError` if the error is final or the timeout has passed.
 
-        After a redirect there is no wait, unless the previous attempt was redirected too.
+        After a redirect there is no wait, unless the previous attempt was redirected too. With `retry`, no error is
+        final.
         """
         if is_cancelled():  # as with `cancellable`
             raise asyncio.CancelledError from error
         failure = explain(error, channel)
-        if error.code() not in RETRYABLE_CODES and not is_transport_error(error.code(), failure):
+        if not retry and error.code() not in RETRYABLE_CODES and not is_transport_error(error.code(), failure):
             raise failure from error
         if led and self._waited:
             self._waited = False

@@ -53,6 +53,9 @@ class Resource(NamedTuple):
 class ForebayError(Exception):
     """Base class of the errors that Forebay raises deliberately. They can be pickled."""
 
+    may_arrive = False
+    """After a failed publish: whether the message may be stored all the same, so that a retry could duplicate it."""
+
     def __reduce__(self) -> tuple[Any, ...]:
         # The default calls the constructor with the message, which most subclasses do not take.
         return type(self).__new__, (type(self), *self.args), vars(self)

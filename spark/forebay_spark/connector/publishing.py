@@ -71,7 +71,7 @@ class BatchPublisher:
             pending.result()
 
     async def _send(self, name: str, contents: list[bytes], store: Store) -> None:
-        async with store.publisher(name, settings=self._settings) as publisher:
+        async with store.publisher(name, settings=self._settings, exclusive=False) as publisher:
             if (limit := self._limit) is None:
                 await publisher.send_serialized(contents)
                 return

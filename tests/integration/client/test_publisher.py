@@ -15,7 +15,7 @@ from forebay.client import (
     make_message,
 )
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import BackoffSettings, InvalidArgumentError, UnavailableError
+from forebay.runtime import BackoffSettings, InvalidArgumentError, PermissionDeniedError, UnavailableError
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.ports import free_port
@@ -151,16 +151,19 @@ async def test_unconfirmed_messages_are_resent_to_a_restarted_store(scripted):
     assert second.stored == bodies(40)
 
 
-async def test_invalid_argument_error_fails_the_publisher_permanently(store, scripted):
-    # gRPC loses a status that arrives while a batch is being written, so the next stream must fail too.
-    scripted.faults = [(0, False, InvalidArgumentError("message 1 has 17 MiB"))] * 20
-    publisher = store.publisher(settings=QUICK)
-    with pytest.raises(InvalidArgumentError, match="message 1 has"):
-        async with publisher:
-            await publisher.send(messages(500))
-    assert len(scripted.streams) < 20
-    with pytest.raises(InvalidArgumentError):
-        await publisher.send(messages(1))
+async def test_denied_stream_fails_the_publisher_permanently(scripted):
+    async def publish(requests, context):
+        await context.abort(grpc.StatusCode.PERMISSION_DENIED, "no access")
+
+    scripted.Publish = publish
+    async with serving(scripted) as port, Store.connect(f"127.0.0.1:{port}") as store:
+        publisher = store.publisher(settings=QUICK)
+        with pytest.raises(PermissionDeniedError, match="no access") as caught:
+            async with publisher:
+                await publisher.send(messages(500))
+        assert not caught.value.may_arrive
+        with pytest.raises(PermissionDeniedError):
+            await publisher.send(messages(1))
 
 
 async def test_store_publish_works_again_after_a_failure(store, scripted):

@@ -25,7 +25,7 @@ from forebay.client import (
     Store,
     make_message,
 )
-from forebay.client.store.publisher import MAX_MESSAGE_BYTES
+from forebay.client.store.publish_window import MAX_MESSAGE_BYTES
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.qualified_names import qualify, split
 

@@ -36,6 +36,7 @@ from forebay.runtime.arguments import (
     as_tls_directory,
 )
 from forebay.runtime.closing import Closing
+from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 
@@ -219,7 +220,7 @@ class Store(TopologyCalls, Closing):
         return self._route.channel.problem
 
     async def close(self) -> None:
-        """Close all calls and connections. Messages that `publish` is still waiting for may or may not be stored."""
+        """Close all calls and connections. Messages that `publish` has not sent yet never are."""
         if self._publisher and self._publisher._is_usable():
             await self._publisher.close()
         await finish_settlements(list(self._consumers))
@@ -242,10 +243,12 @@ class Store(TopologyCalls, Closing):
         reply_to: str = "",
         message_id: str = "",
         retain: bool = False,
+        timeout: Seconds | None = None,
     ) -> None:
         """Publish one message, and wait until every queue bound to its address has stored it.
 
-        Concurrent calls share requests and syncs. To send many messages from one task, use `publisher`.
+        Concurrent calls share requests and syncs. To send many messages from one task, use `publisher`. A message that
+        is given up before it was sent never is. An error's `may_arrive` says whether it may be stored all the same.
 
         Args:
             address: Routing address, e.g. `orders.eu.new`.
@@ -263,9 +266,11 @@ class Store(TopologyCalls, Closing):
             reply_to: Name of the queue for replies.
             message_id: The application's identifier. It is not used for deduplication.
             retain: If true, MQTT clients that subscribe later receive it too. An empty body deletes the retained one.
+            timeout: Seconds to wait. None means no limit of its own.
 
         Raises:
             NotStoredError: No queue is bound to the address, or the message was refused.
+            DeadlineExceededError: The timeout passed.
             UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
         message = make_message(
@@ -284,23 +289,28 @@ class Store(TopologyCalls, Closing):
             message_id=message_id,
             retain=retain,
         )
-        await self.publish_message(message)
+        await self.publish_message(message, timeout=timeout)
 
-    async def publish_message(self, message: pb.Message) -> None:
+    async def publish_message(self, message: pb.Message, *, timeout: Seconds | None = None) -> None:
         """Like `publish`, for a message that is already built.
 
         Args:
             message: A message from `make_message` or from a delivery. Its `exchange` and `address` route it.
+            timeout: Seconds to wait. None means no limit of its own.
 
         Raises:
             NotStoredError: No queue is bound to the address, or the message was refused.
+            DeadlineExceededError: The timeout passed.
             UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
+        await self._shared_publisher()._publish(message, timeout)
+
+    def _shared_publisher(self) -> Publisher:
         if self._publisher is None or not self._publisher._is_usable():
             self._route.endpoint()  # Raises at once if the client is closed or cannot work on this loop.
             self._publisher = self.publisher()
             self._publisher.start()
-        await self._publisher.publish(message)
+        return self._publisher
 
     async def publish_batch(
         self,
@@ -337,24 +347,38 @@ class Store(TopologyCalls, Closing):
                 call.cancel()
             return confirms
 
-        confirms = await self._call(publish)
-        if missing := len(messages) - sum(confirm.count for confirm in confirms):
-            raise ProtocolError(f"the store ended the stream and left {missing} messages without an outcome")
+        try:
+            confirms = await self._call(publish)
+            if missing := len(messages) - sum(confirm.count for confirm in confirms):
+                raise ProtocolError(f"the store ended the stream and left {missing} messages without an outcome")
+        except ForebayError as error:
+            error.may_arrive = True
+            raise
         return confirms
 
-    def publisher(self, name: str = "", first: int = 1, settings: PublishSettings | None = None) -> Publisher:
+    def publisher(
+        self,
+        name: str = "",
+        first: int | None = None,
+        settings: PublishSettings | None = None,
+        *,
+        exclusive: bool = True,
+    ) -> Publisher:
         """Create a publisher, which pipelines many messages over one stream.
 
         Args:
             name: Publisher name for deduplication. A queue skips messages whose number is not above the highest that it
-                has accepted under this name. Defaults to a random name.
-            first: Sequence number of the first message.
+                has accepted under this name. Defaults to a random name. While another publisher has the name, this one
+                waits for the retry timeout.
+            first: Sequence number of the first message; 1 by default. Pass it to repeat messages under their numbers.
+                Otherwise `publish` refuses to take an earlier publisher's message for its own.
             settings: Batch, window and retry settings.
+            exclusive: False if all publishers with this name send the same messages, so that they may run at once.
 
         Returns:
             The publisher, to be used with `async with`.
         """
-        return Publisher(self._route, name, first, settings or self._publish_settings)
+        return Publisher(self._route, name, first, settings or self._publish_settings, exclusive=exclusive)
 
     async def last_number(self, name: str) -> int:
         """Return the highest sequence number that any queue has stored from a named publisher.
@@ -369,7 +393,7 @@ class Store(TopologyCalls, Closing):
         return (await self._call(lambda stub: stub.GetPublisher(request, timeout=TIMEOUT))).last_number
 
     async def resume_publisher(self, name: str, settings: PublishSettings | None = None) -> Publisher:
-        """Create a named publisher that continues after its `last_number`.
+        """Create a named publisher that continues after its `last_number`. It waits while another has the name.
 
         Args:
             name: The publisher's name.
@@ -378,7 +402,9 @@ class Store(TopologyCalls, Closing):
         Returns:
             The publisher, to be used with `async with`. Its `next_number` says where to continue.
         """
-        return self.publisher(name, await self.last_number(name) + 1, settings)
+        publisher = self.publisher(name, settings=settings)
+        await publisher._resume(self.last_number)
+        return publisher
 
     def consume(
         self,

@@ -3,13 +3,25 @@
 import asyncio
 import heapq
 from itertools import count
+from typing import Any, Protocol
 
 from forebay.client.errors import not_stored
 from forebay.pb.store.v1 import store_pb2 as pb
 
 STORED_OUTCOMES = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
 
-Waiter = asyncio.Future[pb.Confirm | None]
+
+class Waiter(Protocol):
+    """The part of a future that receives an outcome."""
+
+    def done(self) -> bool:
+        """Return whether it wants no result any more."""
+
+    def set_result(self, result: Any, /) -> None:
+        """Receive the result."""
+
+    def set_exception(self, error: Exception, /) -> None:
+        """Receive a failure."""
 
 
 class ConfirmWaiters:
@@ -24,22 +36,26 @@ class ConfirmWaiters:
         self._first: pb.Confirm | None = None
         """The confirm of the first such message."""
         self._first_address = ""
+        self._may_arrive = False
 
-    def wait_for_outcome(self, number: int) -> Waiter:
-        """Return a future for a message's confirm. The caller is responsible for handling a failure."""
-        return self._wait(number, claims=True)
+    def wait_for_outcome(self, number: int, waiter: Waiter) -> None:
+        """Have a waiter receive a message's confirm. The caller is responsible for handling a failure."""
+        heapq.heappush(self._waiting, (number, next(self._order), True, waiter))
 
-    def wait_through(self, number: int) -> Waiter:
-        """Return a future that resolves to None once all messages up to `number` have outcomes."""
-        return self._wait(number, claims=False)
-
-    def _wait(self, number: int, *, claims: bool) -> Waiter:
-        waiter: Waiter = asyncio.get_running_loop().create_future()
-        heapq.heappush(self._waiting, (number, next(self._order), claims, waiter))
+    def wait_through(self, number: int) -> asyncio.Future[None]:
+        """Return a future that resolves once all messages up to `number` have outcomes."""
+        waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        heapq.heappush(self._waiting, (number, next(self._order), False, waiter))
         return waiter
 
-    def confirm(self, confirm: pb.Confirm, address: str = "") -> None:
-        """Resolve the waiters for a confirmed range. `address` is that of its first message, if it was not stored."""
+    def withdraw(self, end: int, settled: int) -> None:
+        """Note that no message from `end` on will be sent. `settled` is the first number without an outcome."""
+        self._waiting = [(min(each[0], end - 1), *each[1:]) for each in self._waiting]
+        heapq.heapify(self._waiting)
+        self.confirm(pb.Confirm(first=settled, outcome=pb.OUTCOME_CONFIRMED))
+
+    def confirm(self, confirm: pb.Confirm, address: str = "", *, may_arrive: bool = False) -> None:
+        """Resolve the waiters for a confirmed range. The other arguments describe messages that were not stored."""
         claimed = 0
         while self._waiting and self._waiting[0][0] < confirm.first + confirm.count:
             _, _, claims, waiter = heapq.heappop(self._waiting)
@@ -48,6 +64,7 @@ class ConfirmWaiters:
                 waiter.set_result(confirm if claims else None)
         if confirm.outcome not in STORED_OUTCOMES and claimed < confirm.count:
             self._failed += confirm.count - claimed
+            self._may_arrive |= may_arrive
             if self._first is None:
                 self._first, self._first_address = confirm, address
 
@@ -60,7 +77,11 @@ class ConfirmWaiters:
 
     def raise_if_failed(self) -> None:
         """Raise `NotStoredError` if any unclaimed message has failed since the last call."""
-        failed, first = self._failed, self._first
-        self._failed, self._first = 0, None
-        if first is not None:
-            raise not_stored(failed, first, self._first_address)
+        if self._first is None:
+            return
+        error = not_stored(self._failed, self._first, self._first_address)
+        error.may_arrive = self._may_arrive
+        self._failed = 0
+        self._first = None
+        self._may_arrive = False
+        raise error

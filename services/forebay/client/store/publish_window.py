@@ -60,7 +60,12 @@ class PublishWindow:
         self._sent = 0
         """Number of those that were sent on the current stream."""
         self._end = first
-        """The sequence number after the last message sent."""
+        """The sequence number after the last message sent on the current stream."""
+        self._stream_first = first
+        self.resent_end = first
+        """The sequence number after the last message sent on an earlier stream."""
+        self._probing = False
+        """Whether the oldest message is sent alone, and nothing else until it has its outcome."""
 
     def __len__(self) -> int:
         return self.next - self.settled
@@ -71,9 +76,35 @@ class PublishWindow:
         return len(self) >= self._settings.window_messages or self.size_bytes >= self._settings.window_bytes
 
     @property
+    def has_unsent(self) -> bool:
+        """Whether there are messages that the current stream has not sent."""
+        return self._end < self.next
+
+    @property
     def ready(self) -> bool:
         """Whether there is a request to send."""
-        return self._sent < len(self._requests) or bool(self._waiting)
+        return self._end < self.next and not (self._probing and self._sent)
+
+    @property
+    def in_flight(self) -> int:
+        """Number of messages that the current stream has sent, and that have no outcome."""
+        return self._end - self.settled
+
+    @property
+    def sent_end(self) -> int:
+        """The sequence number after the last message sent on any stream."""
+        return max(self._end, self.resent_end)
+
+    @property
+    def sent_only_one(self) -> bool:
+        """Whether the current stream has sent exactly one message."""
+        return self._end == self._stream_first + 1
+
+    def request_limits(self) -> tuple[int, int]:
+        """Return how many further messages, and how many bytes, fit into the window and into one request."""
+        settings = self._settings
+        max_count = min(settings.batch_messages, settings.window_messages - len(self))
+        return max_count, min(settings.batch_bytes, MAX_BATCH_BYTES, settings.window_bytes - self.size_bytes)
 
     def add(self, messages: Sequence[pb.Message]) -> int:
         """Add messages and return the last one's number. Stops with `OversizedError` at one above 64 MiB."""
@@ -85,15 +116,18 @@ class PublishWindow:
         for at, content in enumerate(contents if size > MAX_MESSAGE_BYTES else ()):
             if len(content) > MAX_MESSAGE_BYTES:
                 self.add_serialized(contents[:at])
-                reason = f"its {len(content)} bytes exceed the limit of any store, {MAX_MESSAGE_BYTES}: split it"
-                refusal = pb.Confirm(
-                    first=self.next, count=1, outcome=pb.OUTCOME_REFUSED, reason=reason, too_large=True
-                )
-                raise OversizedError(1, refusal)
+                raise oversized(self.next, content)
         self._waiting += contents
         self.next += len(contents)
         self.size_bytes += size
         return self.next - 1
+
+    def withdraw(self, first: int) -> None:
+        """Remove the messages from a number on, as far as they have never been sent."""
+        keep = max(0, first - self._next_unbatched)
+        self.size_bytes -= sum(map(len, self._waiting[keep:]))
+        del self._waiting[keep:]
+        self.next = self._next_unbatched + len(self._waiting)
 
     def take(self) -> bytes:
         """Return the next serialized request. Call it only if `ready`."""
@@ -132,17 +166,38 @@ class PublishWindow:
                 f"messages {self.settled} to {self._end - 1}"
             )
         self.settled += confirm.count
+        self._probing = False
         while self._requests and self._requests[0].end <= self.settled:
             self.size_bytes -= self._requests.popleft().size_bytes
             self._sent -= 1
 
     def rewind(self) -> None:
         """Prepare to resend all unconfirmed messages on a new stream."""
-        self._sent, self._end = 0, self.settled
+        self.resent_end = self.sent_end
+        self._sent = 0
+        self._end = self._stream_first = self.settled
         if self._requests and self._requests[0].first < self.settled:
             request = self._requests[0]
             left = request.contents[self.settled - request.first :]
             self._requests[0] = Request(self.settled, left, request.size_bytes)
+
+    def probe(self) -> None:
+        """After `rewind`: give each message of the oldest request its own, to find one that makes streams fail."""
+        if not self._requests:
+            return
+        request = self._requests.popleft()
+        singles = [Request(number, [each], len(each)) for number, each in enumerate(request.contents, request.first)]
+        self._requests.extendleft(reversed(singles))
+        self.size_bytes += sum(map(len, request.contents)) - request.size_bytes
+        self._probing = True
+
+
+def oversized(number: int, content: bytes) -> OversizedError:
+    """Return the error for a message above `MAX_MESSAGE_BYTES`."""
+    reason = f"its {len(content)} bytes exceed the limit of any store, {MAX_MESSAGE_BYTES}: split it"
+    return OversizedError(
+        1, pb.Confirm(first=number, count=1, outcome=pb.OUTCOME_REFUSED, reason=reason, too_large=True)
+    )
 
 
 _OUTCOMES = {pb.OUTCOME_CONFIRMED, pb.OUTCOME_UNROUTED, pb.OUTCOME_REFUSED, pb.OUTCOME_DUPLICATE}

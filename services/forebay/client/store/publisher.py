@@ -1,8 +1,10 @@
 """Publishes messages with confirms over a stream that reconnects and retransmits automatically."""
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
-from secrets import token_hex
+import math
+from collections import OrderedDict
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from copy import copy
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
@@ -10,16 +12,17 @@ import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.counts import PublishCounts
-from forebay.client.errors import ClosedError, ProtocolError, not_stored
-from forebay.client.retrying import StreamRetry
+from forebay.client.errors import MESSAGE_FAULTS, ClosedError, ProtocolError, not_stored, with_fate
+from forebay.client.retrying import StreamRetry, is_transport_error
 from forebay.client.settings import PublishSettings
-from forebay.client.store.confirm_waiters import STORED_OUTCOMES, ConfirmWaiters
-from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
-from forebay.client.store.publish_window import PublishWindow
+from forebay.client.store.confirm_waiters import STORED_OUTCOMES, ConfirmWaiters, Waiter
+from forebay.client.store.primary_discovery import Endpoint, PrimaryRoute, Redirect, cut_off
+from forebay.client.store.publish_window import MAX_MESSAGE_BYTES, PublishWindow, oversized
+from forebay.client.store.publisher_name import PublisherName
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import Clock, SystemClock
-from forebay.runtime.arguments import MAX_UINT64, as_integer, as_name
+from forebay.runtime import Clock, DeadlineExceededError, SystemClock, from_rpc_error
+from forebay.runtime.arguments import MAX_UINT64, Seconds, as_integer, as_name, as_seconds
+from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.library_log import LibraryLogger
 
@@ -32,23 +35,37 @@ CLOSE_SECONDS = 5.0
 log = LibraryLogger(__name__)
 
 
+class SingleMessage:
+    """A message whose caller waits for its outcome. It is numbered only as it is sent, so it can be withdrawn."""
+
+    __slots__ = ("content", "number", "waiter")
+
+    def __init__(self, content: bytes, waiter: Waiter) -> None:
+        self.content = content
+        self.waiter = waiter
+        self.number: int | None = None
+
+
 class Publisher:
     """A stream of numbered messages. Create it with `Store.publisher` and use it with `async with`.
 
     After a lost connection, unconfirmed messages are resent with the same name and numbers, so the store deduplicates
-    them. Leaving the context calls `flush`, unless an exception is propagating.
+    them. A refused message fails no other. Leaving the context calls `flush`, unless an exception is propagating.
     """
 
     def __init__(
         self,
         route: PrimaryRoute,
         name: str = "",
-        first: int = 1,
+        first: int | None = None,
         settings: PublishSettings | None = None,
         clock: Clock | None = None,
+        *,
+        exclusive: bool = True,
     ) -> None:
         """See `Store.publisher` for the arguments."""
-        self.name = as_name("name", name or "") or token_hex(8)
+        self._name = PublisherName(as_name("name", name or ""), exclusive=exclusive, has_first=first is not None)
+        self.name = self._name.text
         self.counts = PublishCounts()
         """Counts of the outcomes received so far."""
         self.tally = self.counts  # its former name
@@ -56,8 +73,15 @@ class Publisher:
         """The reason why the store currently blocks publishing; empty if it does not."""
         self._route = route
         self._settings = settings or PublishSettings()
-        self._window = PublishWindow(self._settings, as_integer("first", first, 0, MAX_UINT64))
-        self._yielded_at = first
+        self._window = PublishWindow(self._settings, 1 if first is None else as_integer("first", first, 0, MAX_UINT64))
+        self._singles: OrderedDict[SingleMessage, int] = OrderedDict()
+        """Those that have not been sent, each with its place in the order of submission."""
+        self._submitted = 0
+        self._doubtful_end = 0
+        """Messages below this number may have been stored by a stream that broke."""
+        self._connected = False
+        """Whether the store has responded on the current stream."""
+        self._yielded_at = self._window.next
         """Number of the last message after which `send` let the stream run."""
         self._confirmations = ConfirmWaiters()
         self._retrying = StreamRetry(
@@ -90,7 +114,7 @@ class Publisher:
     @property
     def next_number(self) -> int:
         """The sequence number that the next message will get."""
-        return self._window.next
+        return self._window.next + len(self._singles)
 
     def _is_usable(self) -> bool:
         """Return whether the publisher is running on the caller's event loop."""
@@ -105,7 +129,7 @@ class Publisher:
         """Queue messages for sending, waiting only while the unconfirmed window is full.
 
         They are batched automatically. Use `settled` or `flush` to wait for their outcomes. If the call is cancelled,
-        some or all of them may still be sent.
+        those that have not been sent are withdrawn, unless another call has queued messages behind them.
 
         Args:
             messages: The messages, in publish order.
@@ -136,7 +160,7 @@ class Publisher:
 
         Raises:
             NotStoredError: A message exceeds 64 MiB.
-            ServiceError: The stream failed permanently, e.g. because a message is malformed.
+            ServiceError: The stream failed permanently.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
         return await self._send(contents, self._window.add_serialized)
@@ -146,38 +170,90 @@ class Publisher:
     async def _send(self, messages: Sequence[M], add: Callable[[Sequence[M]], int]) -> int:
         step = self._settings.batch_messages
         number = self._window.next - 1
-        for offset in range(0, len(messages), step):
-            await self._wait_for_capacity()
-            self._has_work.set()
-            number = add(messages[offset : offset + step])
-        # Without this, a caller that never waits would fill the whole window before the first request leaves.
-        if number - self._yielded_at > step // 2:
-            self._yielded_at = number
-            await asyncio.sleep(0)
+        own_first = number + 1  # The first of this call's messages that no other call's have followed.
+        try:
+            for offset in range(0, len(messages), step):
+                await self._wait_for_capacity()
+                if self._window.next != number + 1:
+                    own_first = self._window.next
+                self._has_work.set()
+                number = add(messages[offset : offset + step])
+            # Without this, a caller that never waits would fill the whole window before the first request leaves.
+            if number - self._yielded_at > step // 2:
+                self._yielded_at = number
+                await asyncio.sleep(0)
+        except asyncio.CancelledError:
+            if self._window.next == number + 1:
+                self._window.withdraw(own_first)
+                self._confirmations.withdraw(self._window.next, self._window.settled)
+                self._has_capacity.set()
+            raise
         return number
 
-    async def publish(self, message: pb.Message) -> pb.Outcome:
-        """Publish one message and wait for its outcome.
+    async def publish(self, message: pb.Message, *, timeout: Seconds | None = None) -> pb.Outcome:
+        """Publish one message and wait for its outcome. If it is given up before it was sent, it never is.
 
         Args:
             message: The message.
+            timeout: Seconds to wait. None means no limit of its own.
 
         Returns:
-            `OUTCOME_CONFIRMED` or `OUTCOME_DUPLICATE`.
+            `OUTCOME_CONFIRMED`, or `OUTCOME_DUPLICATE` if it was resent, or repeated with `first`.
 
         Raises:
             NotStoredError: The message was unrouted or refused.
-            ServiceError: The stream failed permanently.
+            ServiceError: The timeout passed, or the stream failed permanently. See `may_arrive`.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
-        await self._wait_for_capacity()
-        waiter = self._confirmations.wait_for_outcome(self._window.add([message]))
+        return (await self._publish(message, timeout)).outcome
+
+    async def _publish(self, message: pb.Message, timeout: Seconds | None) -> pb.Confirm:
+        seconds = math.inf if timeout is None else as_seconds("timeout", timeout)
+        outcome: asyncio.Future[pb.Confirm] = asyncio.get_running_loop().create_future()
+        single = SingleMessage(message.SerializeToString(), outcome)
+        self._submit(single)
+        try:
+            confirm = await (outcome if seconds == math.inf else asyncio.wait_for(outcome, seconds))
+        except asyncio.CancelledError:
+            self._withdraw(single)
+            raise
+        except TimeoutError:
+            raise self._time_out(single, seconds, self._route.channel.problem) from None
+        except ForebayError as error:
+            raise self._failure_of(single, error) from error.__cause__
+        return self._checked(confirm, message.address)
+
+    def _submit(self, single: SingleMessage) -> None:
+        """Queue a message. Its waiter receives the confirm, or the failure of the publisher."""
+        if self._running is None or self.over:
+            raise with_fate(self._error, may_arrive=False) from self._error.__cause__
+        if len(single.content) > MAX_MESSAGE_BYTES:
+            raise oversized(self.next_number, single.content)
+        self._name.note_single_message()
+        self._submitted += 1
+        self._singles[single] = self._submitted
         self._has_work.set()
-        confirm = await waiter
-        assert confirm is not None  # noqa: S101 - guaranteed by `wait_for_outcome`
-        if confirm.outcome not in STORED_OUTCOMES:
-            raise not_stored(1, confirm, message.address)
-        return confirm.outcome
+
+    def _withdraw(self, single: SingleMessage) -> None:
+        self._singles.pop(single, None)
+        self._has_capacity.set()
+
+    def _time_out(self, single: SingleMessage, seconds: float, problem: str) -> Exception:
+        """Withdraw a message, and return the error for its caller."""
+        self._withdraw(single)
+        cause = problem or "check that the service is running, or raise the timeout"
+        return self._failure_of(single, DeadlineExceededError(f"no result within {seconds:g} s: {cause}"))
+
+    def _failure_of(self, single: SingleMessage, error: Exception) -> Exception:
+        return with_fate(error, may_arrive=single.number is not None)
+
+    def _checked(self, confirm: pb.Confirm, address: str) -> pb.Confirm:
+        """Return the confirm of a stored message, or raise `NotStoredError`."""
+        if confirm.outcome in STORED_OUTCOMES:
+            return confirm
+        error = not_stored(1, confirm, address)
+        error.may_arrive = confirm.first < self._doubtful_end
+        raise error
 
     async def settled(self, number: int) -> None:
         """Wait until every message up to a sequence number has an outcome.
@@ -201,11 +277,12 @@ class Publisher:
             ServiceError: The stream failed permanently.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
+        await self._wait_for_singles()
         await self.settled(self._window.next - 1)
         self._confirmations.raise_if_failed()
 
     async def close(self) -> None:
-        """End the stream. Messages without an outcome may or may not be stored."""
+        """End the stream. Messages that were sent and have no outcome may still arrive; the others are never sent."""
         if self._running is None:
             return
         self._ending = True
@@ -215,7 +292,23 @@ class Publisher:
         self._running.cancel()
         await asyncio.gather(self._running, return_exceptions=True)
 
+    async def _resume(self, last_number: Callable[[str], Awaitable[int]]) -> None:
+        """Before `start`: continue after the last number in the store, which no other publisher can raise any more."""
+        await self._acquire_name()
+        self._window = PublishWindow(self._settings, await last_number(self.name) + 1)
+        self._yielded_at = self._window.next
+        self._name.note_resumed()
+
+    async def _wait_for_singles(self) -> None:
+        """Wait until the messages of earlier `publish` calls have their numbers."""
+        submitted = self._submitted
+        while self._singles and next(iter(self._singles.values())) <= submitted:
+            self._has_capacity.clear()
+            await self._has_capacity.wait()
+
     async def _wait_for_capacity(self) -> None:
+        if self._singles:
+            await self._wait_for_singles()
         self._check()
         while self._window.full:
             self._has_capacity.clear()
@@ -230,10 +323,17 @@ class Publisher:
         """Fail all waiters once the stream task has finished."""
         error = None if running.cancelled() else running.exception()
         self._error = error if isinstance(error, Exception) else ClosedError("the publisher is closed")
+        if isinstance(self._error, ForebayError):
+            self._error.may_arrive = self._window.settled < self._window.sent_end
         self._confirmations.fail(self._error)
+        while self._singles:
+            single, _ = self._singles.popitem(last=False)
+            if not single.waiter.done():
+                single.waiter.set_exception(self._error)
         self._has_capacity.set()
 
     async def _run(self) -> None:
+        await self._acquire_name()
         while True:
             endpoint = self._route.endpoint()
             try:
@@ -241,13 +341,61 @@ class Publisher:
                     await self._stream(endpoint.stub)
                 return
             except AioRpcError as error:
-                self._window.rewind()
                 self.blocked = ""  # A new stream reports a block, but not the lack of one.
-                redirect = await self._route.failed(error, endpoint)
-                await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
+                if not self._isolate_fault(error):
+                    await self._wait_to_retry(error, endpoint)
 
-    async def _stream(self, stub: StoreServiceStub) -> None:
+    async def _acquire_name(self) -> None:
+        while self._name.must_acquire:
+            endpoint = self._route.endpoint()
+            try:
+                with cut_off():
+                    await self._request_name(endpoint.stub)
+            except AioRpcError as error:
+                await self._wait_to_retry(error, endpoint)
+            else:
+                self._name.must_acquire = False
+                self._retrying.heard()
+            self.blocked = ""
+
+    async def _request_name(self, stub: Any) -> None:
+        call = stub.PublishOnce(self._name.request())
+        try:
+            async for response in call:
+                self._note_block(response)
+        finally:
+            call.cancel()
+
+    async def _wait_to_retry(self, error: AioRpcError, endpoint: Endpoint) -> None:
+        redirect = await self._route.failed(error, endpoint)
+        is_conflict = self._name.outlasts(from_rpc_error(error).reason)
+        await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY, retry=is_conflict)
+
+    def _isolate_fault(self, error: AioRpcError) -> bool:
+        """Rewind after a failed stream. Return whether a message may have caused it, and the next can start at once.
+
+        Earlier releases end the stream at an invalid message. It is found by sending the suspects one by one.
+        """
+        window = self._window
+        failure = from_rpc_error(error)
+        code = error.code().value[0]
+        is_fault = window.in_flight > 0 and code in MESSAGE_FAULTS
+        is_found = is_fault and window.sent_only_one
+        if is_found:
+            refusal = pb.Confirm(first=window.settled, count=1, outcome=pb.OUTCOME_REFUSED, code=code)
+            refusal.reason = failure.message
+            self._settle(refusal)
+            self._has_capacity.set()
+        elif not is_fault:
+            self._doubtful_end = window.sent_end
+        window.rewind()
+        if (is_fault and not is_found) or is_transport_error(error.code(), failure):
+            window.probe()
+        return is_fault
+
+    async def _stream(self, stub: Any) -> None:
         """Run one Publish stream until it ends."""
+        self._connected = False
         call: Call = stub.Publish()
         writing = asyncio.ensure_future(self._write(call))
         try:
@@ -261,26 +409,79 @@ class Publisher:
             raise ProtocolError(f"the store ended the stream and left {len(self._window)} messages without an outcome")
 
     async def _write(self, call: Any) -> None:
-        await call.write(pb.PublishRequest(publisher=self.name).SerializeToString())
-        while True:
-            while self._window.ready:
+        await call.write(self._name.request())
+        while not self._ending:
+            # Messages stay here while the store would not read them, so that they can still be withdrawn.
+            if self._connected and not self.blocked and self._prepare_request():
                 await call.write(self._window.take())
-            if self._ending:
-                await call.done_writing()
-                return
-            self._has_work.clear()
-            await self._has_work.wait()
+            else:
+                self._has_work.clear()
+                await self._has_work.wait()
+        await call.done_writing()
+
+    def _prepare_request(self) -> bool:
+        """Return whether the window has a request to send, after giving it the next single messages if it had none."""
+        window = self._window
+        if self._singles and not window.has_unsent and not window.full:
+            contents: list[bytes] = []
+            for single in self._take_singles():
+                single.number = window.next + len(contents)
+                self._confirmations.wait_for_outcome(single.number, single.waiter)
+                contents.append(single.content)
+            window.add_serialized(contents)
+            self._has_capacity.set()
+        return window.ready
+
+    def _take_singles(self) -> list[SingleMessage]:
+        """Remove the single messages for one request, and those whose callers have just been cancelled."""
+        max_count, max_bytes = self._window.request_limits()
+        taken: list[SingleMessage] = []
+        size = 0
+        while self._singles and len(taken) < max_count:
+            single = next(iter(self._singles))
+            if not single.waiter.done():
+                size += len(single.content)
+                if taken and size > max_bytes:
+                    break
+                taken.append(single)
+            del self._singles[single]
+        return taken
 
     def _handle_response(self, response: pb.PublishResponse) -> None:
         self._retrying.heard()
+        self._connected = True
+        self._note_block(response)
+        for confirm in response.confirms:
+            self._settle(confirm)
+        if not self._window.full:
+            self._has_capacity.set()
+        if self._singles or self._window.has_unsent:
+            self._has_work.set()
+
+    def _note_block(self, response: pb.PublishResponse) -> None:
         if response.HasField("blocked"):
             self.blocked = response.blocked
             self._route.channel.problem = f"publishing is blocked: {self.blocked}" if self.blocked else ""
             log.warning("publishing is blocked" if self.blocked else "publishing resumed", reason=self.blocked)
-        for confirm in response.confirms:
-            address = "" if confirm.outcome in STORED_OUTCOMES else self._window.oldest_address()
-            self._window.settle(confirm)
-            self.counts.count(confirm)
-            self._confirmations.confirm(confirm, address)
-        if not self._window.full:
-            self._has_capacity.set()
+
+    def _settle(self, confirm: pb.Confirm) -> None:
+        window = self._window
+        resent = window.resent_end - confirm.first
+        if 0 < resent < confirm.count and confirm.outcome != pb.OUTCOME_CONFIRMED:
+            for part in _split(confirm, resent):
+                self._settle(part)
+            return
+        confirm = self._name.judge(confirm, was_resent=resent > 0)
+        address = "" if confirm.outcome in STORED_OUTCOMES else window.oldest_address()
+        window.settle(confirm)
+        self.counts.count(confirm)
+        self._confirmations.confirm(confirm, address, may_arrive=confirm.first < self._doubtful_end)
+
+
+def _split(confirm: pb.Confirm, count: int) -> tuple[pb.Confirm, pb.Confirm]:
+    head = copy(confirm)
+    head.count = count
+    tail = copy(confirm)
+    tail.first += count
+    tail.count -= count
+    return head, tail

@@ -11,6 +11,7 @@ from typing import Any, Generic, Self, TypeVar
 
 from forebay.client.channels import parse_target
 from forebay.client.errors import ClientError, ClosedError
+from forebay.client.inbox import Inbox
 from forebay.client.secret import read_secret
 from forebay.runtime import DeadlineExceededError
 from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
@@ -34,6 +35,7 @@ class BackgroundLoop:
         self._lock = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._pid = 0
+        self._inbox: Inbox
 
     def get(self) -> asyncio.AbstractEventLoop:
         """Return the loop. Raises `ClientError` under gevent, or in a process that was forked after it started."""
@@ -43,18 +45,29 @@ class BackgroundLoop:
                 if self._loop is None:
                     loop, self._pid = asyncio.new_event_loop(), os.getpid()
                     threading.Thread(target=loop.run_forever, name="forebay-client", daemon=True).start()
+                    self._inbox = Inbox(loop)
                     self._loop = loop
         check_not_forked(self._pid)
         return self._loop
+
+    def inbox(self) -> Inbox:
+        """Return the loop's inbox. Raises like `get`."""
+        self.get()
+        return self._inbox
+
+    def check_may_block(self) -> asyncio.AbstractEventLoop:
+        """Like `get`, and raise `ClientError` on the loop's own thread."""
+        loop = self.get()
+        if asyncio._get_running_loop() is loop:
+            raise ClientError("a blocking client was called from its own event loop: use the asyncio client here")
+        return loop
 
     def run(self, call: Callable[[], Awaitable[T]], timeout: float | None, context: Callable[[], str] = str) -> T:
         """Await `call()` on the loop and return its result.
 
         Raises `DeadlineExceededError` after `timeout` seconds, with the text from `context`.
         """
-        loop = self.get()
-        if asyncio._get_running_loop() is loop:
-            raise ClientError("a blocking client was called from its own event loop: use the asyncio client here")
+        loop = self.check_may_block()
         future = asyncio.run_coroutine_threadsafe(_with_timeout(call, timeout, context), loop)
         try:
             return future.result()

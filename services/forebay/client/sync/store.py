@@ -11,14 +11,16 @@ from typing import Self
 
 from forebay.client.errors import ClientError
 from forebay.client.settings import ConsumeSettings, PublishSettings
-from forebay.client.store.client import DEFAULT_PREFETCH, Store
+from forebay.client.store.client import DEFAULT_PREFETCH, Store, make_message
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.publisher import Publisher
 from forebay.client.store.topology import Arguments
 from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient, chunks
+from forebay.client.sync.blocking_publish import BlockingPublish
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
+from forebay.runtime.errors import ForebayError
 
 _OPEN_CONSUMERS: set["SyncConsumer"] = set()
 
@@ -190,26 +192,34 @@ class SyncStore(SyncClient[Store]):
         reply_to: str = "",
         message_id: str = "",
         retain: bool = False,
+        timeout: Seconds | None = None,
     ) -> None:
         """Publish one message and wait until it is stored. Concurrent calls share syncs. See `Store.publish`."""
-        self._call(
-            lambda store: store.publish(
-                address,
-                body,
-                headers=headers,
-                ttl=ttl,
-                priority=priority,
-                transient=transient,
-                exchange=exchange,
-                delay=delay,
-                content_type=content_type,
-                content_encoding=content_encoding,
-                correlation_id=correlation_id,
-                reply_to=reply_to,
-                message_id=message_id,
-                retain=retain,
-            )
+        message = make_message(
+            address,
+            body,
+            headers=headers,
+            ttl=ttl,
+            priority=priority,
+            transient=transient,
+            exchange=exchange,
+            delay=delay,
+            content_type=content_type,
+            content_encoding=content_encoding,
+            correlation_id=correlation_id,
+            reply_to=reply_to,
+            message_id=message_id,
+            retain=retain,
         )
+        self.publish_message(message, timeout=timeout)
+
+    def publish_message(self, message: pb.Message, *, timeout: Seconds | None = None) -> None:
+        """Like `publish`, for a message that is already built. `timeout` replaces that of the client."""
+        seconds = self._timeout if timeout is None else as_seconds("timeout", timeout)
+        BlockingPublish(message).run(self._shared_publisher, seconds, self._describe_timeout)
+
+    def _shared_publisher(self) -> Publisher:
+        return self._connected()._shared_publisher()
 
     def publish_many(
         self, messages: Iterable[pb.Message], name: str = "", first: int = 1, settings: PublishSettings | None = None
@@ -232,6 +242,10 @@ class SyncStore(SyncClient[Store]):
             for chunk in chunks(map(pb.Message.SerializeToString, messages), len):
                 self._run(partial(Publisher.send_serialized, publisher, chunk))
             self._run(publisher.flush)
+        except ForebayError as error:
+            LOOP.run(publisher.close, None)
+            error.may_arrive |= publisher._window.settled < publisher._window.sent_end
+            raise
         finally:
             LOOP.run(publisher.close, None)
 

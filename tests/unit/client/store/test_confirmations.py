@@ -11,6 +11,12 @@ def confirm(first, count, outcome=pb.OUTCOME_CONFIRMED, reason=""):
     return pb.Confirm(first=first, count=count, outcome=outcome, reason=reason)
 
 
+def outcome_of(confirmations, number):
+    waiter = asyncio.get_running_loop().create_future()
+    confirmations.wait_for_outcome(number, waiter)
+    return waiter
+
+
 @pytest.fixture
 def confirmations():
     return ConfirmWaiters()
@@ -25,7 +31,7 @@ async def test_waiter_completes_when_its_last_message_is_confirmed(confirmations
 
 
 async def test_single_message_waiter_gets_the_confirm_that_covers_it(confirmations):
-    stored, refused = confirmations.wait_for_outcome(1), confirmations.wait_for_outcome(2)
+    stored, refused = outcome_of(confirmations, 1), outcome_of(confirmations, 2)
     confirmations.confirm(confirm(1, 1))
     confirmations.confirm(confirm(2, 1, pb.OUTCOME_REFUSED, "the queue jobs is full"))
     assert (await stored).outcome == pb.OUTCOME_CONFIRMED
@@ -55,7 +61,7 @@ async def test_duplicate_outcome_is_not_a_publish_failure(confirmations):
 
 
 async def test_failure_delivered_to_a_waiter_is_not_raised_again(confirmations):
-    waiter = confirmations.wait_for_outcome(2)
+    waiter = outcome_of(confirmations, 2)
     confirmations.confirm(confirm(1, 2, pb.OUTCOME_REFUSED, "full"))
     assert waiter.result().reason == "full"
     with pytest.raises(NotStoredError) as caught:
@@ -69,7 +75,7 @@ async def test_failure_delivered_to_a_waiter_is_not_raised_again(confirmations):
 async def test_each_failure_is_reported_once_whoever_waits_for_it(confirmations, outcome, flushing, publishing):
     for number in flushing:
         confirmations.wait_through(number)
-    waiters = [confirmations.wait_for_outcome(number) for number in publishing]
+    waiters = [outcome_of(confirmations, number) for number in publishing]
     confirmations.confirm(confirm(1, 2, outcome))
     reported = sum(waiter.result().outcome == outcome for waiter in waiters)
     try:
@@ -80,14 +86,14 @@ async def test_each_failure_is_reported_once_whoever_waits_for_it(confirmations,
 
 
 async def test_canceled_confirm_waiter_does_not_affect_the_others(confirmations):
-    canceled, waiter = confirmations.wait_for_outcome(1), confirmations.wait_for_outcome(2)
+    canceled, waiter = outcome_of(confirmations, 1), outcome_of(confirmations, 2)
     canceled.cancel()
     confirmations.confirm(confirm(1, 2))
     assert (await waiter).count == 2
 
 
 async def test_publisher_failure_is_raised_in_all_confirm_waiters(confirmations):
-    waiters = [confirmations.wait_for_outcome(1), confirmations.wait_through(9)]
+    waiters = [outcome_of(confirmations, 1), confirmations.wait_through(9)]
     confirmations.fail(ClosedError("over"))
     for found in await asyncio.gather(*waiters, return_exceptions=True):
         assert isinstance(found, ClosedError)

@@ -33,7 +33,8 @@ class FakeStore:
         self._last_numbers = Counter()
 
     @asynccontextmanager
-    async def publisher(self, name, settings):
+    async def publisher(self, name, settings, exclusive):
+        assert not exclusive  # Two attempts of a task may run at once.
         yield SimpleNamespace(send_serialized=partial(self._store, name))
 
     async def _store(self, name, contents):
