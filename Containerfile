@@ -34,8 +34,8 @@ RUN python3 -m compileall -q -x '/(site-packages|tests?|idlelib)/' \
 COPY --from=build /opt/forebay /opt/forebay
 RUN install -d -o 10001 -g 0 -m 0775 /var/lib/forebay
 ENV PATH=/opt/forebay/bin:$PATH HOME=/tmp FOREBAY_DATA=/var/lib/forebay
-# MQTT, AMQP, the console and the management API of the default command.
-EXPOSE 1883 5672 7600 15672
+# MQTT, AMQP, the console, gRPC and the management API of the default command.
+EXPOSE 1883 5672 7600 7672 15672
 # Numeric, so that Kubernetes can verify runAsNonRoot. Any other user works too: pods only read the image, and
 # nothing needs an entry in /etc/passwd.
 USER 10001:10001

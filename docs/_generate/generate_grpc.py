@@ -22,7 +22,8 @@ INTRODUCTION = """\
 Any gRPC client can call Forebay. Generate stubs from the files in `protos/`, which document every message and field.
 Each service serves its own API, `ConfigService` and the standard health service on one port.
 
-- **Security.** Without TLS a service listens on loopback only. With TLS it requires a client certificate; see
+- **Security.** Without TLS a service listens on loopback only. With TLS it requires a client certificate. A Store
+  also takes [passwords](../store/users.md#grpc-clients). See
   [Security](../operations/security.md).
 - **Errors** carry a `google.rpc.Status` in the `grpc-status-details-bin` trailer. `ErrorInfo` gives a stable reason,
   `BadRequest` the invalid fields, and `RetryInfo` the time to wait before a retry.

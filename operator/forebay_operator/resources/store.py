@@ -14,7 +14,7 @@ from forebay_operator.resources.network import OPAQUE, PASS_THROUGH, external_se
 from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
 from forebay_operator.settings import Settings
 
-ENCRYPTED = ("grpc", "amqps", "mqtts", "wss")
+ENCRYPTED = ("grpc", "grpcs", "amqps", "mqtts", "wss")
 
 
 def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list[Body]:
@@ -68,6 +68,8 @@ def user_listeners(store: Store) -> list[Listener]:
     if listeners and store.spec.mirrors:
         own_pods = {"podSelector": {"matchLabels": selector(store, ServiceNames.of(store).role)}}
         listeners.append(Listener("relay", configured.relay.port, callers=(own_pods,), outside=True))
+    if configured.grpcs:
+        listeners.append(Listener("grpcs", configured.grpcs.port, PASS_THROUGH, callers=callers, checks_addresses=True))
     return listeners
 
 

@@ -14,6 +14,8 @@ from forebay.runtime import AddressError, CertificateDirectory, ChannelSettings,
 from forebay.runtime.arguments import Directory, as_tls_directory
 from forebay.runtime.grpc.cancellation import cancellable
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT
+from forebay.runtime.grpc.login_metadata import AUTHORIZATION, Metadata
+from forebay.runtime.security.certificates import AuthorityDirectory
 from forebay.util.aliases import renamed
 
 
@@ -44,18 +46,21 @@ def parse_target(address: str) -> tuple[str, str]:
     return str(parsed) if parsed.is_unix else f"dns:///{parsed}", name
 
 
-def open_channel(address: str, tls: Directory | None = None, limit: int = MESSAGE_LIMIT) -> ClientChannel:
+def open_channel(
+    address: str, tls: Directory | None = None, limit: int = MESSAGE_LIMIT, metadata: Metadata = ()
+) -> ClientChannel:
     """Create a channel to `host:port` or `unix:/path`, which connects on first use.
 
     `name@host:port` verifies the server certificate against `name` instead of the host, as a tunnel requires. `tls` is
-    a certificate directory, and `limit` the maximum gRPC message size in bytes. Raises `AddressError` or
-    `CertificateError`.
+    a certificate directory, and `limit` the maximum gRPC message size in bytes. `metadata` is from `login_metadata`.
+    Raises `AddressError` or `CertificateError`.
     """
     target, name = parse_target(address)
     prevent_hang_at_exit()
     directory = as_tls_directory(tls)
     settings = FastReconnectSettings(server_name=name, receive_limit=limit, send_limit=limit)
-    return ClientChannel(target, CertificateDirectory(directory) if directory else None, settings)
+    load = AuthorityDirectory if AUTHORIZATION in dict(metadata) else CertificateDirectory
+    return ClientChannel(target, load(directory) if directory else None, settings, metadata=metadata)
 
 
 class CurrentStub:

@@ -33,6 +33,9 @@ def run_worker(
     concurrency: int = 1,
     prefetch: int | None = None,
     tls: Directory | None = None,
+    username: str | None = None,
+    password: str | None = None,
+    virtual_host: str | None = None,
     consumer: str = "",
     shutdown_timeout: Seconds | None = None,
     retry_timeout: Seconds | None = None,
@@ -50,6 +53,9 @@ def run_worker(
         concurrency: Maximum number of handlers that run at a time, 1 to 65535.
         prefetch: Maximum number of unsettled deliveries; at least `concurrency`, which is the default.
         tls: Directory with tls.crt, tls.key and ca.crt. Default: the Secret's, or else no encryption.
+        username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
+        password: That user's password.
+        virtual_host: The virtual host of all names that do not have the form `HOST::NAME`.
         consumer: Display name of the consumer.
         shutdown_timeout: Seconds that running handlers get to finish after a signal. None means no limit.
         retry_timeout: Seconds to wait for an unavailable store. Default: that of `settings`, or 300.
@@ -64,7 +70,15 @@ def run_worker(
     if isinstance(address, Endpoint):
         tls = tls or address.tls
         address = address.address
-    store = Store.connect(address, tls, retry_timeout=retry_timeout, consume_settings=settings)
+    store = Store.connect(
+        address,
+        tls,
+        username=username,
+        password=password,
+        virtual_host=virtual_host,
+        retry_timeout=retry_timeout,
+        consume_settings=settings,
+    )
     worker = store.worker(
         queue, handler, concurrency=concurrency, prefetch=prefetch, consumer=consumer, shutdown_timeout=shutdown_timeout
     )

@@ -1,7 +1,7 @@
 """Holds the clients of one service, and turns failed calls into problems."""
 
 import json
-from collections.abc import AsyncIterable, Awaitable
+from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any, Protocol, Self, TypeVar
 
@@ -32,12 +32,15 @@ class Client(Protocol):
 
 
 C = TypeVar("C", bound=Client)
+Factory = Callable[[str, Path | None], Any]
 
 
 class Session(Closing):
     """The connections to one service."""
 
-    def __init__(self, service: Ref, endpoint: Endpoint) -> None:
+    def __init__(self, service: Ref, endpoint: Endpoint, factories: Mapping[type, Factory] | None = None) -> None:
+        """`factories` replace the `connect` of client classes."""
+        self._factories = factories or {}
         self.service = service
         self.endpoint = endpoint
         self.errors: list[ServiceError] = []
@@ -47,7 +50,8 @@ class Session(Closing):
     def client(self, kind: type[C]) -> C:
         """Return the client of a class."""
         if kind not in self._clients:
-            self._clients[kind] = kind.connect(self.endpoint.address, self.endpoint.tls)
+            connect = self._factories.get(kind, kind.connect)
+            self._clients[kind] = connect(self.endpoint.address, self.endpoint.tls)
         client: C = self._clients[kind]
         return client
 

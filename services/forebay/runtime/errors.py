@@ -135,7 +135,7 @@ class ArgumentError(InvalidArgumentError, ValueError):
 
 
 class UnauthenticatedError(ServiceError):
-    """The caller did not present a certificate that identifies it."""
+    """The caller has no certificate or password that identifies it."""
 
     code = StatusCode.UNAUTHENTICATED
 

@@ -136,10 +136,12 @@ class Host:
 
     def _guard(self) -> CallGuard:
         tls = self.settings.grpc.tls
+        authorizer = Authorizer(self.service.access, self.settings.operator, self.service.watched)
+        authorizer.requires_login = self.settings.grpc.requires_login
         return CallGuard(
             calls=self._calls,
             admit=self.state.admit,
-            authorizer=Authorizer(self.service.access, self.settings.operator, self.service.watched),
+            authorizer=authorizer,
             deadlines=self.settings.grpc.deadlines,
             metrics=RpcMetrics(self._registry),
             tracing=self._tracing,

@@ -44,8 +44,10 @@ from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
 from forebay.store.degradation_log import log_degradations
 from forebay.store.errors import DeposedError
+from forebay.store.grpc.host_names import with_chosen_host
 from forebay.store.grpc.servicer import RETRY_SECONDS, SERVICE, StoreServicer, add_to_server
 from forebay.store.listeners.connections import Connections
+from forebay.store.listeners.grpc_connections import GrpcConnections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
 from forebay.store.losses import loss_subject
@@ -109,6 +111,7 @@ class StoreService(BaseService[Store, Selection]):
         self._authenticator = Authenticator(self._clock)
         self._callers = GrpcCallers(self._authenticator, cluster.certified if cluster else "")
         self._connections = Connections(self._authenticator, self._connection_budget, self._clock, self._stream_budget)
+        self._grpc_connections = GrpcConnections(self._connections, self._callers)
         self._servicer = StoreServicer(
             lambda: self._require_serving().broker,
             lambda: self._require_serving().mqtt_administration,
@@ -128,6 +131,7 @@ class StoreService(BaseService[Store, Selection]):
     def listening(self, server: GrpcServerInfo) -> None:
         """See `SocketService`."""
         self._callers.attach(server)
+        server.guard.logins = self._grpc_connections
         self._listeners.grpc = server.settings
         self._calls = server.guard.calls
 
@@ -172,8 +176,10 @@ class StoreService(BaseService[Store, Selection]):
             if selection.resource:
                 tenants.set_limits(selection.resource.spec.virtual_hosts)
             self._callers.end_changed(previous)
+            self._grpc_connections.end_revoked()
             self._connections.tick()
             if self._serving and self._serving.started:
+                self._serving.claims.release()
                 self._serving.review_bindings((selection.resource or self._backend.store).spec)
 
     async def _configure(self, resource: Store, selection: Selection) -> Sequence[ResourceResult]:
@@ -298,7 +304,8 @@ class StoreService(BaseService[Store, Selection]):
         return self._replica.ready() if self._replica else True
 
     async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
-        """Forward client calls to the primary, if that is another pod."""
+        """Forward client calls to the primary, if that is another pod. Otherwise, apply their virtual host."""
+        handler = with_chosen_host(call, handler)
         return await self._replica.forwarder.route(call, handler) if self._replica else handler
 
     def _backup_source(self) -> BackupSource | None:

@@ -26,6 +26,7 @@ from forebay.store.mqtt.gateway import Gateway
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.service_metrics import service_metrics
+from forebay.store.tenancy.claims import RevokedClaims
 from forebay.store.tenancy.disk_shares import DiskShares
 from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.store.tenancy.usage import collect_usage
@@ -49,6 +50,7 @@ class ServingStore:
         self.broker.mqtt = Gateway(self.mqtt)
         self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
         self.imports = Imports(self.broker)
+        self.claims = RevokedClaims(hub, connections.authenticator)
         self.started = False
         """Whether clients may use it."""
         self._management = management_api(name, self.broker, connections)
@@ -81,6 +83,7 @@ class ServingStore:
     def serve(self, spec: StoreSpec) -> None:
         """Apply the settings and, the first time, start serving. All queues must be bound."""
         self.mqtt.reconfigure(spec.mqtt)
+        self.claims.release()
         self.review_bindings(spec)
         self._disk.free_limit = spec.storage.free_limit
         self._disk.check()

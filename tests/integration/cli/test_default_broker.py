@@ -64,6 +64,13 @@ async def test_printed_urls_work_and_a_login_replaces_guest_without_losing_messa
         url = urls["AMQP"].replace("$FOREBAY_PASSWORD", quote(password))
         with pika.BlockingConnection(pika.URLParameters(url)) as connection:
             assert connection.channel().queue_declare("readings", durable=True).method.message_count == 2
+
+        async def run_as(user, *command):
+            options = "--address", urls["gRPC"]
+            return await forebay("store", "--username", user, *command, *options, FOREBAY_PASSWORD=password)
+
+        assert "gRPC" in (await run_as("app", "connections")).out
+        assert "the login was refused" in (await run_as("guest", "queues")).err
     assert "token=" not in (tmp_path / "app.log").read_text()
     assert "token=" in (tmp_path / "data" / "console-url").read_text()
     assert (tmp_path / "data" / "console-url").stat().st_mode & 0o077 == 0

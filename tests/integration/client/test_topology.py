@@ -62,7 +62,7 @@ async def test_blocking_client_declares_binds_publishes_and_deletes(address):
         store.delete_queue("jobs")
         store.delete_exchange("events", if_unused=True)
         assert not {"events", "jobs"} & {each.name for each in (*store.exchanges(), *store.queues())}
-        assert list(store.connections()) == []
+        assert {each.protocol for each in store.connections()} == {"gRPC"}
 
     with SyncStore(address, timeout=120) as store:
         await asyncio.to_thread(application, store)

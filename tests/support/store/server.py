@@ -4,7 +4,7 @@ import json
 import tempfile
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,6 +15,7 @@ from forebay.client import Store
 from forebay.runtime import (
     CertificateDirectory,
     ClientChannel,
+    HostSettings,
     KubeApi,
     SystemClock,
 )
@@ -84,6 +85,10 @@ class StoreServer(ServiceHarness):
 
     def ports(self) -> dict[str, int]:
         return super().ports() | self.listeners
+
+    def _settings(self) -> HostSettings:
+        settings, port = super()._settings(), self.listeners.get("grpcs")
+        return replace(settings, grpc=replace(settings.grpc, login_listen=f"127.0.0.1:{port}")) if port else settings
 
     def secret_data(self) -> dict[str, dict[str, str]]:
         return self.secrets

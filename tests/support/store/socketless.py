@@ -110,7 +110,7 @@ class SocketlessStore:
         assert any(each.violations for each in results) != valid, results
 
     @asynccontextmanager
-    async def running(self):
+    async def running(self, *, valid=True):
         """Start the service, with the data of its previous run."""
         with patch.multiple("forebay.store.service", Listeners=FakeListeners, GrpcCallers=FakeCallers):
             self.service = StoreService((NAMESPACE, "main"), self._directory, self.clock)
@@ -122,7 +122,7 @@ class SocketlessStore:
                 patch.object(Storage, "open", lambda *_: Storage.open_on(self._disk, self.clock)),
                 patch("forebay.store.serving.management_api", self._management_api),
             ):
-                await self.apply()
+                await self.apply(valid=valid)
             yield self
         finally:
             while self._sockets:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3767d853ea081b5c6ae19ae9493e251cf7534d6bafb7bc30f32002def5c85bc8
+    forebay.dev/checksum: sha256:7165a2a9613cceebdf0c77ab748b16342abd663b033887ea05142de171c2a55f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1280,6 +1280,23 @@ spec:
                         default: 7672
                     default:
                       port: 7672
+                  grpcs:
+                    description: gRPC listener for logins with a password, with the certificate of `grpc`. Disabled if omitted.
+                    type: object
+                    properties:
+                      address:
+                        description: Address to listen on. Defaults to that of `grpc`.
+                        type: string
+                        maxLength: 253
+                        x-kubernetes-validations:
+                        - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
+                          message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
+                      port:
+                        description: Port to listen on.
+                        type: integer
+                        minimum: 1
+                        maximum: 65535
+                        default: 7671
                   health:
                     description: Plain HTTP listener for health checks and metrics.
                     type: object
@@ -1581,6 +1598,10 @@ spec:
                     self.management.port != self.grpc.port'
                   message: must differ from grpc.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.grpc) && has(self.grpc.port)) || self.grpcs.port
+                    != self.grpc.port'
+                  message: must differ from grpc.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.amqp) && has(self.amqp.port) && has(self.health) && has(self.health.port)) || self.amqp.port
                     != self.health.port'
                   message: must differ from health.port; change one of them
@@ -1609,6 +1630,10 @@ spec:
                     || self.management.port != self.health.port'
                   message: must differ from health.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.health) && has(self.health.port)) || self.grpcs.port
+                    != self.health.port'
+                  message: must differ from health.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.amqps) && has(self.amqps.port) && has(self.amqp) && has(self.amqp.port)) || self.amqps.port
                     != self.amqp.port'
                   message: must differ from amqp.port; change one of them
@@ -1633,6 +1658,10 @@ spec:
                     self.management.port != self.amqp.port'
                   message: must differ from amqp.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.amqp) && has(self.amqp.port)) || self.grpcs.port
+                    != self.amqp.port'
+                  message: must differ from amqp.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.mqtt) && has(self.mqtt.port) && has(self.amqps) && has(self.amqps.port)) || self.mqtt.port
                     != self.amqps.port'
                   message: must differ from amqps.port; change one of them
@@ -1653,6 +1682,10 @@ spec:
                     self.management.port != self.amqps.port'
                   message: must differ from amqps.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.amqps) && has(self.amqps.port)) || self.grpcs.port
+                    != self.amqps.port'
+                  message: must differ from amqps.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.mqtts) && has(self.mqtts.port) && has(self.mqtt) && has(self.mqtt.port)) || self.mqtts.port
                     != self.mqtt.port'
                   message: must differ from mqtt.port; change one of them
@@ -1669,6 +1702,10 @@ spec:
                     self.management.port != self.mqtt.port'
                   message: must differ from mqtt.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.mqtt) && has(self.mqtt.port)) || self.grpcs.port
+                    != self.mqtt.port'
+                  message: must differ from mqtt.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.ws) && has(self.ws.port) && has(self.mqtts) && has(self.mqtts.port)) || self.ws.port !=
                     self.mqtts.port'
                   message: must differ from mqtts.port; change one of them
@@ -1681,6 +1718,10 @@ spec:
                     self.management.port != self.mqtts.port'
                   message: must differ from mqtts.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.mqtts) && has(self.mqtts.port)) || self.grpcs.port
+                    != self.mqtts.port'
+                  message: must differ from mqtts.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.wss) && has(self.wss.port) && has(self.ws) && has(self.ws.port)) || self.wss.port != self.ws.port'
                   message: must differ from ws.port; change one of them
                   fieldPath: .wss.port
@@ -1688,10 +1729,22 @@ spec:
                     != self.ws.port'
                   message: must differ from ws.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.ws) && has(self.ws.port)) || self.grpcs.port
+                    != self.ws.port'
+                  message: must differ from ws.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.management) && has(self.management.port) && has(self.wss) && has(self.wss.port)) || self.management.port
                     != self.wss.port'
                   message: must differ from wss.port; change one of them
                   fieldPath: .management.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.wss) && has(self.wss.port)) || self.grpcs.port
+                    != self.wss.port'
+                  message: must differ from wss.port; change one of them
+                  fieldPath: .grpcs.port
+                - rule: '!(has(self.grpcs) && has(self.grpcs.port) && has(self.management) && has(self.management.port)) ||
+                    self.grpcs.port != self.management.port'
+                  message: must differ from management.port; change one of them
+                  fieldPath: .grpcs.port
                 - rule: '!(has(self.relay) && has(self.relay.port) && has(self.amqp) && has(self.amqp.port)) || self.relay.port
                     != self.amqp.port'
                   message: must differ from amqp.port; change one of them
@@ -1730,6 +1783,11 @@ spec:
                     || self.relay.port != self.health.port'
                   message: must differ from health.port; change one of them
                   fieldPath: .relay.port
+                - rule: '!(has(self.relay) && has(self.relay.port) && has(self.grpcs) && has(self.grpcs.port) && (has(self.amqp)
+                    || has(self.amqps) || has(self.mqtt) || has(self.mqtts) || has(self.ws) || has(self.wss) || has(self.management)))
+                    || self.relay.port != self.grpcs.port'
+                  message: must differ from grpcs.port; change one of them
+                  fieldPath: .relay.port
                 default:
                   grpc:
                     port: 7672
@@ -1755,7 +1813,7 @@ spec:
                       type: object
                       properties:
                         maxConnections:
-                          description: AMQP and MQTT connections.
+                          description: gRPC, AMQP and MQTT connections of users.
                           type: integer
                           minimum: 0
                           maximum: 10000000
@@ -2351,7 +2409,8 @@ spec:
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
                   listeners:
-                    description: 'Listeners to expose. Default: `grpc`, and `amqps`, `mqtts` and `wss` if they are enabled.'
+                    description: 'Listeners to expose. Default: `grpc`, and `grpcs`, `amqps`, `mqtts` and `wss` if they are
+                      enabled.'
                     type: array
                     items:
                       type: string
@@ -2364,7 +2423,8 @@ spec:
                       - ws
                       - wss
                       - management
-                    maxItems: 8
+                      - grpcs
+                    maxItems: 9
                     x-kubernetes-list-type: set
             x-kubernetes-validations:
             - rule: self.minInSyncReplicas <= self.mirrors + 1
@@ -2374,7 +2434,8 @@ spec:
                 && (has(self.listeners.amqps) || !(''amqps'' in self.externalService.listeners)) && (has(self.listeners.mqtt)
                 || !(''mqtt'' in self.externalService.listeners)) && (has(self.listeners.mqtts) || !(''mqtts'' in self.externalService.listeners))
                 && (has(self.listeners.ws) || !(''ws'' in self.externalService.listeners)) && (has(self.listeners.wss) ||
-                !(''wss'' in self.externalService.listeners)) && (has(self.listeners.management) || !(''management'' in self.externalService.listeners))'
+                !(''wss'' in self.externalService.listeners)) && (has(self.listeners.management) || !(''management'' in self.externalService.listeners))
+                && (has(self.listeners.grpcs) || !(''grpcs'' in self.externalService.listeners))'
               message: must be enabled in spec.listeners
               fieldPath: .externalService.listeners
             - rule: '!self.?pod.?resources.?requests.?memory.hasValue() && !self.?pod.?resources.?limits.?memory.hasValue()'

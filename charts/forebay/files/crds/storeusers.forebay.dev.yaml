@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5caaf8a583cfcbd8996893803c981eb57f4774556223b13fda080eaa51465697
+    forebay.dev/checksum: sha256:138eb2bee9950950f811adb3d8509178a9e6d5c0d47acee3561225435be2f5ca
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -413,7 +413,7 @@ spec:
                 type: object
                 properties:
                   maxConnections:
-                    description: AMQP and MQTT connections.
+                    description: gRPC, AMQP and MQTT connections.
                     type: integer
                     minimum: 0
                     maximum: 10000000

@@ -39,6 +39,15 @@ class StoreGrpcListener(GrpcListener):
     """Port to listen on."""
 
 
+class GrpcsListener(Model):
+    """gRPC listener for logins with a password. Its TLS needs no client certificate."""
+
+    address: BindAddress | None = None
+    """Address to listen on. Defaults to that of `grpc`."""
+    port: Port = 7671
+    """Port to listen on."""
+
+
 class StoreHealthListener(HealthListener):
     """Plain HTTP listener for health checks and metrics."""
 
@@ -155,14 +164,16 @@ class StoreListeners(Model):
     rules: ClassVar[tuple[Rule, ...]] = (
         *(
             NotEqual(f"{second}.port", f"{first}.port")
-            for first, second in combinations(("grpc", "health", *USER_LISTENERS), 2)
+            for first, second in combinations(("grpc", "health", *USER_LISTENERS, "grpcs"), 2)
         ),
         *(NotEqual("relay.port", f"{name}.port") for name in USER_LISTENERS),
-        *(NotEqual("relay.port", f"{name}.port", when=USER_LISTENERS) for name in ("grpc", "health")),
+        *(NotEqual("relay.port", f"{name}.port", when=USER_LISTENERS) for name in ("grpc", "health", "grpcs")),
     )
 
     grpc: StoreGrpcListener = StoreGrpcListener()
     """gRPC API listener."""
+    grpcs: GrpcsListener | None = None
+    """gRPC listener for logins with a password, with the certificate of `grpc`. Disabled if omitted."""
     health: StoreHealthListener = StoreHealthListener()
     """Plain HTTP listener for health checks and metrics."""
     amqp: AmqpListener | None = None
@@ -204,6 +215,7 @@ class ExposedListener(StrEnum):
     WS = "ws"
     WSS = "wss"
     MANAGEMENT = "management"
+    GRPCS = "grpcs"
 
 
 class StoreExternalService(ServiceOptions):
@@ -212,14 +224,14 @@ class StoreExternalService(ServiceOptions):
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("listeners"),)
 
     listeners: Annotated[Items[ExposedListener], Field(max_length=len(ExposedListener))] = ()
-    """Listeners to expose. Default: `grpc`, and `amqps`, `mqtts` and `wss` if they are enabled."""
+    """Listeners to expose. Default: `grpc`, and `grpcs`, `amqps`, `mqtts` and `wss` if they are enabled."""
 
 
 class VirtualHostLimits(Model):
     """Limits of one virtual host. Without one, it may use all that is not reserved for other virtual hosts."""
 
     max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
-    """AMQP and MQTT connections."""
+    """gRPC, AMQP and MQTT connections of users."""
     max_queues: Annotated[int, Integer(0, 10_000_000, "queues")] | None = None
     """Queues that clients declare. StoreQueues are not counted."""
     max_stored_bytes: Annotated[int, Size("1MiB", "64TiB")] | None = None
@@ -393,7 +405,7 @@ class StoreSpec(ServiceSpec):
             "!self.?externalService.?listeners.hasValue() || "
             + " && ".join(
                 f"(has(self.listeners.{name}) || !('{name}' in self.externalService.listeners))"
-                for name in USER_LISTENERS
+                for name in (*USER_LISTENERS, "grpcs")
             ),
             "externalService.listeners",
             "must be enabled in spec.listeners",

@@ -105,7 +105,7 @@ class UserLimits(Model):
     """Limits of one user, in all virtual hosts together. The devices of a fleet share them."""
 
     max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
-    """AMQP and MQTT connections."""
+    """gRPC, AMQP and MQTT connections."""
     max_channels: Annotated[int, Integer(0, 10_000_000, "channels")] | None = None
     """AMQP channels on all connections."""
 

@@ -2,6 +2,7 @@
 
 import inspect
 import os
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -39,8 +40,8 @@ def up(
         typer.Option(
             "--listen",
             metavar="IP",
-            help="Address for AMQP, MQTT, the management API and the console, instead of 127.0.0.1. Beyond loopback, "
-            "it requires FOREBAY_USERNAME and FOREBAY_PASSWORD, and applies to gRPC only with --tls.",
+            help="Address for gRPC, AMQP, MQTT, the management API and the console, instead of 127.0.0.1. "
+            "Beyond loopback, it requires FOREBAY_USERNAME and FOREBAY_PASSWORD.",
             rich_help_panel=BROKER_PANEL,
         ),
     ] = "",
@@ -137,6 +138,7 @@ def up(
     broker = None
     if not files:
         broker = DefaultBroker(hosting, parse_host(listen), parse_ports(port or ()), read_login(os.environ))
+        hosting = replace(hosting, login_host=broker.host) if broker.is_public and not tls else hosting
     config = ServiceGroupConfig(hosting, files or (), redis, parse_delays(start_later or ()), broker)
     address = None if no_console else _console_address(console, broker, insecure)
     run_up(config, UpOptions(offer, until_delivered, deadline, output, pace, compact, address))

@@ -17,15 +17,15 @@ from forebay.api.secrets import read_secret
 from forebay.api.uids import UIDS_FILE, read_uids, resource_key
 from forebay.api.v1alpha1 import Resource, Store
 from forebay.cli.errors import CliError, InputError
-from forebay.cli.hosting.addresses import connect_address, grpc_address, join_host_port
+from forebay.cli.hosting.addresses import connect_address, join_host_port
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.ports import STOP_OTHER, bind_error
 from forebay.cli.manifests.examples import examples_root
+from forebay.cli.store.login import PASSWORD
 from forebay.runtime.network.address import Address
 from forebay.util.sizes import MEBIBYTE
 
 USERNAME = "FOREBAY_USERNAME"
-PASSWORD = "FOREBAY_PASSWORD"  # noqa: S105 the name of a variable
 CONSOLE_FILE = "console-url"
 LOOPBACK = "127.0.0.1"
 URLS = {
@@ -110,6 +110,9 @@ class DefaultBroker:
         store["spec"]["listeners"] = {
             name: {"address": address.host, "port": address.port} for name, address in self._addresses.items()
         }
+        if self.is_public and not (hosting.tls or ip_address(host).is_unspecified):
+            # The console and local commands need loopback. `HostOptions.login_host` adds the other address.
+            store["spec"]["listeners"]["grpc"]["address"] = LOOPBACK
         if login:
             del store["spec"]["mqtt"]["anonymousUser"]
             user["spec"] |= {"username": login.username, "loopbackOnly": False}
@@ -118,14 +121,13 @@ class DefaultBroker:
         [self._store] = self.manifests.of(Store)
 
     def _host_of(self, listener: str) -> str:
-        """Return the address to listen on. The health port has no login, and gRPC has one only with TLS."""
-        is_open_grpc = listener == "grpc" and self._hosting.tls
-        return self.host if listener in URLS or is_open_grpc or not self.is_public else LOOPBACK
+        """Return the address to listen on. The health port has no login."""
+        return LOOPBACK if listener == "health" and self.is_public else self.host
 
     def urls(self) -> dict[str, str]:
         """Return what clients connect to, by listener. A chosen password is left out, since output is often logged."""
         login = f"{quote(self._login.username, safe='')}:${PASSWORD}@" if self._login else "guest:guest@"
-        urls = {"grpc": grpc_address(self._store)}
+        urls = {"grpc": join_host_port(connect_address(self.host), self._addresses["grpc"].port)}
         for name, template in URLS.items():
             if listener := self._addresses.get(name):
                 address = join_host_port(connect_address(listener.host), listener.port)
@@ -150,8 +152,8 @@ class DefaultBroker:
         if self.is_public:
             public = (name for name, address in self._addresses.items() if not address.is_loopback)
             yield f"Listening for other machines on {self.host}: {', '.join(public)}."
-        if self.is_public and self._hosting.insecure and not self._hosting.tls:
-            yield "gRPC stays on loopback despite --insecure, because it has a login only with --tls."
+        if self.is_public and not self._hosting.tls:
+            yield "gRPC clients on other machines need the login too."
         if self._login and quote(self._login.password, safe="") != self._login.password:
             yield "In a URL, the password must be percent-encoded."
         limit = self._store.spec.storage.free_limit

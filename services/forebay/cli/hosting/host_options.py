@@ -25,6 +25,8 @@ class HostOptions:
     drain: DrainSettings = field(default_factory=DrainSettings)
     http: str = ""
     """Address for health checks and metrics. If empty, the manifest's address is used."""
+    login_host: str = ""
+    """Address on which gRPC without TLS serves other machines if they have a password."""
 
     def directory(self, resource: ServiceResource) -> Path:
         """Return the data directory of a service."""
@@ -46,12 +48,21 @@ class HostOptions:
                 send_limit=kind.message_limit,
                 concurrent_calls=kind.concurrent_calls,
                 memory_limit=_memory_limit(resource),
+                requires_login=bool(self.login_host),
+                login_listen=self._login_listen(resource),
             ),
             http=self.http or join_host_port(listeners.health.address or default, listeners.health.port),
             drain=self.drain,
             operator=self.operator,
             traces=self.traces,
         )
+
+    def _login_listen(self, resource: ServiceResource) -> str:
+        """Return the second address of gRPC, for logins with a password; empty if there is none."""
+        grpc = resource.spec.listeners.grpc
+        if isinstance(resource, Store) and (grpcs := resource.spec.listeners.grpcs):
+            return join_host_port(grpcs.address or grpc.address or EVERYWHERE, grpcs.port)
+        return join_host_port(self.login_host, grpc.port) if self.login_host not in ("", grpc.address) else ""
 
 
 def _memory_limit(resource: ServiceResource) -> int:

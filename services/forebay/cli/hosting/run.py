@@ -18,7 +18,6 @@ from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.archives import run_archives
 from forebay.cli.hosting.compaction import BacklogCompaction
 from forebay.cli.hosting.console import open_console
-from forebay.cli.hosting.default_broker import PASSWORD
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
 from forebay.cli.hosting.ports import check_store_ports
 from forebay.cli.hosting.selection import (
@@ -35,6 +34,7 @@ from forebay.cli.outfeed.local_feed import LocalFeed
 from forebay.cli.outfeed.offer import OfferReport
 from forebay.cli.outfeed.progress import Display, display
 from forebay.cli.output import print_json
+from forebay.cli.store.login import PASSWORD
 from forebay.runtime import UnavailableError, configure_logs
 from forebay.runtime.network.address import Address
 

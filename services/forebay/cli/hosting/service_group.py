@@ -250,3 +250,5 @@ def restart_warnings(running: Mapping[Identity, ServiceResource], read: Sequence
         old, new = before.spec.listeners, resource.spec.listeners
         if (old.grpc, old.health) != (new.grpc, new.health):
             yield f"{name}: changes to spec.listeners.grpc and spec.listeners.health require a restart"
+        if getattr(old, "grpcs", None) != getattr(new, "grpcs", None):
+            yield f"{name}: changes to spec.listeners.grpcs require a restart"

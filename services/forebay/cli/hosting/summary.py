@@ -20,6 +20,8 @@ def listener_addresses(resource: Service, hosting: HostOptions) -> dict[str, str
     """Return `host:port` of each enabled listener."""
     settings = hosting.settings(resource)
     found = {"grpc": settings.grpc.listen, "health": settings.http}
+    if settings.grpc.login_listen and hosting.tls:
+        found["grpcs"] = settings.grpc.login_listen
     # Only a Store with mirrors opens its relay, and mirrors need Kubernetes.
     for name, listener in resource.spec.listeners.model_dump(exclude={"relay"}, exclude_none=True).items():
         if listener.get("enabled", True):

@@ -20,13 +20,14 @@ from forebay.cli.options import (
     StoreAddressOption,
     TlsOption,
 )
+from forebay.cli.store.login import PASSWORD, logged_in
 from forebay.cli.store.settle_action import SettleAction
 
 PANELS = {
     "Publish and consume": ("publish", "consume", "get", "browse", "replay"),
     "Observe": ("status", "top", "queues", "queue", "exchanges", "bindings"),
     "Manage queues": ("declare-queue", "purge", "release", "delete-queue", "delete-exchange", "delete-binding"),
-    "Manage AMQP and MQTT clients": ("connections", "client-events", "close-connection"),
+    "Manage clients": ("connections", "client-events", "close-connection"),
     "Manage MQTT state": ("sessions", "delete-session", "retained", "delete-retained"),
     "Recover": ("promote",),
 }
@@ -45,6 +46,31 @@ ExchangeArgument = Annotated[
 AcceptDataLossOption = Annotated[
     bool, typer.Option("--accept-data-loss", help="Promote the pod, although confirmed messages may be lost.")
 ]
+
+
+@group.callback()
+def _login(
+    context: typer.Context,
+    username: Annotated[
+        str,
+        typer.Option(
+            "--username",
+            metavar="NAME",
+            envvar="FOREBAY_STORE_USERNAME",
+            help=f"Log in as this StoreUser, with the password in {PASSWORD}.",
+        ),
+    ] = "",
+    virtual_host: Annotated[
+        str,
+        typer.Option(
+            "--virtual-host",
+            metavar="NAME",
+            envvar="FOREBAY_VIRTUAL_HOST",
+            help="Virtual host of all names that are not HOST::NAME.",
+        ),
+    ] = "",
+) -> None:
+    context.with_resource(logged_in(username, virtual_host))
 
 
 @group.command(epilog="Example: `forebay store publish orders.eu.new --body 'one boat hook'`")
@@ -312,7 +338,7 @@ def bindings(
 def connections(
     address: StoreAddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """List the AMQP and MQTT connections, oldest first."""
+    """List the gRPC, AMQP and MQTT connections, oldest first."""
     from forebay.cli.store.topology import show_connections
 
     _run(show_connections(address, tls, output))
@@ -322,7 +348,7 @@ def connections(
 def client_events(
     address: StoreAddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """List why AMQP and MQTT clients were refused or disconnected, newest first.
+    """List why clients were refused or disconnected, newest first.
 
     The primary keeps the last 1,000 distinct events since its start.
     """
@@ -447,7 +473,12 @@ def delete_binding(
 @group.command(epilog="Example: `forebay store delete-retained 'plant/old/#'`")
 def delete_retained(
     topic_filter: Annotated[str, typer.Argument(metavar="FILTER", help="A topic, or a filter with + and #.")],
-    virtual_host: Annotated[str, typer.Option("--virtual-host", metavar="NAME", help="Host of the topics.")] = "/",
+    virtual_host: Annotated[
+        str,
+        typer.Option(
+            "--virtual-host", metavar="NAME", help="Host of the topics. Default: that of `forebay store`, or /."
+        ),
+    ] = "",
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
@@ -467,7 +498,7 @@ def close_connection(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Close an AMQP or MQTT connection, or all those of a user. Their clients may connect again."""
+    """Close a connection, or all those of a user. Their clients may connect again."""
     from forebay.cli.store import repairs
 
     _run(repairs.close_connections(connection, user, reason, address, tls, output))

@@ -8,10 +8,11 @@ from pathlib import Path
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json_line
+from forebay.cli.store.login import connect
 from forebay.cli.store.messages import plain_delivery
 from forebay.cli.store.settle_action import SettleAction
 from forebay.cli.terminal import echo_body
-from forebay.client import Delivery, Store
+from forebay.client import Delivery
 from forebay.client.store.consumer import Consumer
 from forebay.runtime import UnavailableError
 
@@ -55,7 +56,7 @@ async def consume_messages(
         limits = limits.capped_at_prefetch()
     prefetch = min(limits.prefetch, limits.count or limits.prefetch)
     async with (
-        Store.connect(address, tls) as store,
+        connect(address, tls) as store,
         store.consume(queue, prefetch=prefetch, consumer="forebay store consume", exclusive=exclusive) as consumer,
     ):
         async for delivery in iter_deliveries(consumer, limits):

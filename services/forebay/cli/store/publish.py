@@ -13,6 +13,7 @@ from forebay.cli.blocking_input import STANDARD_INPUT, in_daemon_thread, open_in
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
+from forebay.cli.store.login import connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo
 from forebay.client import (
@@ -148,7 +149,7 @@ async def publish_messages(
 
     Raises `IncompleteError` if any was not stored.
     """
-    async with Store.connect(address, tls, retry_timeout=retry_timeout) as store:
+    async with connect(address, tls, retry_timeout=retry_timeout) as store:
         publisher = store.publisher(identity.publisher, identity.first)
         progress = showing_progress(
             lambda: f"{publisher.counts.confirmed} confirmed", typing=reads_stdin and os.isatty(0)

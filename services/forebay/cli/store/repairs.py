@@ -7,16 +7,16 @@ from pathlib import Path
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
+from forebay.cli.store.login import chosen_host, connect
 from forebay.cli.store.topology import explaining_unimplemented
 from forebay.cli.terminal import echo_line
-from forebay.client import Store
 
 
 async def delete_queue(
     name: str, if_unused: bool, if_empty: bool, address: str, tls: Path | None, output: Output
 ) -> None:
     """Delete a declared queue."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         with explaining_unimplemented():
             messages = await store.delete_queue(name, if_unused=if_unused, if_empty=if_empty, must_exist=True)
     _report(output, f"Deleted the queue {name}. Ready messages: {messages:,}.", deleted=1, messages=messages)
@@ -24,7 +24,7 @@ async def delete_queue(
 
 async def delete_exchange(name: str, if_unused: bool, address: str, tls: Path | None, output: Output) -> None:
     """Delete a declared exchange."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         with explaining_unimplemented():
             await store.delete_exchange(name, if_unused=if_unused, must_exist=True)
     _report(output, f"Deleted the exchange {name}.", deleted=1)
@@ -42,7 +42,7 @@ async def delete_binding(
 ) -> None:
     """Delete a declared binding."""
     parsed = _parse_arguments(arguments)
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         with explaining_unimplemented():
             await store.unbind(exchange, destination, key, arguments=parsed, to_exchange=to_exchange, must_exist=True)
     _report(output, f"Deleted the binding from {exchange} to {destination}.", deleted=1)
@@ -50,7 +50,8 @@ async def delete_binding(
 
 async def delete_retained(topic_filter: str, host: str, address: str, tls: Path | None, output: Output) -> None:
     """Delete retained messages."""
-    async with Store.connect(address, tls) as store:
+    host = host or chosen_host()
+    async with connect(address, tls) as store:
         with explaining_unimplemented():
             deleted = await store.delete_retained(topic_filter, virtual_host=host)
     _report(output, f"Deleted retained messages in the virtual host {host}: {deleted:,}.", deleted=deleted)
@@ -62,7 +63,7 @@ async def close_connections(
     """Close one connection, or those of a user."""
     if not (connection or user):
         raise InputError("no connection is selected", "Specify a peer from `forebay store connections`, or --user.")
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         with explaining_unimplemented():
             closed = await store.close_connections(connection, user=user, reason=reason)
     _report(output, f"Closed connections: {closed:,}.", closed=closed)

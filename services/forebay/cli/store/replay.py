@@ -9,6 +9,7 @@ from pathlib import Path
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
+from forebay.cli.store.login import connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo
 from forebay.client import Consumer, Delivery, Message, Publisher, Store
@@ -109,7 +110,7 @@ async def replay_messages(
     queue: str, to: str, limit: int | None, address: str, tls: Path | None, output: Output
 ) -> None:
     """Replay dead letters, and print their number, also after an error."""
-    async with Store.connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
+    async with connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
         replay = Replay(store, queue, to)
         try:
             async with showing_progress(lambda: f"{replay.replayed} replayed"):

@@ -10,8 +10,9 @@ from google.protobuf.message import Message
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_listing
+from forebay.cli.store.login import connect
 from forebay.cli.terminal import echo, echo_line
-from forebay.client import Store, UnimplementedError
+from forebay.client import UnimplementedError
 from forebay.client.store import tables
 from forebay.util.qualified_names import qualify, split
 from forebay.util.topics import swap_separators
@@ -31,7 +32,7 @@ async def declare_queue(name: str, patterns: Sequence[str], address: str, tls: P
     if not local_name:
         raise InputError("QUEUE is empty", "Specify a name, e.g. orders.")
     patterns = patterns or [local_name]
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         with explaining_unimplemented():
             await store.declare_queue(name)
         for pattern in patterns:
@@ -44,43 +45,43 @@ async def declare_queue(name: str, patterns: Sequence[str], address: str, tls: P
 
 async def show_exchanges(address: str, tls: Path | None, output: Output) -> None:
     """Print all exchanges."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         await _show(store.exchanges(), tables.EXCHANGE_COLUMNS, tables.exchange_row, output)
 
 
 async def show_bindings(queue: str, address: str, tls: Path | None, output: Output) -> None:
     """Print all bindings, or those of a queue."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         await _show(store.bindings(queue), tables.BINDING_COLUMNS, tables.binding_row, output)
 
 
 async def show_connections(address: str, tls: Path | None, output: Output) -> None:
-    """Print the AMQP and MQTT connections."""
-    async with Store.connect(address, tls) as store:
+    """Print the connections."""
+    async with connect(address, tls) as store:
         await _show(store.connections(), tables.CONNECTION_COLUMNS, tables.connection_row, output)
 
 
 async def show_client_events(address: str, tls: Path | None, output: Output) -> None:
     """Print why clients were refused or disconnected."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         await _show(store.client_events(), tables.EVENT_COLUMNS, tables.event_row, output)
 
 
 async def show_sessions(client_id: str, address: str, tls: Path | None, output: Output) -> None:
     """Print all MQTT sessions, or those with a client ID."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         await _show(store.sessions(client_id), tables.SESSION_COLUMNS, tables.session_row, output)
 
 
 async def show_retained(topic_filter: str, address: str, tls: Path | None, output: Output) -> None:
     """Print all retained messages, or those that match a filter."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         await _show(store.retained(topic_filter), tables.RETAINED_COLUMNS, tables.retained_row, output)
 
 
 async def end_session(client_id: str, user: str, address: str, tls: Path | None, output: Output) -> None:
     """Delete an MQTT session, and print what was dropped."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         with explaining_unimplemented():
             deleted = await store.delete_session(client_id, user=user)
     if output is Output.JSON:

@@ -7,9 +7,10 @@ from typing import Any
 
 from forebay.cli.options import Output
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_listing, print_table
+from forebay.cli.store.login import connect
 from forebay.cli.store.messages import COLUMNS, delivery_row, plain_delivery, unabridged_table
 from forebay.cli.terminal import echo, echo_line
-from forebay.client import QueueStatus, Store
+from forebay.client import QueueStatus
 from forebay.client.store.tables import USAGE_COLUMNS, features, is_resource, queue_origin, usage_rows
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.printable import printable_line
@@ -21,7 +22,7 @@ _COUNTS = ("published", "delivered", "acked", "dead_lettered")
 
 async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     """Print the status of all queues."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         queues = await store.queues()
     if output is Output.JSON:
         print_json([message_to_dict(queue) for queue in queues])
@@ -53,7 +54,7 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:
     """Print a queue's statistics, consumers and internal state."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         queue = await store.queue(name)
     if output is Output.JSON:
         print_json(message_to_dict(queue))
@@ -106,7 +107,7 @@ def _rounded(value: Any) -> Any:
 
 async def show_store(address: str, tls: Path | None, output: Output) -> None:
     """Print the status of the store."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         status = await store.status()
     if output is Output.JSON:
         print_json(message_to_dict(status))
@@ -126,7 +127,7 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
 
 async def get_messages(queue: str, count: int, address: str, tls: Path | None, output: Output) -> None:
     """Remove messages from a queue and print them."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         deliveries = await store.get(queue, count)
     if output is Output.JSON:
         print_deliveries(deliveries, output)
@@ -139,7 +140,7 @@ async def browse_messages(
 ) -> None:
     """Print a queue's messages without removing them."""
     deliveries: list[pb.Delivery] = []
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         async for delivery in store.browse(queue, position):
             deliveries.append(delivery)
             if len(deliveries) == limit:
@@ -157,7 +158,7 @@ def print_deliveries(deliveries: Sequence[pb.Delivery], output: Output) -> None:
 
 async def purge_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:
     """Purge a queue and print the number of messages removed."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         removed = await store.purge(queue)
     if output is Output.JSON:
         print_json({"removed": removed})
@@ -167,7 +168,7 @@ async def purge_queue(queue: str, address: str, tls: Path | None, output: Output
 
 async def release_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:
     """End the claim on a queue and print its former owner."""
-    async with Store.connect(address, tls) as store:
+    async with connect(address, tls) as store:
         owner = await store.release(queue)
     if output is Output.JSON:
         print_json({"owner": owner})

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from forebay.cli.status.report import TIMEOUT, summarize
+from forebay.cli.store.login import connect
 from forebay.client import ConfigClient, ServiceError, Store
 from forebay.console.kinds import KINDS
 from forebay.console.model import Item
@@ -25,7 +26,7 @@ class Sampler(Closing):
         self.items: Sequence[Item] = ()
         """The service, followed by its queues, peers or the like. Empty while it is unreachable."""
         self.problems: Sequence[str] = ()
-        self._session = Session(Ref("", "", address), Endpoint(address, tls))
+        self._session = Session(Ref("", "", address), Endpoint(address, tls), {Store: connect})
         self._sampled_at = 0.0
 
     @property

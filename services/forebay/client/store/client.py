@@ -39,6 +39,7 @@ from forebay.runtime.closing import Closing
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.runtime.grpc.login_metadata import login_metadata
 
 R = TypeVar("R")
 
@@ -165,6 +166,9 @@ class Store(TopologyCalls, Closing):
         address: str,
         tls: Directory | None = None,
         *,
+        username: str | None = None,
+        password: str | None = None,
+        virtual_host: str | None = None,
         retry_timeout: Seconds | None = None,
         publish_settings: PublishSettings | None = None,
         consume_settings: ConsumeSettings | None = None,
@@ -174,6 +178,9 @@ class Store(TopologyCalls, Closing):
         Args:
             address: `host:port` or `unix:/path`.
             tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+            username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
+            password: That user's password.
+            virtual_host: The virtual host of all names that do not have the form `HOST::NAME`.
             retry_timeout: Seconds that publishing and consuming wait for an unavailable store. It replaces the
                 `retry_timeout` of the next two arguments, which is 300 by default.
             publish_settings: Settings of `publish`, and the default of `publisher`.
@@ -187,13 +194,14 @@ class Store(TopologyCalls, Closing):
             CertificateError: The TLS files are missing or invalid.
         """
         directory = as_tls_directory(tls)
+        metadata = login_metadata(username, password, virtual_host)
         if retry_timeout is not None:
             seconds = as_seconds("retry_timeout", retry_timeout)
             publish_settings = replace(publish_settings or PublishSettings(), retry_timeout=seconds)
             consume_settings = replace(consume_settings or ConsumeSettings(), retry_timeout=seconds)
 
         def connect(target: str) -> ClientChannel:
-            return open_channel(target, directory, LARGE_MESSAGE_LIMIT)
+            return open_channel(target, directory, LARGE_MESSAGE_LIMIT, metadata)
 
         return cls(PrimaryRoute(connect(address), connect), publish_settings, consume_settings)
 

@@ -178,11 +178,11 @@ class TopologyCalls(ABC):
         return self._list("ListBindings", pb.ListBindingsRequest(queue=as_name("queue", queue)), "bindings")
 
     def connections(self) -> AsyncIterator[pb.ConnectionStatus]:
-        """Iterate over the AMQP and MQTT connections, oldest first."""
+        """Iterate over the connections, oldest first."""
         return self._list("ListConnections", pb.ListConnectionsRequest(), "connections")
 
     async def close_connections(self, connection: str = "", *, user: str = "", reason: str = "") -> int:
-        """Close an AMQP or MQTT connection, or all those of a user. Their clients may connect again.
+        """Close a connection, or all those of a user. Their clients may connect again.
 
         Args:
             connection: Its `id` or `peer`.
@@ -201,7 +201,7 @@ class TopologyCalls(ABC):
         return (await self._call(lambda stub: stub.CloseConnections(request, timeout=TIMEOUT))).closed
 
     async def client_events(self) -> AsyncIterator[pb.ClientEvent]:
-        """Iterate over the reasons for which AMQP and MQTT clients were refused or disconnected, newest first."""
+        """Iterate over the reasons for which clients were refused or disconnected, newest first."""
         response = await self._call(lambda stub: stub.ListClientEvents(pb.ListClientEventsRequest(), timeout=TIMEOUT))
         for event in response.events:
             yield event
@@ -249,12 +249,12 @@ class TopologyCalls(ABC):
         request = pb.ListRetainedRequest(filter=as_name("topic_filter", topic_filter))
         return self._list("ListRetained", request, "messages")
 
-    async def delete_retained(self, topic_filter: str, *, virtual_host: str = "/") -> int:
+    async def delete_retained(self, topic_filter: str, *, virtual_host: str = "") -> int:
         """Delete retained MQTT messages. Subscribers receive an empty message for each topic.
 
         Args:
             topic_filter: A topic, or a filter such as `plant/#`.
-            virtual_host: The virtual host of the topics.
+            virtual_host: The virtual host of the topics. Default: the client's, or else `/`.
 
         Returns:
             The number of deleted messages.

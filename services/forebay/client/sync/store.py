@@ -21,6 +21,7 @@ from forebay.client.sync.blocking_publish import BlockingPublish
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
 from forebay.runtime.errors import ForebayError
+from forebay.runtime.grpc.login_metadata import login_metadata
 
 _OPEN_CONSUMERS: set["SyncConsumer"] = set()
 
@@ -140,6 +141,9 @@ class SyncStore(SyncClient[Store]):
         address: str,
         tls: Directory | None = None,
         *,
+        username: str | None = None,
+        password: str | None = None,
+        virtual_host: str | None = None,
         timeout: Seconds | None = DEFAULT_TIMEOUT,
         retry_timeout: Seconds | None = None,
         publish_settings: PublishSettings | None = None,
@@ -150,6 +154,9 @@ class SyncStore(SyncClient[Store]):
         Args:
             address: `host:port` or `unix:/path`.
             tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+            username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
+            password: That user's password.
+            virtual_host: The virtual host of all names that do not have the form `HOST::NAME`.
             timeout: Seconds after which a call raises `DeadlineExceededError`. None means no limit of its own.
             retry_timeout: Seconds that publishing and consuming wait for an unavailable store. See `Store.connect`.
             publish_settings: Settings of `publish`, and the default of `publish_many`.
@@ -159,6 +166,10 @@ class SyncStore(SyncClient[Store]):
             AddressError: The address is malformed.
         """
         super().__init__(address, tls, timeout=timeout)
+        login_metadata(username, password, virtual_host)  # It reports invalid values now.
+        self._username = username
+        self._password = password
+        self._virtual_host = virtual_host
         self._retry_timeout = None if retry_timeout is None else as_seconds("retry_timeout", retry_timeout)
         self._publish_settings = publish_settings
         self._consume_settings = consume_settings
@@ -167,6 +178,9 @@ class SyncStore(SyncClient[Store]):
         return Store.connect(
             self._address,
             self._tls,
+            username=self._username,
+            password=self._password,
+            virtual_host=self._virtual_host,
             retry_timeout=self._retry_timeout,
             publish_settings=self._publish_settings,
             consume_settings=self._consume_settings,
@@ -362,11 +376,11 @@ class SyncStore(SyncClient[Store]):
         return self._iterate(lambda store: store.bindings(queue))
 
     def connections(self) -> Iterator[pb.ConnectionStatus]:
-        """Iterate over the AMQP and MQTT connections, oldest first."""
+        """Iterate over the connections, oldest first."""
         return self._iterate(Store.connections)
 
     def client_events(self) -> Iterator[pb.ClientEvent]:
-        """Iterate over the reasons for which AMQP and MQTT clients were refused or disconnected, newest first."""
+        """Iterate over the reasons for which clients were refused or disconnected, newest first."""
         return self._iterate(Store.client_events)
 
     def sessions(self, client_id: str = "") -> Iterator[pb.SessionStatus]:
@@ -381,12 +395,12 @@ class SyncStore(SyncClient[Store]):
         """Iterate over the retained MQTT messages. See `Store.retained`."""
         return self._iterate(lambda store: store.retained(topic_filter))
 
-    def delete_retained(self, topic_filter: str, *, virtual_host: str = "/") -> int:
+    def delete_retained(self, topic_filter: str, *, virtual_host: str = "") -> int:
         """Delete retained MQTT messages. See `Store.delete_retained`."""
         return self._call(lambda store: store.delete_retained(topic_filter, virtual_host=virtual_host))
 
     def close_connections(self, connection: str = "", *, user: str = "", reason: str = "") -> int:
-        """Close an AMQP or MQTT connection, or all those of a user. See `Store.close_connections`."""
+        """Close a connection, or all those of a user. See `Store.close_connections`."""
         return self._call(lambda store: store.close_connections(connection, user=user, reason=reason))
 
     def queues(self) -> list[pb.QueueStatus]:

@@ -17,7 +17,7 @@ T = TypeVar("T")
 
 
 async def list_connections(call: Call) -> Table:
-    """List a Store's AMQP and MQTT connections."""
+    """List a Store's connections."""
     listing = call.session.client(Store).connections()
     return await listing_table(
         "Connections", listing, tables.CONNECTION_COLUMNS, tables.connection_row, call.session.service

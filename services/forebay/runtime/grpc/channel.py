@@ -5,13 +5,15 @@ import json
 import os
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, cast
 from weakref import WeakSet
 
 import grpc
 
 from forebay.runtime.errors import ClientError, ClosedError
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
+from forebay.runtime.grpc.login_metadata import Metadata
+from forebay.runtime.grpc.metadata_channel import MetadataChannel
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import SocketTls, channel_credentials
@@ -85,8 +87,12 @@ class ClientChannel:
         directory: CertificateDirectory | None = None,
         settings: ChannelSettings | None = None,
         interceptors: Sequence[grpc.aio.ClientInterceptor] = (),
+        metadata: Metadata = (),
     ) -> None:
-        """`target` is a gRPC target such as `dns:///host:port`. Without certificates (`directory`), TLS is off."""
+        """`target` is a gRPC target such as `dns:///host:port`. Without certificates (`directory`), TLS is off.
+
+        `metadata` is added to every call.
+        """
         self.target = target
         self.secure = directory is not None
         self.problem = ""
@@ -98,6 +104,7 @@ class ClientChannel:
         self.socket_tls = SocketTls(directory, server=False) if directory else None
         """The same certificates, for plain sockets to the same service."""
         self._interceptors = list(interceptors)
+        self._metadata = metadata
         self._retiring: dict[asyncio.Task[None], grpc.aio.Channel] = {}
         self._certificates = directory.current if directory else None
         self._channel: grpc.aio.Channel | None = None
@@ -120,6 +127,8 @@ class ClientChannel:
             self._channel = self._create()
             ClientChannel._in_use_by = os.getpid()
             self._in_use.add(self._channel)
+            if self._metadata:
+                self._channel = cast("grpc.aio.Channel", MetadataChannel(self._channel, self._metadata))
         return self._channel
 
     def renew(self) -> None:

@@ -6,7 +6,7 @@ import math
 import re
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, asynccontextmanager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
@@ -34,7 +34,7 @@ from forebay.runtime.security.access import HEALTH, Authorizer, Caller
 from forebay.runtime.security.peer_certificates import CertificateChecker, PeerCertificate, parse_peer_certificate
 from forebay.util.aliases import renamed
 
-CALLER = "forebay-caller"
+CALLER, ORIGIN = "forebay-caller", "forebay-origin"
 REQUEST_ID = "x-request-id"
 REQUEST_ID_FORM = re.compile(r"[A-Za-z0-9._:-]{1,64}")
 LOOPBACK_PEERS = ("unix:", "ipv4:127.", "ipv6:[::1]", "ipv6:%5B::1%5D")
@@ -61,7 +61,22 @@ class DeadlineSettings:
         longest: float = field(default=0, kw_only=True)
 
 
-@dataclass(frozen=True)
+class Logins:
+    """A service's own users. By default, it has none."""
+
+    def identify(self, call: OpenCall) -> bool:
+        """Return whether a password allows a call, instead of the access rules. Raises `ServiceError` to refuse it.
+
+        It is asked again whenever the call's access may have changed.
+        """
+        return False
+
+    def enter(self, call: OpenCall, *, streaming: bool) -> AbstractContextManager[None]:
+        """Enclose an authorized call, and set its tenant. Raises `ServiceError` at a limit."""
+        return nullcontext()
+
+
+@dataclass
 class CallGuard:
     """The checks and instrumentation that surround every call."""
 
@@ -74,6 +89,7 @@ class CallGuard:
     tracing: Tracing
     certificates: CertificateChecker
     refusals: Refusals
+    logins: Logins = field(default_factory=Logins)
 
     @asynccontextmanager
     async def around(self, method: str, streaming: bool, context: Context) -> AsyncIterator[OpenCall]:
@@ -105,21 +121,23 @@ class CallGuard:
         return _call.get()
 
     def authorize(self, call: OpenCall) -> None:
-        """Raise a `ServiceError` unless the caller's certificate is still valid and the access rules allow the call."""
+        """Raise a `ServiceError` unless the caller's certificate is still valid, and it may make the call."""
         if call.certificate:
             self.certificates.check(call.certificate)
-        self.authorizer.check(call.caller, call.method)
+        if not self.logins.identify(call):
+            self.authorizer.check(call.caller, call.method)
 
     def _accepted(self, call: OpenCall, streaming: bool) -> ExitStack:
         """Authorize a call and count it against its limit, or record its refusal."""
-        counted = ExitStack()
         try:
-            self.authorize(call)
-            counted.enter_context(self.calls.admit(call, streaming=streaming))
+            with ExitStack() as counted:
+                self.authorize(call)
+                counted.enter_context(self.logins.enter(call, streaming=streaming))
+                counted.enter_context(self.calls.admit(call, streaming=streaming))
+                return counted.pop_all()
         except ServiceError as error:
-            self.refusals.record(error.reason, error.message, call.peer)
+            self.refusals.record(error.reason, error.message, call.origin)
             raise
-        return counted
 
     @asynccontextmanager
     async def _interruptible(self, call: OpenCall) -> AsyncIterator[None]:
@@ -238,24 +256,35 @@ def certificate_of(context: Context) -> PeerCertificate | None:
 def current_client() -> tuple[str, str]:
     """Return the name in the current caller's certificate, which may be empty, and its address."""
     call = _call.get(None)
-    return (next(iter(call.caller.names), ""), call.peer) if call else ("", "")
+    return (next(iter(call.caller.names), ""), call.origin) if call else ("", "")
+
+
+def current_tenant() -> str:
+    """Return the tenant of the current call; empty if it has none."""
+    call = _call.get(None)
+    return call.tenant if call else ""
 
 
 def forwarded_caller() -> list[tuple[str, str]]:
     """Return the metadata that passes the identity of the current call on to another pod."""
     call = _call.get(None)
-    return [(CALLER, json.dumps([call.caller.names, call.caller.loopback]))] if call and call.caller.secure else []
+    if call is None or not call.caller.secure:
+        return []
+    # A release that ignores passwords must not serve the call with the rights of its certificate.
+    names = call.caller.names if call.login is None else ()
+    return [(CALLER, json.dumps([names, call.caller.loopback])), (ORIGIN, call.origin)]
 
 
 def _describe(method: str, context: Context, proxy: str) -> OpenCall:
-    call = OpenCall(method, caller_of(context), context.peer())
+    peer, metadata = context.peer(), dict(context.invocation_metadata() or ())
+    call = OpenCall(method, caller_of(context), peer, origin=peer, metadata=metadata)
     if call.caller.secure:
         call.certificate = certificate_of(context)
-        if proxy and proxy.encode() in context.auth_context().get("x509_subject_alternative_name", ()):
-            for key, value in context.invocation_metadata() or ():
-                if key == CALLER:
-                    names, loopback = json.loads(value)
-                    call.caller = Caller(tuple(names), True, loopback)
+        is_proxy = proxy and proxy.encode() in context.auth_context().get("x509_subject_alternative_name", ())
+        if is_proxy and CALLER in metadata:
+            names, loopback = json.loads(metadata[CALLER])
+            call.caller = Caller(tuple(names), True, loopback)
+            call.origin = str(metadata.get(ORIGIN, peer))
     return call
 
 

@@ -2,9 +2,9 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING
 
@@ -61,6 +61,11 @@ class OpenCall:
     peer: str
     """Address of the client's end of the connection."""
     certificate: "PeerCertificate | None" = None
+    origin: str = ""
+    """Address of the client itself, which differs from `peer` if another pod has forwarded the call."""
+    metadata: Mapping[str, str | bytes] = field(default_factory=dict, repr=False)
+    login: object = None
+    """The user whose password it has sent, in the service's own terms."""
     tenant: str = ""
     """The group of callers that pays for it. All callers without one form a group too."""
     is_administrator: bool = False

@@ -14,7 +14,7 @@ from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT as LARGE_MESSAGE_LIM
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT as MESSAGE_LIMIT
 from forebay.runtime.grpc.limits import MIN_PING_SECONDS, UNLIMITED_GRACE, keepalive_options
 from forebay.runtime.memory import headroom
-from forebay.runtime.network.address import check_plaintext, parse_address
+from forebay.runtime.network.address import Address, check_plaintext, parse_address
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import server_credentials
 
@@ -56,6 +56,10 @@ class GrpcSettings:
     deadlines: DeadlineSettings = field(default_factory=DeadlineSettings)
     memory_limit: int = 0
     """The service's memory limit at startup, in bytes; 0 for none."""
+    requires_login: bool = False
+    """Allows plaintext on non-loopback addresses, where only callers with a password are served."""
+    login_listen: str = ""
+    """A second listen address, for callers with a password. With TLS, it needs no client certificate."""
 
     @property
     def pending_calls(self) -> int:
@@ -104,13 +108,25 @@ def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: Certific
     """
     address = parse_address(settings.listen)
     if certificates is None:
-        check_plaintext(address, settings.insecure)
+        check_plaintext(address, settings.insecure or settings.requires_login)
+    if settings.login_listen and certificates:
+        # gRPC for Python cannot make client certificates optional, so this takes a port of its own.
+        credentials = server_credentials(CertificateDirectory(certificates.path), verify_clients=False)
+        _add_port(server, parse_address(settings.login_listen), credentials, "grpcs")
+    elif settings.login_listen and settings.requires_login:
+        _add_port(server, parse_address(settings.login_listen), None, "grpc")
+    elif settings.login_listen:
+        raise AddressError("spec.listeners.grpcs needs a certificate: start the service with --tls, or remove it")
+    return _add_port(server, address, server_credentials(certificates) if certificates else None, "grpc")
+
+
+def _add_port(server: grpc.aio.Server, address: Address, credentials: grpc.ServerCredentials | None, name: str) -> int:
     try:
-        if certificates is None:
+        if credentials is None:
             return server.add_insecure_port(str(address))
-        return server.add_secure_port(str(address), server_credentials(certificates))
+        return server.add_secure_port(str(address), credentials)
     except RuntimeError as error:
         raise AddressError(
             f"cannot listen on {address}: the port is in use, or the address does not belong to this machine; "
-            "free the port, or change spec.listeners.grpc"
+            f"free the port, or change spec.listeners.{name}"
         ) from error

@@ -69,6 +69,8 @@ class Authorizer:
         """Certificate name of the pods that may forward calls in the name of their callers."""
         self.admits: Callable[[Caller, str], bool] = lambda caller, method: False
         """Lets a service admit or refuse (by raising) its own users. False leaves the decision to the rules."""
+        self.requires_login = False
+        """Whether the rules admit no remote caller without TLS."""
         self._rules = rules
         self._operator = operator
         self._watched = watched
@@ -80,9 +82,12 @@ class Authorizer:
             return
         if caller.secure and not caller.names:
             raise UnauthenticatedError(
-                "the client certificate has no identity: it needs a DNS name, a URI or a common name",
+                "the caller has no identity: log in, or use a certificate with a DNS name, a URI or a common name",
                 reason="NO_PRINCIPAL",
             )
+        if self.requires_login and not caller.secure:
+            problem = "callers on other machines must log in: send a user name and password as `authorization: Basic`"
+            raise UnauthenticatedError(problem, reason="LOGIN_REQUIRED")
         if self.admits(caller, method):
             return
         if any(name.endswith(USER_DOMAIN) for name in caller.names):

@@ -2,7 +2,7 @@
 
 import ssl
 from base64 import b64decode
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from threading import Lock
 from typing import NamedTuple
@@ -107,7 +107,7 @@ class CertificateDirectory:
         self.path = directory
         self._lock = Lock()
         self._stamp = self._fingerprint()
-        self.current = load(directory)
+        self.current = self._load()
         self.problem = ""
         """The reason that the newest files were rejected; empty if they are in use."""
 
@@ -118,6 +118,9 @@ class CertificateDirectory:
             if stamp == self._stamp:
                 return False
             return self._reload(stamp)
+
+    def _load(self) -> Certificates:
+        return load(self.path)
 
     def _fingerprint(self) -> tuple[object, ...]:
         """Return a value that changes whenever one of the files does."""
@@ -132,7 +135,7 @@ class CertificateDirectory:
 
     def _reload(self, stamp: tuple[object, ...]) -> bool:
         try:
-            fresh = load(self.path)
+            fresh = self._load()
         except CertificateError as error:
             # Keep the old stamp, so that files caught in the middle of an update are read again.
             if str(error) != self.problem:
@@ -144,6 +147,20 @@ class CertificateDirectory:
         if changed:
             log.info("certificates reloaded", directory=str(self.path), expires=fresh.expires.isoformat())
         return changed
+
+
+class AuthorityDirectory(CertificateDirectory):
+    """The directory of a client that logs in with a password, and so needs only `ca.crt`."""
+
+    def _load(self) -> Certificates:
+        if (self.path / CHAIN).exists():
+            return load(self.path)
+        try:
+            authorities = (self.path / AUTHORITIES).read_bytes()
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=authorities.decode("ascii", "ignore"))
+        except (OSError, ValueError) as error:
+            raise CertificateError(f"{self.path}: expected PEM certificates in {AUTHORITIES}: {error}") from error
+        return Certificates(b"", b"", authorities, datetime.max.replace(tzinfo=UTC))
 
 
 CertificateFolder = CertificateDirectory

@@ -9,8 +9,8 @@ import grpc
 from forebay.runtime.security.certificates import CHAIN, KEY, CertificateDirectory, Certificates
 
 
-def server_credentials(directory: CertificateDirectory) -> grpc.ServerCredentials:
-    """Return credentials that require client certificates and pick up renewed files without a restart.
+def server_credentials(directory: CertificateDirectory, *, verify_clients: bool = True) -> grpc.ServerCredentials:
+    """Return credentials that pick up renewed files without a restart. Each needs its own `directory`.
 
     gRPC checks for new files at every handshake, from its own threads.
     """
@@ -21,7 +21,7 @@ def server_credentials(directory: CertificateDirectory) -> grpc.ServerCredential
     return grpc.dynamic_ssl_server_credentials(
         server_configuration(directory.current),
         renewed,  # type: ignore[arg-type]  # None means no change, which the stubs do not know
-        require_client_authentication=True,
+        require_client_authentication=verify_clients,
     )
 
 
@@ -32,7 +32,7 @@ def server_configuration(certificates: Certificates) -> grpc.ServerCertificateCo
 
 def channel_credentials(certificates: Certificates) -> grpc.ChannelCredentials:
     """Convert certificates to gRPC client credentials."""
-    return grpc.ssl_channel_credentials(certificates.authorities, certificates.key, certificates.chain)
+    return grpc.ssl_channel_credentials(certificates.authorities, certificates.key or None, certificates.chain or None)
 
 
 def listener_context(pem: bytes, authorities: bytes = b"") -> ssl.SSLContext:

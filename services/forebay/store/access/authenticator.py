@@ -22,6 +22,7 @@ class Authenticator:
 
     def __init__(self, clock: Clock) -> None:
         self.users = Users()
+        self.is_configured = False
         self._clock = clock
         self._checker = PasswordChecker()
         self._failures: OrderedDict[tuple[str, str], tuple[float, int | None]] = OrderedDict()
@@ -36,6 +37,7 @@ class Authenticator:
             user.limit_to(users.hosts)
             user.login = users.logins[user.name]
         self.users = users
+        self.is_configured = True
 
     def has_password(self, name: str) -> bool:
         """Return whether a user or device can log in with this name."""

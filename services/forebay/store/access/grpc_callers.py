@@ -1,7 +1,7 @@
-"""Applies the permissions of StoreUsers to the gRPC callers whose certificates they name."""
+"""Applies the permissions of StoreUsers to the gRPC callers that have their certificates or passwords."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from forebay.api.v1alpha1 import AccessRule
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -29,17 +29,18 @@ class GrpcCallers:
         self._pods = pods
         self._authenticator = authenticator
         self._guard: CallGuard | None = None
-        """None without TLS, where callers have no identity."""
+        self._has_tls = False
 
     def attach(self, server: GrpcServerInfo) -> None:
         """Take part in a server's authorization."""
+        self._guard = server.guard
         if server.settings.tls:
-            self._guard = server.guard
+            self._has_tls = True
             server.guard.authorizer.proxy, server.guard.authorizer.admits = self._pods, self._admits
 
     def check_certificate(self, rules: Sequence[AccessRule], name: str) -> None:
         """Raise `FieldError` if a certificate would have access without its user."""
-        if self._guard is None or name.endswith(USER_DOMAIN):
+        if not self._has_tls or name.endswith(USER_DOMAIN):
             return
         caller = Caller((name,), secure=True, loopback=False)
         if self._is_system(caller):
@@ -59,7 +60,7 @@ class GrpcCallers:
         # The user may have been removed since the call was admitted.
         call = self._guard.current_call()
         self._guard.authorize(call)
-        return self._user(call.caller) or UNRESTRICTED
+        return cast("User | None", call.login) or self.user_of(call.caller) or UNRESTRICTED
 
     def end_changed(self, previous: Users) -> None:
         """End the streams of callers whose user has been added, changed or removed, or has lost a virtual host."""
@@ -69,18 +70,30 @@ class GrpcCallers:
             named = users.named_by(call.caller.names)
             hosts = (each.virtual_host for user in named if user for each in user.spec.permissions)
             if previous.named_by(call.caller.names) != named or (removed and not removed.isdisjoint(hosts)):
-                call.end(UnavailableError("the StoreUser has changed: try again", reason="USER_CHANGED", retry_after=0))
+                call.end(user_changed())
 
     def _admits(self, caller: Caller, method: str) -> bool:
-        if (user := self._user(caller)) and method.partition("/")[0] not in (SERVICE, REFLECTION):
-            problem = f"the StoreUser {user.name} may not call {method}: use a certificate that spec.access allows"
-            raise PermissionDeniedError(problem, reason="ACCESS_DENIED", facts={"method": method})
+        if user := self.user_of(caller):
+            check_user_method(user.name, method)
         return user is not None
 
-    def _user(self, caller: Caller) -> User | None:
+    def user_of(self, caller: Caller) -> User | None:
+        """Return the user that a caller's certificate names. Raises `UnauthenticatedError` if that has no access."""
         if not self._authenticator.users.named_by(caller.names) or self._is_system(caller):
             return None
         return self._authenticator.by_certificate(caller.names, caller.loopback)
 
     def _is_system(self, caller: Caller) -> bool:
         return self._pods in caller.names or bool(self._guard and self._guard.authorizer.is_operator(caller))
+
+
+def check_user_method(user: str, method: str) -> None:
+    """Raise `PermissionDeniedError` for a method that does not check the permissions of users."""
+    if method.partition("/")[0] not in (SERVICE, REFLECTION):
+        problem = f"the StoreUser {user} may not call {method}: use a certificate that spec.access allows"
+        raise PermissionDeniedError(problem, reason="ACCESS_DENIED", facts={"method": method})
+
+
+def user_changed() -> UnavailableError:
+    """Return the error for a call whose user is no longer the one that it began with."""
+    return UnavailableError("the StoreUser has changed: try again", reason="USER_CHANGED", retry_after=0)

@@ -77,7 +77,12 @@ class Queue(Protocol):
         """Delete the messages that no consumer holds; the deletion is durable on return."""
         ...
 
-    async def claim(self, owner: str) -> int:
+    @property
+    def claiming_user(self) -> str | None:
+        """The user who holds its claim; empty for an unrestricted client. None without a claim, or if it is unknown."""
+        ...
+
+    async def claim(self, owner: str, user: str = "") -> int:
         """Claim the queue and return the token; the claim is durable on return."""
         ...
 

@@ -105,6 +105,13 @@ class Session:
             raise _locked(name, "is exclusive to another connection: use another name")
         return self.broker.queue(name)
 
+    def claimable(self, name: str) -> Queue:
+        """Like `queue`, for a claim or a release. To end or take over the claim of another takes more than reading."""
+        queue = self.queue(name)
+        if queue.claiming_user not in (None, self.principal.name) and not self.principal.may(CONFIGURE, name):
+            raise self._denied(CONFIGURE, f"{describe('queue', name)}, which another user has claimed")
+        return queue
+
     def inspect(self, name: str) -> Queue:
         """Like `queue`. An unrestricted client also gets exclusive queues, and that of the delayed messages."""
         if self.principal.restricted:

@@ -175,12 +175,14 @@ class StoreServicer(GeneratedServicer):
         if not request.owner:
             raise invalid_field("owner", "is empty: name the reader that claims the queue")
         check_name("owner", request.owner)
-        return pb.ClaimQueueResponse(token=await self._session(context).queue(request.queue).claim(request.owner))
+        session = self._session(context)
+        token = await session.claimable(request.queue).claim(request.owner, session.principal.name)
+        return pb.ClaimQueueResponse(token=token)
 
     async def ReleaseQueue(self, request: pb.ReleaseQueueRequest, context: Context) -> pb.ReleaseQueueResponse:
         """End the claim on a queue."""
         session = self._session(context)
-        if owner := await session.queue(request.queue).release():
+        if owner := await session.claimable(request.queue).release():
             session.record("claim released", queue=request.queue, owner=owner)
         return pb.ReleaseQueueResponse(owner=owner)
 
@@ -303,7 +305,7 @@ class StoreServicer(GeneratedServicer):
     async def CloseConnections(
         self, request: pb.CloseConnectionsRequest, context: Context
     ) -> pb.CloseConnectionsResponse:
-        """Close AMQP and MQTT connections."""
+        """Close connections."""
         closed = repairs.close_connections(self._session(context), self._connections, request)
         return pb.CloseConnectionsResponse(closed=closed)
 

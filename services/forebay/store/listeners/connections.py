@@ -7,6 +7,8 @@ import time
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
+from itertools import takewhile
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, cast
 
 import structlog
@@ -45,6 +47,8 @@ if TYPE_CHECKING:
 HANDSHAKE_SECONDS = 10.0
 CLOSE_SECONDS = 10.0
 """Time that a closing connection has to read its remaining data."""
+IDLE_SECONDS = 10.0
+"""Time for which the gRPC connection of a user outlasts its last call."""
 FAILURE_SECONDS = 0.25
 """Delay before a failed login is answered."""
 MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
@@ -172,8 +176,7 @@ class Connection(asyncio.Protocol):
         except UnauthenticatedError as error:
             self.refused(error.reason, error.message)
             await asyncio.sleep(FAILURE_SECONDS)
-            problem = "the login was refused: check the credentials; `forebay store client-events` shows the cause"
-            raise UnauthenticatedError(problem, reason="LOGIN_FAILED") from None
+            raise login_refused() from None
 
     def opened(self, virtual_host: str) -> None:
         """See `Client`."""
@@ -190,10 +193,13 @@ class Connection(asyncio.Protocol):
         self._owner.admit(self, virtual_host=virtual_host)
         self.virtual_host = virtual_host
 
-    def _check_host(self, virtual_host: str) -> None:
+    def _check_host_exists(self, virtual_host: str) -> None:
         if virtual_host not in self._owner.authenticator.users.hosts:
-            problem = f"virtual host {virtual_host!r} not found: add it to spec.virtualHosts of the Store"
+            problem = f"virtual host {virtual_host!r:.260} not found: add it to spec.virtualHosts of the Store"
             raise NotFoundError(problem, reason="UNKNOWN_VIRTUAL_HOST")
+
+    def _check_host(self, virtual_host: str) -> None:
+        self._check_host_exists(virtual_host)
         if self.user is None or virtual_host not in self.user.hosts:
             problem = f"no access to the virtual host {virtual_host!r}: add it to spec.permissions of the StoreUser"
             raise PermissionDeniedError(problem, reason="ACCESS_DENIED")
@@ -219,12 +225,16 @@ class Connection(asyncio.Protocol):
 
     def status(self) -> pb.ConnectionStatus:
         """Describe an open connection."""
+        status = self._common_status()
+        self.protocol.describe(status)
+        return status
+
+    def _common_status(self) -> pb.ConnectionStatus:
         status = pb.ConnectionStatus(id=self.id, peer=self.peer, virtual_host=self.virtual_host, tls=bool(self.tls))
         if self.user:
             status.user = self.user.name
             status.second_password = self._password in self.user.login.passwords[1:]
         status.since.FromMilliseconds(int(self.since * 1000))
-        self.protocol.describe(status)
         return status
 
     def refused(self, reason: str, problem: str) -> None:
@@ -307,6 +317,12 @@ class Connection(asyncio.Protocol):
             raise UnavailableError("the listener requires a client certificate", reason="CERTIFICATE_UNTRUSTED")
 
 
+def login_refused() -> UnauthenticatedError:
+    """Return the error of a failed login, which hides its cause from the client."""
+    problem = "the login was refused: check the credentials; `forebay store client-events` shows the cause"
+    return UnauthenticatedError(problem, reason="LOGIN_FAILED")
+
+
 def _descriptor_budget() -> int:
     return int(connection_limit() * OPEN_FILES)
 
@@ -329,6 +345,11 @@ class Connections:
         self.events = ClientEvents()
         self.pending: dict[Connection, None] = {}
         """Connections in their handshake, oldest first."""
+        self.grpc: dict[Connection, None] = {}
+        """gRPC connections, whose memory and sockets the gRPC server accounts for."""
+        self.idle: dict[Connection, float] = {}
+        """Those of them that have no call, with the time of their last, oldest first."""
+        self._clock = clock
         self.reserved_bytes = 0
         self.quotas = quotas = Quotas()
         memory = Quota(quotas.tenants, "connections", budget, setting="max_connections", item_cost=PLAIN_BYTES)
@@ -371,7 +392,7 @@ class Connections:
         if connection.listener == MANAGEMENT and connection.user and len(self._requests) < SPARE_REQUESTS:
             self._requests.add(connection)
         elif connection.user:
-            self.usage.add(connection, virtual_host, connection.user, size)
+            self._charge(connection, virtual_host, connection.user, size)
         out_of_files = self._files + files > connection_limit() * OPEN_FILES
         out_of_memory = self.reserved_bytes + size > self._budget() and not self.usage.has_reserve(virtual_host)
         if (out_of_files or out_of_memory) and connection not in self._requests:
@@ -385,9 +406,37 @@ class Connections:
         self._files += files
         self._opened[connection.listener] += 1
 
+    def admit_grpc(self, connection: Connection) -> None:
+        """Count a gRPC connection, which is idle until its first call. Raises `ResourceExhaustedError` at a limit."""
+        self.forget_idle()
+        if connection.user:
+            self._charge(connection, connection.virtual_host, connection.user, 0)
+        self.grpc[connection] = None
+        self.mark_idle(connection)
+        self._opened[connection.listener] += 1
+
+    def mark_idle(self, connection: Connection) -> None:
+        """Note that a gRPC connection has no call left."""
+        if connection in self.grpc:
+            self.idle[connection] = self._clock.monotonic()
+
+    def forget_idle(self, seconds: float = IDLE_SECONDS) -> None:
+        """Forget the gRPC connections that have been idle for this long."""
+        until = self._clock.monotonic() - seconds
+        for connection in list(takewhile(lambda each: self.idle[each] <= until, self.idle)):
+            connection.abort()
+
+    def _charge(self, connection: Connection, host: str, user: User, size: int) -> None:
+        """Count a user's connection. Idle gRPC connections give way, because their sockets may have closed."""
+        if self.idle and not self.usage.has_room(host, user, size):
+            self.forget_idle(0)
+        self.usage.add(connection, host, user, size)
+
     def remove(self, connection: Connection) -> None:
         """Forget a connection, if it is known."""
         self.pending.pop(connection, None)
+        self.grpc.pop(connection, None)
+        self.idle.pop(connection, None)
         self.usage.remove(connection)
         self._requests.discard(connection)
         size, files = self._open.pop(connection, (0, 0))
@@ -417,12 +466,13 @@ class Connections:
             connection.abort()
 
     def visible_to(self, principal: Principal) -> list[Connection]:
-        """Return the AMQP and MQTT connections of a principal's user, and those that it may monitor, oldest first."""
+        """Return the connections of a principal's user, and those that it may monitor, oldest first."""
+        self.forget_idle()
+        clients = (each for each in self._open if each.user and each.transport and each.listener != MANAGEMENT)
         return [
             each
-            for each in self._open
-            if each.user and each.transport and each.listener != MANAGEMENT
-            if each.user.name == principal.name or principal.may_monitor(each.virtual_host)
+            for each in sorted([*clients, *self.grpc], key=attrgetter("started"))
+            if (each.user and each.user.name == principal.name) or principal.may_monitor(each.virtual_host)
         ]
 
     def collect(self) -> Iterator[Metric]:
@@ -430,7 +480,8 @@ class Connections:
         name, labels = "forebay_store_connections", ["listener"]
         current = GaugeMetricFamily(name, "Open client connections; on a mirror, those that it relays.", labels=labels)
         opened = CounterMetricFamily(f"{name}_opened", "Client connections that were opened.", labels=labels)
-        counts = Counter(each.listener for each in self._open)
+        self.forget_idle()
+        counts = Counter(each.listener for each in (*self._open, *self.grpc))
         for listener, total in self._opened.items():
             current.add_metric([listener], counts[listener])
             opened.add_metric([listener], total)

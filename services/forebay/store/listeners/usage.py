@@ -26,6 +26,13 @@ class ConnectionUsage:
         self._charged[connection] = host, user.name, size
         self._charge(host, user.name, size, 1)
 
+    def has_room(self, host: str, user: User, size: int) -> bool:
+        """Return whether `add` would succeed."""
+        limit = user.login.limits.max_connections
+        if limit is not None and self.connections[user.name] >= limit:
+            return False
+        return not (self._memory.problem(host, 1, size) or self._descriptors.problem(host, 1, 1))
+
     def has_reserve(self, host: str) -> bool:
         """Return whether a virtual host is within its reserve, which holds even if streams have shrunk the budget."""
         return self._memory.reserves().unused(host) > 0

@@ -42,7 +42,7 @@ class ClientReports:
             _describe(each)
             for each in self._connections.visible_to(request.session.principal)
             if request.covers(each.virtual_host) and request.path.get("name") in (None, each.peer)
-            if each.user and request.path.get("user") in (None, each.user.name)
+            if request.path.get("user") in (None, each.user and each.user.name)
         ]
 
     async def users(self, request: Request) -> list[Json]:

@@ -381,7 +381,12 @@ class QueueProcess:
             await live.committed(removals_only=True)
             return removed
 
-    async def claim(self, owner: str) -> int:
+    @property
+    def claiming_user(self) -> str | None:
+        """See `QueueClaim.user`."""
+        return self.live.claim.user if self.live else None
+
+    async def claim(self, owner: str, user: str = "") -> int:
         """Claim the queue and return the token; the claim is durable on return."""
         earlier_calls = set(self._calls)
         with self._call() as live:
@@ -389,7 +394,7 @@ class QueueProcess:
             if any(holder.outstanding.count for holder in live.dispatcher.holders):
                 problem = "an AMQP client holds unacknowledged messages of the queue: let it finish first"
                 raise FailedPreconditionError(problem, reason="EXCLUSIVE")
-            token = live.claim.acquire(owner)
+            token = live.claim.acquire(owner, user)
             live.dispatcher.redelivery.release(inf)
             if earlier_calls:  # a Get or Purge among them may still remove messages
                 await asyncio.wait(earlier_calls)

@@ -37,10 +37,11 @@ def close_connections(session: Session, connections: Connections, request: pb.Cl
     if len(request.reason) > MAX_REASON_LENGTH:
         raise invalid_field("reason", f"has {len(request.reason)} characters: use at most {MAX_REASON_LENGTH}")
     caller = session.principal
+    owners = {each: each.user.name if each.user else "" for each in connections.visible_to(caller)}
     users = {
-        each: each.user.name
-        for each in connections.visible_to(caller)
-        if each.user and request.connection in ("", each.id, each.peer) and request.user in ("", each.user.name)
+        each: user
+        for each, user in owners.items()
+        if request.connection in ("", each.id, each.peer) and request.user in ("", user)
     }
     if not users:
         raise NotFoundError(f"no connection matches {request.connection or request.user!r:.260}: list the connections")

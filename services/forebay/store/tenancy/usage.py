@@ -12,6 +12,7 @@ from forebay.store.listeners.connections import Connections
 
 def list_usage(connections: Connections, principal: Principal) -> list[pb.Usage]:
     """Return the entries that a principal may see."""
+    connections.forget_idle()
     return [*_of_hosts(connections, principal), *_of_users(connections, principal)]
 
 

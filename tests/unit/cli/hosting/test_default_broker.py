@@ -8,6 +8,7 @@ import pytest
 from forebay.api import read_files, with_uids
 from forebay.api.v1alpha1 import Store
 from forebay.cli.errors import InputError
+from forebay.cli.hosting.commands import up
 from forebay.cli.hosting.default_broker import DefaultBroker, Login, parse_host, parse_ports, read_login
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.summary import listener_addresses
@@ -28,7 +29,7 @@ def test_manual_shows_the_default_urls(page):
 @pytest.mark.parametrize(
     ("host", "options", "public"),
     [
-        ("0.0.0.0", {}, {"amqp", "mqtt", "management"}),
+        ("0.0.0.0", {}, {"amqp", "mqtt", "management", "grpc"}),
         ("::", {"tls": Path("tls")}, {"amqp", "mqtt", "management", "grpc"}),
         ("127.0.0.1", {"tls": Path("tls")}, set()),
     ],
@@ -47,6 +48,21 @@ def test_waiting_calls_are_limited_but_all_streams_can_reconnect_at_once():
     assert streams <= HOSTING.settings(store).grpc.pending_calls < 2 * streams
 
 
+@pytest.mark.parametrize(
+    ("host", "addresses"), [("0.0.0.0", ("0.0.0.0:7672", "")), ("192.0.2.1", ("127.0.0.1:7672", "192.0.2.1:7672"))]
+)
+def test_public_grpc_requires_a_login_and_keeps_loopback(monkeypatch, tmp_path, host, addresses):
+    configs = []
+    monkeypatch.setattr("forebay.cli.hosting.run.run_up", lambda config, _: configs.append(config))
+    monkeypatch.setenv("FOREBAY_USERNAME", "app")
+    monkeypatch.setenv("FOREBAY_PASSWORD", "secret")
+    up(listen=host, data=tmp_path, insecure=True)
+    [store] = configs[0].broker.manifests.of(Store)
+    settings = configs[0].hosting.settings(store).grpc
+    assert (settings.listen, settings.login_listen) == addresses
+    assert settings.requires_login
+
+
 def test_public_address_requires_a_login():
     with pytest.raises(InputError, match="requires a user and a password"):
         DefaultBroker(HOSTING, "0.0.0.0", {}, None)
@@ -55,7 +71,7 @@ def test_public_address_requires_a_login():
 def test_urls_follow_the_ports_and_omit_a_chosen_password():
     ports = parse_ports(["AMQP=5000", "mqtt=off", "management=off"])
     assert DefaultBroker(HOSTING, "::", ports, LOGIN).urls() == {
-        "grpc": "127.0.0.1:7672",
+        "grpc": "[::1]:7672",
         "amqp": "amqp://shop%20app:$FOREBAY_PASSWORD@[::1]:5000",
     }
 
@@ -85,9 +101,9 @@ def test_data_of_a_store_with_other_manifests_is_refused(tmp_path):
         broker.check_data()
 
 
-def test_notes_explain_closed_grpc_and_a_small_volume(tmp_path, monkeypatch):
+def test_notes_explain_the_grpc_login_and_a_small_volume(tmp_path, monkeypatch):
     usage = shutil.disk_usage(tmp_path)._replace(free=48 << 20)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
     notes = " ".join(DefaultBroker(HostOptions(tmp_path, insecure=True), "0.0.0.0", {}, LOGIN).notes())
-    for expected in ("0.0.0.0: amqp", "gRPC stays on loopback", "percent-encoded", "less than 128 MiB"):
+    for expected in ("0.0.0.0: grpc, amqp", "need the login too", "percent-encoded", "less than 128 MiB"):
         assert expected in notes

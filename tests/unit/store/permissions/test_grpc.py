@@ -45,6 +45,15 @@ async def claim(store):
     return (await store.call("ClaimQueue", queue="jobs", owner="reader")).token
 
 
+async def take_over(store, user):
+    await store.call("ClaimQueue", user, queue="jobs", owner="reader")
+
+
+async def release_own(store, user):
+    await take_over(store, user)
+    assert (await store.call("ReleaseQueue", user, queue="jobs")).owner == "reader"
+
+
 async def commit_positions(store, user):
     token = await claim(store)
     levels = (await store.call("GetPositions", queue="jobs", token=token)).levels
@@ -84,7 +93,9 @@ ROWS = [
     unary("GetPositions", JOBS, ["read jobs"], changes=False),
     unary("ReadRange", JOBS | {"range": {"end": 1}}, ["read jobs"], changes=False),
     unary("ClaimQueue", JOBS | {"owner": "reader"}, ["read jobs"]),
-    unary("ReleaseQueue", JOBS, ["read jobs"], prepare=claim),
+    Row("ClaimQueue, of another", take_over, ["read jobs", "configure jobs"], changes=False, prepare=claim),
+    Row("ReleaseQueue, own", release_own, ["read jobs"], changes=False),
+    unary("ReleaseQueue", JOBS, ["read jobs", "configure jobs"], prepare=claim),
     Row("CommitPositions", commit_positions, ["read jobs"], prepare=claim),
     unary("DeclareQueue", {"queue": {"name": "new"}}, ["configure new"]),
     unary("DeleteQueue", JOBS, ["configure jobs"]),
@@ -189,3 +200,32 @@ async def test_only_an_impersonator_states_the_mqtt_sender_of_a_message(shared):
         await shared.publish(pb.Message(address="old", mqtt={"forwarded": True, "user": "colleague"}), user=user)
     _, *deliveries = (await shared.call("Browse", queue="jobs")).deliveries
     assert [each.message.mqtt.user for each in deliveries] == ["", "colleague"]
+
+
+@pytest.mark.parametrize("restarted", [False, True])
+@pytest.mark.parametrize(
+    ("change", "owner"), [("removed", ""), ("narrowed", ""), ("new password", "archive"), ("invalid", "archive")]
+)
+async def test_claim_is_released_when_its_user_loses_access(store, change, owner, restarted):
+    def apply_change():
+        if change == "removed":
+            store.resources.pop(("StoreUser", "reader"), None)
+        elif change == "new password":
+            store.user("reader", EVERYTHING, passwords=["new"])
+        else:
+            store.user("reader", {"read": "^other$" if change == "narrowed" else "("})
+
+    async def claimed_by():
+        return (await store.call("GetQueue", **JOBS)).status.claimed_by
+
+    store.user("reader", EVERYTHING)
+    async with store.running():
+        await table.populate(store)
+        await store.call("ClaimQueue", "reader", **JOBS, owner="archive")
+        if not restarted:
+            apply_change()
+            await store.apply(valid=change != "invalid")
+            assert await claimed_by() == owner
+    apply_change()
+    async with store.running(valid=change != "invalid"):
+        assert await claimed_by() == owner

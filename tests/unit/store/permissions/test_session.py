@@ -44,6 +44,7 @@ ROWS = [
     Row("check_publish", call("check_publish", "events", "old"), table.PUBLISH, changes=False),
     Row("check_user_id", call("check_user_id", "neighbor"), ["impersonator"], changes=False, refusal="user_id is"),
     Row("queue", call("queue", "jobs"), ["read jobs"], changes=False),
+    Row("claimable", call("claimable", "jobs"), ["read jobs"], changes=False),
     Row("inspect", call("inspect", "jobs"), ["read jobs"], changes=False),
     Row("create_private_queue", call("create_private_queue", "new"), []),
     Row("declare_queue", declare_queue("new"), ["configure new"]),
@@ -74,6 +75,7 @@ FORBIDDEN = {
     "is internal": [call("check_publish", "inner", "old")],
     "exclusive to another connection": [
         call("queue", "private"),
+        call("claimable", "private"),
         call("inspect", "private"),
         declare_queue("private"),
         call("delete_queue", "private"),

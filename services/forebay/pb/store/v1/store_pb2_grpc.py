@@ -11,7 +11,9 @@ class StoreServiceStub:
     """Routes published messages to queues, persists them, and delivers them until they are acknowledged.
 
     A queue or exchange outside the virtual host `/` is named `HOST::NAME`. A name in `/` that contains `::` is written
-    `/::NAME`.
+    `/::NAME`. With the metadata `forebay-virtual-host: HOST` (percent-encoded), a plain name is in that virtual host.
+
+    A StoreUser logs in with the metadata `authorization: Basic`, followed by `NAME:PASSWORD` in base64.
     """
 
     def __init__(self, channel):
@@ -171,7 +173,9 @@ class StoreServiceServicer:
     """Routes published messages to queues, persists them, and delivers them until they are acknowledged.
 
     A queue or exchange outside the virtual host `/` is named `HOST::NAME`. A name in `/` that contains `::` is written
-    `/::NAME`.
+    `/::NAME`. With the metadata `forebay-virtual-host: HOST` (percent-encoded), a plain name is in that virtual host.
+
+    A StoreUser logs in with the metadata `authorization: Basic`, followed by `NAME:PASSWORD` in base64.
     """
 
     def Publish(self, request_iterator, context):
@@ -255,7 +259,7 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ReleaseQueue(self, request, context):
-        """Ends the claim on a queue, whoever owns it. The messages remain.
+        """Ends the claim on a queue. A StoreUser needs `configure` to end that of another. The messages remain.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -340,14 +344,14 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListConnections(self, request, context):
-        """Lists the connections of the protocols other than gRPC, oldest first.
+        """Lists the connections, oldest first.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListClientEvents(self, request, context):
-        """Lists why such connections were recently refused or ended, newest first.
+        """Lists why connections were recently refused or ended, newest first.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -382,7 +386,7 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def CloseConnections(self, request, context):
-        """Closes AMQP and MQTT connections. Unacknowledged deliveries return to their queues, and persistent sessions remain.
+        """Closes connections. Unacknowledged deliveries return to their queues, and persistent sessions remain.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -548,7 +552,9 @@ class StoreService:
     """Routes published messages to queues, persists them, and delivers them until they are acknowledged.
 
     A queue or exchange outside the virtual host `/` is named `HOST::NAME`. A name in `/` that contains `::` is written
-    `/::NAME`.
+    `/::NAME`. With the metadata `forebay-virtual-host: HOST` (percent-encoded), a plain name is in that virtual host.
+
+    A StoreUser logs in with the metadata `authorization: Basic`, followed by `NAME:PASSWORD` in base64.
     """
 
     @staticmethod

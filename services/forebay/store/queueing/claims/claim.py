@@ -27,6 +27,8 @@ log = structlog.stdlib.get_logger(__name__)
 
 OBSERVED_MARK = NOT_A_GAP + b"observed:"
 """Like `RESERVED_MARK`, for readers without a claim. Their positions must not hide a restore from the claim's owner."""
+USER_MARK = NOT_A_GAP + b"user:"
+"""Followed by the name of the user who claimed. Its value is the token, so a claim of an older release outdates it."""
 RECORDING_MARK = NOT_A_GAP + b"recording"
 """Present if expired messages are recorded."""
 MAX_LISTED_GAPS = 1000
@@ -61,6 +63,8 @@ class QueueClaim:
         self._token = 0
         self.owner = ""
         """Empty if the queue is not claimed."""
+        self.user: str | None = None
+        """The user who made the claim; empty for an unrestricted client. None without a claim, or if it is unknown."""
 
     def restore(self) -> None:
         """Load the stored claim. Transient messages may have had the last positions, so those are skipped."""
@@ -68,6 +72,9 @@ class QueueClaim:
         for name, value in marks.items():
             if name.startswith(OWNER_MARK):
                 self.owner, self._token = name.removeprefix(OWNER_MARK).decode(), value
+        for name, value in marks.items():
+            if name.startswith(USER_MARK) and self.owner and value == self._token:
+                self.user = name.removeprefix(USER_MARK).decode()
         for priority, level in enumerate(self._levels):
             self._reserved[priority] = marks.get(RESERVED_MARK + bytes([priority]), 0)
             self._observed[priority] = marks.get(OBSERVED_MARK + bytes([priority]), 0)
@@ -106,7 +113,7 @@ class QueueClaim:
             )
             raise FailedPreconditionError(problem, reason="CLAIMED")
 
-    def acquire(self, owner: str) -> int:
+    def acquire(self, owner: str, user: str = "") -> int:
         """Claim the queue, and return a token that replaces the owner's earlier ones."""
         spec = self._core.spec
         self._check_supported()
@@ -121,6 +128,7 @@ class QueueClaim:
             self._backlog.replace(range(level.first, level.next) for level in levels)
         self.owner, self._token = owner, randbits(63)
         self._core.backing.mark(OWNER_MARK + owner.encode(), self._token)
+        self._set_user(user)
         log.info("queue claimed", queue=spec.name, owner=owner)
         return self._token
 
@@ -130,8 +138,17 @@ class QueueClaim:
         if owner:
             self._backlog.replace(())
             self._core.backing.mark(OWNER_MARK + owner.encode(), REMOVED)
+            self._set_user(None)
             log.info("queue released", queue=self._core.spec.name, owner=owner)
         return owner
+
+    def _set_user(self, user: str | None) -> None:
+        backing = self._core.backing
+        if self.user is not None and self.user != user:
+            backing.mark(USER_MARK + self.user.encode(), REMOVED)
+        if user is not None:
+            backing.mark(USER_MARK + user.encode(), self._token)
+        self.user = user
 
     def offer(self, request: pb.GetPositionsRequest) -> Offer:
         """Return the present end of each level, and reserve the numbers below it if the request asks for that."""

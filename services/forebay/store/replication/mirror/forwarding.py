@@ -14,6 +14,7 @@ from forebay.runtime.grpc.cancellation import raise_if_interrupted
 from forebay.runtime.grpc.channel import ClientChannel
 from forebay.runtime.grpc.handlers import LOCAL, Context, Handler, shape_of
 from forebay.runtime.grpc.interceptor import REQUEST_ID, forwarded_caller
+from forebay.runtime.grpc.login_metadata import AUTHORIZATION, VIRTUAL_HOST
 from forebay.runtime.grpc.status import DETAILS_KEY
 from forebay.store.replication.mirror.delivery_relay import DeliveryRelay
 from forebay.store.replication.mirror.publish_relay import Box, PublishRelay
@@ -29,7 +30,7 @@ UNARY_GRACE_SECONDS = 10.0
 """Grace period for forwarded unary calls when their connection is closed."""
 STREAM_BYTES = 90 << 10
 """Memory headroom per forwarded stream. It is two calls, which use about two thirds of this while they are idle."""
-PASSED_METADATA = (REQUEST_ID, "traceparent", "tracestate")
+PASSED_METADATA = (REQUEST_ID, "traceparent", "tracestate", AUTHORIZATION, VIRTUAL_HOST)
 
 
 class _Upstream:

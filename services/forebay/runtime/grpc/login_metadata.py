@@ -1,0 +1,57 @@
+"""The metadata with which a gRPC call logs in and chooses a virtual host."""
+
+from base64 import b64decode, b64encode
+from collections.abc import Mapping
+from urllib.parse import quote, unquote
+
+from forebay.runtime.errors import ArgumentError, UnauthenticatedError
+
+AUTHORIZATION = "authorization"
+VIRTUAL_HOST = "forebay-virtual-host"
+"""Its value is percent-encoded, because metadata is ASCII."""
+
+Metadata = tuple[tuple[str, str], ...]
+
+
+def login_metadata(username: str | None, password: str | None, virtual_host: str | None) -> Metadata:
+    """Return the metadata for a client's options. Raises `TypeError` or `ArgumentError`, which show no value."""
+    for name, value in ("username", username), ("password", password), ("virtual_host", virtual_host):
+        if value is not None and not isinstance(value, str):
+            raise TypeError(f"{name} has the type {type(value).__name__}: use a str")
+    metadata: Metadata = ((VIRTUAL_HOST, quote(virtual_host)),) if virtual_host else ()
+    if username is None and password is None:
+        return metadata
+    if not (username and password):
+        raise ArgumentError(
+            "password" if username else "username", "is empty: give a username and a password, or neither"
+        )
+    if ":" in username:
+        raise ArgumentError("username", "contains a colon, which a gRPC login cannot have: rename the user")
+    try:
+        credentials = f"{username}:{password}".encode()
+    except UnicodeEncodeError:
+        raise ArgumentError("password", "or username is not valid Unicode: check its encoding") from None
+    return (*metadata, (AUTHORIZATION, f"Basic {b64encode(credentials).decode()}"))
+
+
+def read_credentials(metadata: Mapping[str, str | bytes]) -> tuple[str, bytes] | None:
+    """Return the name and password of a call. Other schemes than Basic are a proxy's business, and are ignored.
+
+    Raises `UnauthenticatedError` if they are malformed.
+    """
+    if AUTHORIZATION not in metadata:
+        return None
+    scheme, _, encoded = str(metadata[AUTHORIZATION]).strip().partition(" ")
+    if scheme.lower() != "basic":
+        return None
+    try:
+        name, password = b64decode(encoded.strip(), validate=True).split(b":", 1)
+        return name.decode(), password
+    except ValueError:
+        problem = f"the {AUTHORIZATION} metadata is malformed: send Basic, a space, and NAME:PASSWORD in base64"
+        raise UnauthenticatedError(problem, reason="LOGIN_FAILED") from None
+
+
+def read_virtual_host(metadata: Mapping[str, str | bytes]) -> str:
+    """Return the virtual host that a call has chosen; empty if none."""
+    return unquote(str(metadata.get(VIRTUAL_HOST, "")))
