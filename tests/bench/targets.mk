@@ -32,6 +32,10 @@ bench-store: venv ## Measure store against RabbitMQ, NATS JetStream and Mosquitt
 bench-queues: venv ## Measure a Store with 1,000 queues against one with 10
 	$(BENCH) bench.queues_bench $(ARGS)
 
+.PHONY: bench-backlogs
+bench-backlogs: venv ## Measure confirms and the in-sync set while 10,000 queues fill on three pods; ARGS=--check fails on a miss
+	$(BENCH) bench.backlogs_bench $(ARGS)
+
 .PHONY: bench-policies
 bench-policies: venv ## Measure the pauses while 100 policies are applied to 10,000 queues
 	$(BENCH) bench.policies_bench $(ARGS)

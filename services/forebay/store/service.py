@@ -92,7 +92,7 @@ class StoreService(BaseService[Store, Selection]):
     ) -> None:
         """`identity` is the Store's namespace and name. `cluster` is required for a Store with mirrors."""
         super().__init__(identity, directory, clock)
-        self._disk = DiskMonitor(directory)
+        self._disk = DiskMonitor(directory, self._saving_indexes)
         self._minimum = MinimumReplicas(self._clock)
         volume = Volume(directory, self.resource, self._clock, self._disk)
         self._pod = Pod(cluster, volume, self._clock) if cluster else None
@@ -249,6 +249,11 @@ class StoreService(BaseService[Store, Selection]):
     def _replica(self) -> Pod | None:
         """This pod's part in the replication; None if the Store has no mirrors."""
         return self._pod if self._election else None
+
+    def _saving_indexes(self) -> int:
+        if self._pod and self._pod.volume.is_open:
+            return self._pod.volume.replica.storage.trimmer.saving_indexes
+        return self._serving.hub.storage.trimmer.saving_indexes if self._serving else 0
 
     def _members(self) -> Sequence[str]:
         return self._replica.members() if self._replica else ()

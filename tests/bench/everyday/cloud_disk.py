@@ -34,8 +34,8 @@ class CloudDisk:
         return self._control.syncs
 
     @contextmanager
-    def slowed(self) -> Iterator[None]:
-        self._control.latency = SYNC_NANOSECONDS
+    def slowed(self, nanoseconds: int = SYNC_NANOSECONDS) -> Iterator[None]:
+        self._control.latency = nanoseconds
         try:
             yield
         finally:

@@ -54,6 +54,8 @@ class LogTrimmer:
     ) -> None:
         self.lock = asyncio.Lock()
         """Held while it trims."""
+        self.saving_indexes = 0
+        """The number of indexes whose files it is writing now."""
         self._disk = disk
         self._wal = wal
         self._indexes = indexes
@@ -191,7 +193,11 @@ class LogTrimmer:
         unsaved = dict.fromkeys(directory for file in files for directory in self._unsaved(file))
         indexes = [index for index in map(self._indexes.find, unsaved) if index is not None]
         if indexes:
-            await finished(in_thread(partial(self._save, indexes)))
+            self.saving_indexes = len(indexes)
+            try:
+                await finished(in_thread(partial(self._save, indexes)))
+            finally:
+                self.saving_indexes = 0
         if not all(file.bodies_stored for file in files):
             await finished(self._bodies.store_deferred())
             for file in files:

@@ -65,6 +65,7 @@ class Pod:
         await self._candidate.elected()
         self.forwarder.set_primary(self._cluster.name)
         await self.volume.discard_incoming()
+        await self.volume.replica.checkpoints.stop()
         self.primary = Primary(self._cluster, self.volume, await self.volume.catalog(), self._clock)
         await self._configure_primary()
         return self.primary

@@ -148,7 +148,8 @@ def test_mirror_that_finds_damage_gets_a_new_copy():
         assert mirror.pod.mirror.status().state.damaged
         await world.until(lambda: mirror.pod.volume.replica.storage.persistent is not bodies)
         await world.check_replicas()
-        assert (world.primary, world.problems()) == (primary, {})
+        await world.until(lambda: not world.problems())
+        assert world.primary is primary
 
     simulate(run)
 

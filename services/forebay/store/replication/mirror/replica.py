@@ -6,10 +6,11 @@ No queue runs here. When the mirror is promoted, its queues take over the open s
 import asyncio
 from array import array
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Iterator, Sequence
 from functools import partial
+from itertools import groupby
 from pathlib import Path
+from typing import TypeVar
 
 from forebay.api.v1alpha1 import IndexStorage
 from forebay.lifecycle import catalog_file
@@ -18,10 +19,11 @@ from forebay.msgstore.queue_index.shared_marks import share_marks
 from forebay.msgstore.wal.logged_index import LoggedIndex, LoggedPosition
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
-from forebay.runtime.tasks import finished, in_thread
+from forebay.runtime.tasks import in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.loader import batch_to_run
 from forebay.store.backing.ranges import chunks, held_by
+from forebay.store.replication.mirror.checkpoints import Checkpoints
 from forebay.store.replication.primary.catch_up import find_index, message_id
 from forebay.store.replication.primary.changes import EMBEDDED_ID, marks_digest
 from forebay.store.replication.steps import ReceivedStep
@@ -29,6 +31,10 @@ from forebay.store.storage import Storage, closed_on_error
 
 ID_BYTES = len(EMBEDDED_ID)
 READ_MESSAGES = 1024
+OPENED_AT_ONCE = 16
+"""Queues that are created side by side, so that a mirror keeps up with its primary."""
+
+T = TypeVar("T")
 
 
 class Replica:
@@ -44,6 +50,9 @@ class Replica:
         """The index of each priority level, by the ID of the queue."""
         self.failed = False
         """A step has failed, so the replica has to be reopened."""
+        self.checkpoints = Checkpoints()
+        self.chore: object | None = None
+        """Identifies the housekeeping that a step is waiting for: queues being created or erased, or a trim."""
         self._changed: dict[QueueIndex, None] = {}
         self._moved: list[tuple[LoggedIndex, range]] = []
         self._released: list[bytes] = []
@@ -75,6 +84,11 @@ class Replica:
         if directory not in preloaded:
             preloaded[directory] = self.storage.environment.open_index(self.storage.disk, directory)
         return preloaded[directory]
+
+    async def close(self) -> None:
+        """Write everything and close it."""
+        await self.checkpoints.stop()
+        await self.storage.close()
 
     def _indexes(self) -> Iterator[QueueIndex]:
         for levels in self.queues.values():
@@ -120,8 +134,7 @@ class Replica:
                 self.failed = False  # nothing has changed
                 raise
         try:
-            for change in step.changes:
-                await self._change(change)
+            await self._change_all(step.changes)
             await self._write(puts if logs_bodies else [], sync=sync)
         except BaseException:
             self._withhold_changes()
@@ -154,13 +167,19 @@ class Replica:
                 references.update(id for id, known in zip(_split(entries.ids), held, strict=True) if not known)
         return [Put(id, bodies[id], count) for id, count in references.items() if id in bodies]
 
+    async def _change_all(self, changes: Sequence[pb.QueueChange]) -> None:
+        for opens, group in groupby(changes, lambda change: change.HasField("opened")):
+            if opens:
+                await self._open_queues(list(group))
+            else:
+                for change in group:
+                    await self._change(change)
+
     async def _change(self, change: pb.QueueChange) -> None:
         kind, index = change.WhichOneof("change"), find_index(self.queues, change.uid, change.level)
-        if kind == "opened":
-            await self._open_queue(change.uid, change.opened.next)
-        elif index is None:
+        if index is None:
             return
-        elif kind == "published":
+        if kind == "published":
             await self._publish(index, change.published)
         elif kind == "acknowledged":
             await self._acknowledge(index, change.acknowledged, moved=False)
@@ -176,7 +195,30 @@ class Replica:
         elif kind == "marks":
             await in_thread(partial(index.replace_marks, {mark.name: mark.value for mark in change.marks.marks}))
         elif kind == "removed":
-            await self._erase(change.uid)
+            await self._as_chore(self._erase(change.uid))
+
+    async def _as_chore(self, work: Awaitable[T]) -> T:
+        self.chore = object()
+        try:
+            return await work
+        finally:
+            self.chore = None
+
+    async def _open_queues(self, changes: Sequence[pb.QueueChange]) -> None:
+        batch: dict[str, Sequence[int]] = {}
+        for change in changes:
+            if change.uid in batch or len(batch) == OPENED_AT_ONCE:
+                await self._open_side_by_side(batch)
+                batch = {}
+            batch[change.uid] = change.opened.next
+        await self._open_side_by_side(batch)
+
+    async def _open_side_by_side(self, batch: dict[str, Sequence[int]]) -> None:
+        # All of them end before an error is raised, because the replica is closed after that.
+        opening = asyncio.gather(*(self._open_queue(*each) for each in batch.items()), return_exceptions=True)
+        for error in await self._as_chore(opening):
+            if error:
+                raise error
 
     async def _open_queue(self, uid: str, next_seqs: Sequence[int]) -> None:
         directories = _directories(uid, len(next_seqs), nested=len(next_seqs) > 1)
@@ -253,15 +295,14 @@ class Replica:
         released, self._released = self._released, []
         self.storage.persistent.remove(released)
 
-    async def checkpoint(self) -> None:
-        """Checkpoint the indexes that need it. Call it after a step has been answered."""
-        if pause := self.storage.trimmer.check():
-            await asyncio.wait([pause])
+    def start_housekeeping(self) -> Awaitable[None] | None:
+        """Start the checkpoints and the trim that are due after a step. Returns a pause to wait for, if that lags."""
         changed, self._changed = self._changed, {}
         for index in changed:
             if index.checkpoint_due:
-                with suppress(DiskFullError):  # the stream goes on, because its acknowledgements free the space
-                    await finished(in_thread(partial(index.checkpoint, taken_only=True)))
+                self.checkpoints.add(index)
+        pause = self.storage.trimmer.check()
+        return self._as_chore(pause) if pause else None
 
 
 def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:

@@ -1,7 +1,7 @@
 """A pod's role as a mirror: it stores what the primary of the latest epoch sends."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from math import inf
 
@@ -14,6 +14,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FailedPreconditionError, LeaseError, ResourceExhaustedError, UnavailableError
 from forebay.runtime.tasks import finished
 from forebay.store.replication.lease import LeaseState, StoreLease
+from forebay.store.replication.mirror.keep_alive import Respond, StepAnswers
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.mirror.volume import Volume, boot_id
 from forebay.store.replication.primary.connector import STALE_EPOCH
@@ -29,7 +30,6 @@ RESERVE_BYTES = 64 << 20
 """Free space that a full copy must leave."""
 
 Requests = AsyncIterator[pb.FollowRequest]
-Respond = Callable[[pb.FollowResponse], Awaitable[None]]
 
 
 class Mirror:
@@ -156,10 +156,9 @@ class Mirror:
             await finished(volume.discard_incoming())
             await self._promise(begin, cluster=begin.cluster, incomplete=volume.state.incomplete or self._is_blank())
             await respond(self._inventory(volume.replica))
+            answers = StepAnswers(volume.replica, volume.disk, respond)
             async for step in self._steps(volume.replica, requests, respond):
-                await finished(self._apply(begin, step))
-                await respond(pb.FollowResponse(step=step.last.step))
-                await volume.replica.checkpoint()
+                await answers.answer(step.last.step, self._apply(begin, step))
 
     async def follow_legacy(self, begin: pb.FollowBegin, requests: Requests, respond: Respond) -> None:
         """Serve `Follow`: a full copy, then live changes, from a primary that relies on its Lease alone."""
@@ -175,7 +174,8 @@ class Mirror:
                     await finished(volume.commit_incoming(state, retain=bool(volume.state.cluster)))
                     self._complete, self._in_sync_at = True, self._clock.monotonic()
                 await respond(pb.FollowResponse(step=step.last.step))
-                await copy.checkpoint()
+                if pause := copy.start_housekeeping():
+                    await pause
 
     def _inventory(self, replica: Replica) -> pb.FollowResponse:
         return pb.FollowResponse(
@@ -300,10 +300,9 @@ class Mirror:
             await volume.save(epoch=begin.epoch)
         copy = await finished(volume.incoming(begin.cluster))
         await respond(self._inventory(copy))
+        answers = StepAnswers(copy, volume.disk, respond)
         async for step in self._steps(copy, requests, respond):
-            await finished(copy.apply(step, sync=False))
-            await respond(pb.FollowResponse(step=step.last.step))
-            await copy.checkpoint()
+            await answers.answer(step.last.step, copy.apply(step, sync=False))
             if step.last.complete:
                 await finished(self._swap(begin, retain=retain))
                 return

@@ -114,7 +114,7 @@ class Volume:
         await self.discard_incoming()
         if self.is_open:
             self.is_open = False
-            await self.replica.storage.close()
+            await self.replica.close()
             await self.save(unsynced_boot="")
 
     async def reopen_if_needed(self) -> None:
@@ -169,14 +169,14 @@ class Volume:
         """Delete the copy that is being built."""
         incoming, self._incoming = self._incoming, None
         if incoming:
-            await incoming.storage.close()
+            await incoming.close()
             await in_thread(lambda: shutil.rmtree(incoming.directory))
 
     async def verify_incoming(self) -> None:
         """Read the finished copy back, with all checksums and references."""
         assert self._incoming  # noqa: S101 - a copy has just been finished
         directory, written = self._incoming.directory, self._incoming.inventory()
-        await self._incoming.storage.close()
+        await self._incoming.close()
         self._incoming.failed = True
         for name in (snapshot_name(PERSISTENT), kept_name(PERSISTENT)):  # without them, recovery reads every body
             (directory / DATA / name).unlink(missing_ok=True)
@@ -191,7 +191,7 @@ class Volume:
         old, self.replica, self._incoming = self.replica, self._incoming, None
         self.state = state
         await self.save(swap_to=f"{RETAINED}/{uuid4()}" if retain else DISCARDED)
-        await old.storage.close()
+        await old.close()
 
 
 async def leave_cluster(directory: Path) -> None:

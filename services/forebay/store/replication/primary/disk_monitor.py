@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import deque
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -22,6 +23,9 @@ STALL_SECONDS = 5.0
 """A disk is stalled if a sync has not returned for this long."""
 FASTER = 4
 """Factor by which another disk must be faster to be preferred. It prevents flapping between equally slow disks."""
+SECONDS_PER_INDEX = 0.001
+MAX_EXCUSED_SECONDS = 15.0
+"""A sync may have to wait for the files of a trim: this long for each index, and in all."""
 
 
 class Probe:
@@ -51,10 +55,12 @@ class Probe:
 
 
 class DiskMonitor:
-    """The recent sync times of a volume. `run` has to be running."""
+    """The recent sync times of a volume, less what the Store's own trims explain. `run` has to be running."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, saving_indexes: Callable[[], int] = int) -> None:
+        """`saving_indexes` returns the number of indexes that a trim is writing."""
         self._directory = directory
+        self._saving_indexes = saving_indexes
         self._samples = deque([0.0] * SAMPLES, SAMPLES)
         self._waited = 0.0
         """Age of the sync in progress. It is counted in ticks, so that a pause of the process is not included."""
@@ -65,14 +71,23 @@ class DiskMonitor:
         try:
             while True:
                 await asyncio.sleep(PROBE_SECONDS)
-                sync = probe.sync()
-                while not sync.done():
-                    await asyncio.wait([sync], timeout=PROBE_SECONDS)
-                    self._waited += PROBE_SECONDS
-                self._waited = 0.0
-                self._samples.append(sync.result())
+                self._samples.append(await self._measure(probe.sync()))
         finally:
             probe.close()
+
+    async def _measure(self, sync: asyncio.Future[float]) -> float:
+        waited, excused = 0.0, self.excused_seconds()
+        while not sync.done():
+            await asyncio.wait([sync], timeout=PROBE_SECONDS)
+            waited += PROBE_SECONDS
+            excused = max(excused, self.excused_seconds())
+            self._waited = max(0.0, waited - excused)
+        self._waited = 0.0
+        return max(0.0, sync.result() - excused)
+
+    def excused_seconds(self) -> float:
+        """Return the delay that a trim in progress may cause on a healthy disk."""
+        return min(MAX_EXCUSED_SECONDS, SECONDS_PER_INDEX * self._saving_indexes())
 
     @property
     def worst_seconds(self) -> float:

@@ -20,13 +20,17 @@ class LocalWrite:
     seconds: float = 0.0
     mirror_seconds: float = 0.0
     """Time until the first in-sync mirror had stored the step."""
+    excused_seconds: float = 0.0
+    """Time that a trim may have cost it."""
 
-    def tick(self, seconds: float, links: Iterable[Link]) -> None:
+    def tick(self, seconds: float, links: Iterable[Link], disk: DiskMonitor) -> None:
         """Note that the write is still in progress."""
         self.seconds += seconds
+        self.excused_seconds = max(self.excused_seconds, disk.excused_seconds())
         if not any(link.in_sync and link.answered >= self.step for link in links):
             self.mirror_seconds = self.seconds
 
     def hangs(self, disk: DiskMonitor) -> bool:
         """Return whether the write has taken far longer than the disk's sync time and the mirrors can explain."""
-        return self.seconds > max(TIMEOUTS * answer_timeout(disk), SLOWER * (self.mirror_seconds + 1))
+        unexplained = self.seconds - self.excused_seconds
+        return unexplained > max(TIMEOUTS * answer_timeout(disk), SLOWER * (self.mirror_seconds + 1))

@@ -69,7 +69,7 @@ class Primary:
         while not (self._failing_seconds() and await self._has_faster_successor()):
             await self._clock.sleep(HEARTBEAT_SECONDS)
             if write := self.followers.local_write:
-                write.tick(HEARTBEAT_SECONDS, self.in_sync.links.values())
+                write.tick(HEARTBEAT_SECONDS, self.in_sync.links.values(), self._volume.disk)
         await self.in_sync.hand_over()
         raise DeposedError("the primary's disk is stalled or very slow, so a mirror takes over")
 

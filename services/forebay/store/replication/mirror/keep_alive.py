@@ -1,0 +1,49 @@
+"""Answers a primary's steps, and keeps it from taking a mirror's own housekeeping for a failure."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.runtime.tasks import finished
+from forebay.store.replication.mirror.replica import Replica
+from forebay.store.replication.primary.connector import STEP_SYNCS
+from forebay.store.replication.primary.disk_monitor import DiskMonitor
+from forebay.store.replication.primary.link import STALL_SECONDS
+
+INTERVAL_SECONDS = 1.0
+CHORE_SECONDS = 30.0
+"""A single piece of housekeeping that takes longer counts as stuck."""
+
+Respond = Callable[[pb.FollowResponse], Awaitable[None]]
+
+
+class StepAnswers:
+    """The answers of one stream. To a primary of any release, a repeated answer is a sign of life."""
+
+    def __init__(self, replica: Replica, disk: DiskMonitor, respond: Respond) -> None:
+        self._replica = replica
+        self._disk = disk
+        self._respond = respond
+        self._last = pb.FollowResponse()
+
+    async def answer(self, step: int, storing: Awaitable[None]) -> None:
+        """Store a step and answer it. Then wait for as long as the replica's trimming asks for."""
+        await self._finish(storing)
+        self._last = pb.FollowResponse(step=step)
+        await self._respond(self._last)
+        if pause := self._replica.start_housekeeping():
+            await self._finish(pause)
+
+    async def _finish(self, work: Awaitable[None]) -> None:
+        """Run work to its end, even if the caller is cancelled. Repeat the last answer while the delay is explained."""
+        task = asyncio.ensure_future(work)
+        chore, waited = self._replica.chore, 0.0
+        try:
+            while not (await asyncio.wait([task], timeout=INTERVAL_SECONDS))[0]:
+                waited = waited + INTERVAL_SECONDS if chore is self._replica.chore else INTERVAL_SECONDS
+                chore = self._replica.chore
+                allowed = CHORE_SECONDS if chore else self._disk.excused_seconds()
+                if waited <= allowed and self._disk.worst_seconds * STEP_SYNCS <= STALL_SECONDS:
+                    await self._respond(self._last)
+        finally:
+            await finished(task)
