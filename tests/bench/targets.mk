@@ -36,6 +36,10 @@ bench-queues: venv ## Measure a Store with 1,000 queues against one with 10
 bench-backlogs: venv ## Measure confirms and the in-sync set while 10,000 queues fill on three pods; ARGS=--check fails on a miss
 	$(BENCH) bench.backlogs_bench $(ARGS)
 
+.PHONY: bench-start
+bench-start: venv ## Measure the CPU time of a Store's start with two million messages against an empty one
+	$(BENCH) bench.start_bench $(ARGS)
+
 .PHONY: bench-policies
 bench-policies: venv ## Measure the pauses while 100 policies are applied to 10,000 queues
 	$(BENCH) bench.policies_bench $(ARGS)
