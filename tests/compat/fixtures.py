@@ -31,8 +31,13 @@ def pack(file: Path, directories: Mapping[str, Path], **facts) -> None:
 
 
 def extract(release: str, name: str, directory: Path) -> dict:
+    """Like `unpack`, for a fixture of a release."""
+    return unpack(RELEASES[release] / f"{name}.tar.xz", directory)
+
+
+def unpack(file: Path, directory: Path) -> dict:
     """Unpack a fixture, and return the facts that were recorded with it."""
-    with tarfile.open(RELEASES[release] / f"{name}.tar.xz") as archive:
+    with tarfile.open(file) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(directory)  # noqa: S202
     return json.loads((directory / "facts.json").read_text())

@@ -32,6 +32,7 @@ from forebay.msgstore.queue_index.files import Kind
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reclaimer import Reclaimer
 from forebay.msgstore.reserve import Reserve
+from forebay.msgstore.scrubber import Scrubber
 from forebay.msgstore.wal.log import WriteAheadLog
 from forebay.msgstore.wal.logged_indexes import LoggedIndexes
 from forebay.msgstore.wal.trimmer import LogTrimmer
@@ -115,6 +116,7 @@ class Storage:
     logged: LoggedIndexes
     trimmer: LogTrimmer
     fault: DiskFault
+    scrubber: Scrubber
     writer: Worker = field(default_factory=lambda: Worker("store-commit"))
     """Appends to the log."""
 
@@ -162,7 +164,7 @@ class Storage:
         clock: Clock,
         *,
         checked: bool = False,
-        index: Callable[[str], MessageIndex] = lambda name: SlabIndex(),
+        index: Callable[[str], MessageIndex] = lambda name: SlabIndex(trusted_ids=True),
         reserve: Reserve | None = None,
     ) -> "Storage":
         """Like `open`, on any `Disk`. If `checked`, queues verify their invariants after each operation."""
@@ -194,6 +196,8 @@ class Storage:
         trimmer.report_usage()
         reclaimer = Reclaimer(disk, (persistent, transient), usage, spare, trimmer.run_round, wal.save_synced_size)
         reclaimer.start(clock)
+        scrubber = Scrubber(logged.all_open)
+        scrubber.start(clock)
         return cls(
             disk,
             persistent,
@@ -208,6 +212,7 @@ class Storage:
             logged,
             trimmer,
             fault,
+            scrubber,
         )
 
     def temporary_environment(self) -> QueueEnvironment:
@@ -315,6 +320,7 @@ class Storage:
         try:
             await in_thread(self.writer.close)
             await self.reclaimer.stop()
+            await self.scrubber.stop()
             await self.trimmer.stop()
             await in_thread(self._close_preloaded)
             await self.trimmer.close()

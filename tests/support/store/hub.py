@@ -214,6 +214,7 @@ class HubHarness:
         storage = self.hub._storage
         storage.writer.close()
         await storage.reclaimer.stop()
+        await storage.scrubber.stop()
         await storage.trimmer.stop()
         for store in (storage.persistent, storage.transient):
             store._collector.close()

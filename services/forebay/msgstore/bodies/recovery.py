@@ -13,6 +13,7 @@ from forebay.msgstore.bodies.garbage_collector import yield_gil
 from forebay.msgstore.bodies.index import OFFSET_BITS, OFFSET_MASK, FileUsage, IndexEntry, Location, make_address
 from forebay.msgstore.bodies.message_file import MessageFile
 from forebay.msgstore.bodies.shared_state import SharedState
+from forebay.msgstore.bodies.slab_index import SlabIndex
 from forebay.msgstore.bodies.writer import file_name
 from forebay.msgstore.disk import Disk, File, settle
 from forebay.msgstore.record import (
@@ -133,9 +134,13 @@ class Recovery:
             self._shared.files[number].add_live(live, count)
 
     def _insert(self, saved: snapshot.Snapshot) -> None:
-        files = self._shared.files
+        files, index = self._shared.files, self._shared.index
+        if saved.usage is not None and isinstance(index, SlabIndex) and index.trusted_ids:
+            index.restore(saved.columns(), saved.tables)
+            self._add_usage(saved.usage)
+            return
         for chunk in saved.chunks():
-            self._shared.index.insert(chunk)
+            index.insert(chunk)
             for _, location, size, _ in chunk:
                 files[location >> OFFSET_BITS].add_live(size + HEAD_SIZE)
 

@@ -415,9 +415,11 @@ class SharedState:
     def keep(self, mark: bytes) -> bool:
         """Persist the index under a shutdown mark. Return False if the index does not support that."""
         with self.lock:
-            return self.index.keep(
-                mark, {file.number: FileUsage(file.live, file.count) for file in self.files.values()}
-            )
+            return self.index.keep(mark, self.usage())
+
+    def usage(self) -> dict[int, FileUsage]:
+        """Return the live records of each file, by number. The caller holds the lock."""
+        return {file.number: FileUsage(file.live, file.count) for file in self.files.values()}
 
     def close(self) -> None:
         """Close all files and the index."""

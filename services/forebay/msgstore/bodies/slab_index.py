@@ -4,10 +4,14 @@ It takes about 42 bytes per message, several times less than a dict of Python ob
 """
 
 import os
+import re
 from array import array
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import accumulate, chain
 from struct import Struct
+from typing import NamedTuple
+
+from google_crc32c import value
 
 from forebay.msgstore.bodies.index import Address, FileUsage, IndexEntry, Location
 
@@ -21,15 +25,31 @@ _ID = 16
 _ID_SLOT = Struct(f"{_ID}s")
 _PAGE = 1024
 """Slots per page returned by `pages`."""
+_USED = re.compile(b"\x01+")
 _REMOVED = 1
 """The tombstone slot. It holds an ID that no message has, so probing continues past it."""
+_MAX_BUCKETS_PER_ENTRY = 16
+"""Emptier tables are not saved, so that a start rebuilds them smaller."""
+
+
+class Columns(NamedTuple):
+    """The fields of consecutive entries."""
+
+    ids: bytes
+    addresses: "array[int]"
+    sizes: "array[int]"
+    refs: "array[int]"
+
+
+class Table(NamedTuple):
+    """The content of one hash table. In `buckets`, 0 is empty, 1 is a tombstone, and 2 is the first entry."""
+
+    buckets: "array[int]"
+    filled: int
 
 
 class _Shard:
-    """A hash table of slot numbers, at most two thirds full. 0 means empty.
-
-    It uses Python's hash for bytes, which has a secret per-process key, so clients cannot choose colliding IDs.
-    """
+    """A hash table of slot numbers, at most two thirds full. 0 means empty."""
 
     __slots__ = ("filled", "mask", "max_filled", "table")
 
@@ -52,9 +72,14 @@ class SlabIndex:
     Messages that were stored together occupy consecutive slots and are usually requested together, so `find` and
     `release` first try to handle the IDs as one run. Otherwise they, like `count`, inline the probe loop of `_seek`,
     because a call per ID would double their run time.
+
+    By default it uses Python's hash, which has a secret per-process key, so clients cannot choose colliding IDs. With
+    `trusted_ids`, which no client may choose, it uses CRC-32C, so that a later process can reuse the hash tables.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, trusted_ids: bool = False) -> None:
+        self.trusted_ids = trusted_ids
+        self._hash: Callable[[bytes], int] = value if trusted_ids else hash
         self._shards = [_Shard(_FIRST_TABLE) for _ in range(SHARDS)]
         self._no_id = os.urandom(_ID)
         """The ID stored in the slots of removed entries."""
@@ -86,8 +111,9 @@ class SlabIndex:
             return list(self._locations(run))
         shards, known, addresses, sizes = self._shards, self._ids, self._addresses, self._sizes
         found: list[Location | None] = []
+        hash_id = self._hash
         for id in ids:
-            hashed = hash(id)
+            hashed = hash_id(id)
             shard = shards[hashed & _SHARD_MASK]
             table, mask = shard.table, shard.mask
             at = hashed >> _SHARD_BITS & mask
@@ -107,8 +133,9 @@ class SlabIndex:
             return
         ids, addresses, sizes, refs = columns
         shards = self._shards
+        hash_id = self._hash
         for id, slot in zip(ids, self._store(ids, addresses, sizes, refs), strict=True):
-            hashed = hash(id)
+            hashed = hash_id(id)
             shard = shards[hashed & _SHARD_MASK]
             table, mask = shard.table, shard.mask
             at = hashed >> _SHARD_BITS & mask
@@ -124,8 +151,9 @@ class SlabIndex:
         """Add references to each ID, and return whether each was found."""
         shards, known, counted = self._shards, self._ids, self._refs
         found: list[bool] = []
+        hash_id = self._hash
         for id, refs in counts:
-            hashed = hash(id)
+            hashed = hash_id(id)
             shard = shards[hashed & _SHARD_MASK]
             table, mask = shard.table, shard.mask
             at = hashed >> _SHARD_BITS & mask
@@ -147,8 +175,9 @@ class SlabIndex:
                 return self._release_run(run, ids)
         shards, known, addresses, sizes, refs = self._shards, self._ids, self._addresses, self._sizes, self._refs
         deleted: list[Location] = []
+        hash_id = self._hash
         for id in ids:
-            hashed = hash(id)
+            hashed = hash_id(id)
             shard = shards[hashed & _SHARD_MASK]
             table, mask = shard.table, shard.mask
             at = hashed >> _SHARD_BITS & mask
@@ -207,9 +236,56 @@ class SlabIndex:
             yield [IndexEntry(*fields) for fields in columns if fields[0] != self._no_id]
             first = page.stop
 
+    # Snapshots
+    @property
+    def has_reusable_tables(self) -> bool:
+        """Whether a snapshot should have `tables`."""
+        return self.trusted_ids and sum(shard.mask + 1 for shard in self._shards) <= _MAX_BUCKETS_PER_ENTRY * self._used
+
+    def columns(self) -> Iterator[Columns]:
+        """Like `pages`, without an object per entry. The index must not change meanwhile."""
+        used = self._used_slots()
+        for page in range(_REMOVED + 1, len(used), _PAGE):
+            ids, addresses, sizes, refs = bytearray(), array("Q"), array("I"), array("I")
+            for match in _USED.finditer(used, page, page + _PAGE):
+                start, stop = match.span()
+                ids += self._ids[start * _ID : stop * _ID]
+                addresses += self._addresses[start:stop]
+                sizes += self._sizes[start:stop]
+                refs += self._refs[start:stop]
+            yield Columns(bytes(ids), addresses, sizes, refs)
+
+    def tables(self) -> Iterator[Table]:
+        """Yield the hash tables as they would be without the free slots, which `columns` omits."""
+        if not self._free:
+            return (Table(shard.table, shard.filled) for shard in self._shards)
+        new_slots = array("I", accumulate(self._used_slots()))
+        renumber = new_slots.__getitem__
+        return (Table(array("I", map(renumber, shard.table)), shard.filled) for shard in self._shards)
+
+    def restore(self, pages: Iterable[Columns], tables: Iterable[Table]) -> None:
+        """Fill a new index with the results of `columns` and `tables`."""
+        for ids, addresses, sizes, refs in pages:
+            self._ids += ids
+            self._addresses += addresses
+            self._sizes += sizes
+            self._refs += refs
+            self._used += len(refs)
+        for number, (buckets, filled) in enumerate(tables):
+            shard = self._shards[number] = _Shard(len(buckets))
+            shard.table, shard.filled = buckets, filled
+
+    def _used_slots(self) -> bytearray:
+        """Return 0 for each free slot and for slot 0, and 1 for the others."""
+        used = bytearray(b"\x01") * len(self._refs)
+        used[0], slot = 0, self._free
+        while slot:
+            used[slot], slot = 0, self._addresses[slot]
+        return used
+
     def _seek(self, id: bytes) -> tuple["array[int]", int, int]:
         """Return an ID's table, bucket and slot. The slot is 0 if the ID is unknown."""
-        hashed = hash(id)
+        hashed = self._hash(id)
         shard = self._shards[hashed & _SHARD_MASK]
         table, mask = shard.table, shard.mask
         at = hashed >> _SHARD_BITS & mask
@@ -231,8 +307,9 @@ class SlabIndex:
 
     def _release_run(self, run: slice, ids: Sequence[bytes]) -> list[Location]:
         shards = self._shards
+        hash_id = self._hash
         for slot, id in enumerate(ids, run.start):
-            hashed = hash(id)
+            hashed = hash_id(id)
             shard = shards[hashed & _SHARD_MASK]
             table, mask = shard.table, shard.mask
             at = hashed >> _SHARD_BITS & mask
@@ -281,7 +358,7 @@ class SlabIndex:
         table, mask = shard.table, shard.mask
         for slot in slots:
             (id,) = _ID_SLOT.unpack_from(self._ids, slot * _ID)
-            at = hash(id) >> _SHARD_BITS & mask
+            at = self._hash(id) >> _SHARD_BITS & mask
             while table[at]:
                 at = at + 1 & mask
             table[at] = slot

@@ -5,22 +5,32 @@ Format version 1. Integers are big-endian, and checksums are CRC-32C.
     head     magic 8 | version 2 | zero 2 | marker 8 | next stamp 8 | files 4 | chunks 4 | checksum 4
     files    for each: number 8 | size 8; then the checksum of the list 4
     chunk    entry count 4 | checksum of the entries 4 | for each: ID 16 | address 8 | size 4 | references 4
+
+The hash tables of a `SlabIndex` may follow, which saves the start from inserting each entry. Readers that do not know
+them stop at the last chunk. Each part is its length 4, its checksum 4, and:
+
+    usage    magic 8 | for each file: number 8 | live bytes 8 | messages 8
+    table    non-empty buckets 4 | for each bucket: its content 4; there are 1,024 tables
 """
 
+import sys
+from array import array
 from collections.abc import Iterable, Iterator
-from itertools import chain, islice
+from itertools import starmap
 from struct import Struct
 from typing import NamedTuple
 
 from google_crc32c import value
 
-from forebay.msgstore.bodies.index import IndexEntry
+from forebay.msgstore.bodies.index import FileUsage, IndexEntry
+from forebay.msgstore.bodies.slab_index import SHARDS, Columns, SlabIndex, Table
 from forebay.msgstore.disk import Disk, Readable
 from forebay.msgstore.errors import SnapshotError
 from forebay.util.library_log import LibraryLogger
 
 VERSION = 1
 MAGIC = b"FOREBAYX"
+TABLES_MAGIC = b"FOREBAYT"
 CHUNK = 4096
 """Entries per chunk."""
 
@@ -29,6 +39,8 @@ _FILE = Struct(">QQ")
 _CRC = Struct(">I")
 _CHUNK = Struct(">II")
 _ENTRY = Struct(">16sQII")
+_PART = Struct(">II")
+_USAGE = Struct(">QQQ")
 
 log = LibraryLogger(__name__)
 
@@ -41,6 +53,9 @@ class Snapshot(NamedTuple):
     files: dict[int, int]
     """Size of each message file by its number."""
     packed: list[bytes]
+    usage: dict[int, FileUsage] | None = None
+    """That of each file, if the snapshot has hash tables."""
+    tables: tuple[Table, ...] = ()
 
     @property
     def mark(self) -> bytes:
@@ -49,9 +64,16 @@ class Snapshot(NamedTuple):
 
     def chunks(self) -> Iterator[list[IndexEntry]]:
         """Yield the index entries once, one chunk at a time. Each is freed as the index grows."""
+        return map(_entries, self._take_packed())
+
+    def columns(self) -> Iterator[Columns]:
+        """Like `chunks`, without an object per entry."""
+        return map(_to_columns, self._take_packed())
+
+    def _take_packed(self) -> Iterator[bytes]:
         self.packed.reverse()
         while self.packed:
-            yield _entries(self.packed.pop())
+            yield self.packed.pop()
 
 
 class Head(NamedTuple):
@@ -77,18 +99,18 @@ def save(
     marker: bytes,
     stamp: int,
     files: dict[int, int],
-    pages: Iterable[Iterable[IndexEntry]],
+    content: Iterable[bytes],
     entries: int,
 ) -> None:
-    """Write a snapshot of this many entries durably. If `OSError` is raised while writing, none is left."""
+    """Write a snapshot durably, with `content` from `pack` or `pack_slab`. A failed write leaves none."""
     fresh = f"{name}.new"
     chunks = -(-entries // CHUNK)
     file = disk.create(fresh)
     try:
         file.append([_with_checksum(_HEAD.pack(MAGIC, VERSION, 0, marker, stamp, len(files), chunks, 0)[:-4])])
         file.append([_with_checksum(b"".join(_FILE.pack(*item) for item in files.items()))])
-        for chunk in _pack(chain.from_iterable(pages)):
-            file.append([chunk])
+        for part in content:
+            file.append([part])
         file.datasync()
     except OSError:
         disk.unlink(fresh)
@@ -97,6 +119,19 @@ def save(
         file.close()
     disk.rename(fresh, name)
     disk.sync_folder(name.rpartition("/")[0])
+
+
+def pack(pages: Iterable[Iterable[IndexEntry]]) -> Iterator[bytes]:
+    """Encode the entries of any index."""
+    return _chunks(b"".join(starmap(_ENTRY.pack, page)) for page in pages)
+
+
+def pack_slab(index: SlabIndex, usage: dict[int, FileUsage]) -> Iterator[bytes]:
+    """Encode the entries and the hash tables of an index that does not change meanwhile."""
+    yield from _chunks(map(_to_rows, index.columns()))
+    yield _part(TABLES_MAGIC + b"".join(_USAGE.pack(number, *each) for number, each in usage.items()))
+    for buckets, filled in index.tables():
+        yield _part(_swapped(array("I", [filled]) + buckets).tobytes())
 
 
 def take(disk: Disk, name: str) -> Snapshot | None:
@@ -148,9 +183,37 @@ def _load(disk: Disk, name: str) -> Snapshot:
     try:
         head = read_head(file)
         packed = [read_chunk(file, head, number) for number in range(head.chunks)]
+        saved = Snapshot(head.marker, head.stamp, head.files, packed)
+        return _with_tables(saved, file, head.start + sum(_CHUNK.size + len(chunk) for chunk in packed))
     finally:
         file.close()
-    return Snapshot(head.marker, head.stamp, head.files, packed)
+
+
+def _with_tables(saved: Snapshot, file: Readable, at: int) -> Snapshot:
+    """Add the hash tables at an offset, if they are there and intact. The entries suffice."""
+    parts = _read_parts(file, at)
+    usage = next(parts, b"")
+    if not usage.startswith(TABLES_MAGIC):
+        return saved
+    tables = []
+    for part in parts:
+        buckets = _swapped(array("I", part))
+        tables.append(Table(buckets[1:], buckets[0]))
+    if len(tables) != SHARDS:
+        log.warning("ignoring the damaged hash tables of an index snapshot", file=file.name)
+        return saved
+    files = _USAGE.iter_unpack(usage.removeprefix(TABLES_MAGIC))
+    return saved._replace(usage={number: FileUsage(*each) for number, *each in files}, tables=tuple(tables))
+
+
+def _read_parts(file: Readable, at: int) -> Iterator[bytes]:
+    """Yield parts up to the end of the file, or to the first damaged one."""
+    while len(head := file.pread(_PART.size, at)) == _PART.size:
+        size, crc = _PART.unpack(head)
+        at += _PART.size + size
+        if not size or at > file.size() or value(part := file.pread(size, at - size)) != crc:
+            return
+        yield part
 
 
 def _read_checksummed(file: Readable, at: int, size: int) -> bytes:
@@ -165,7 +228,48 @@ def _with_checksum(part: bytes) -> bytes:
     return part + _CRC.pack(value(part))
 
 
-def _pack(entries: Iterable[IndexEntry]) -> Iterator[bytes]:
-    rest = iter(entries)
-    while chunk := b"".join(_ENTRY.pack(*entry) for entry in islice(rest, CHUNK)):
-        yield _CHUNK.pack(len(chunk) // _ENTRY.size, value(chunk)) + chunk
+def _part(data: bytes) -> bytes:
+    return _PART.pack(len(data), value(data)) + data
+
+
+def _chunks(pages: Iterable[bytes]) -> Iterator[bytes]:
+    """Divide encoded entries into chunks."""
+    size, waiting = CHUNK * _ENTRY.size, b""
+    for page in pages:
+        waiting += page
+        while len(waiting) >= size:
+            yield _chunk(waiting[:size])
+            waiting = waiting[size:]
+    if waiting:
+        yield _chunk(waiting)
+
+
+def _chunk(entries: bytes) -> bytes:
+    return _CHUNK.pack(len(entries) // _ENTRY.size, value(entries)) + entries
+
+
+def _to_rows(columns: Columns) -> bytes:
+    """Encode entries by strided copies. An entry is four 64-bit words: two of the ID, the address, size and count."""
+    halves, numbers = array("Q", columns.ids), array("I", bytes(8 * len(columns.refs)))
+    numbers[0::2], numbers[1::2] = columns.sizes, columns.refs
+    words = array("Q", bytes(_ENTRY.size * len(columns.refs)))
+    words[0::4], words[1::4] = halves[0::2], halves[1::2]
+    words[2::4] = _swapped(columns.addresses)
+    words[3::4] = array("Q", _swapped(numbers).tobytes())
+    return words.tobytes()
+
+
+def _to_columns(chunk: bytes) -> Columns:
+    """Reverse `_to_rows`."""
+    words = array("Q", chunk)
+    halves = array("Q", bytes(len(chunk) // 2))
+    halves[0::2], halves[1::2] = words[0::4], words[1::4]
+    numbers = _swapped(array("I", words[3::4].tobytes()))
+    return Columns(halves.tobytes(), _swapped(words[2::4]), numbers[0::2], numbers[1::2])
+
+
+def _swapped(numbers: "array[int]") -> "array[int]":
+    """Convert between this machine's byte order and big-endian, in place."""
+    if sys.byteorder == "little":
+        numbers.byteswap()
+    return numbers

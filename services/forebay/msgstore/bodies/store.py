@@ -1,6 +1,7 @@
 """The message store: one copy of each body, shared by reference count and durable once `put` returns."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
+from contextlib import closing
 
 from forebay.msgstore.bodies import snapshot
 from forebay.msgstore.bodies.deferred import DeferredBodies
@@ -280,11 +281,20 @@ class MessageStore:
                 snapshot.save(self._disk, kept_name(self._directory), marker, stamp, shared.sizes(), (), 0)
             else:
                 name = snapshot_name(self._directory)
-                snapshot.save(self._disk, name, marker, stamp, shared.sizes(), shared.pages(), len(shared.index))
+                with closing(self._packed_index()) as content:
+                    snapshot.save(self._disk, name, marker, stamp, shared.sizes(), content, len(shared.index))
         except (OSError, StoreFailedError) as error:
             log.warning(
                 "cannot save the index snapshot, so the next start will scan every message file", error=str(error)
             )
+
+    def _packed_index(self) -> Generator[bytes, None, None]:
+        shared = self._shared
+        if isinstance(shared.index, SlabIndex) and shared.index.has_reusable_tables:
+            with shared.lock:
+                yield from snapshot.pack_slab(shared.index, shared.usage())
+        else:
+            yield from snapshot.pack(shared.pages())
 
 
 def _check(writes: Iterable[FlyingWrite]) -> None:

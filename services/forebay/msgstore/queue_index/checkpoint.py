@@ -14,6 +14,7 @@ from forebay.msgstore.queue_index.files import IndexDirectory, Kind
 from forebay.msgstore.queue_index.journal import Journal, coalesce
 from forebay.msgstore.queue_index.records import encode_horizon
 from forebay.msgstore.queue_index.segment import Segment, SegmentSave, segment_seqs
+from forebay.msgstore.queue_index.verifier import SegmentVerifier
 from forebay.msgstore.reserve import NO_SPACE, Reserve
 from forebay.msgstore.stats import QueueIndexStats
 from forebay.util.library_log import LibraryLogger
@@ -50,7 +51,10 @@ class Checkpoint:
         reserve: Reserve,
         memory: Lock,
         damage: IndexDamage,
+        verifier: SegmentVerifier,
     ) -> None:
+        self.unfinished = False
+        """One has begun and none has ended since, so the segment files may have changes that are not synced."""
         self._files = files
         self._journal = journal
         self._health = health
@@ -58,6 +62,7 @@ class Checkpoint:
         self._reserve = reserve
         self._memory = memory
         self._damage = damage
+        self._verifier = verifier
 
     def shrink(self, finished: Sequence[Segment], sparse: Sequence[Segment], next_seq: int) -> Steps:
         """Delete and compact segment files. Raises `OSError` or `StoreFailedError`.
@@ -134,6 +139,7 @@ class Checkpoint:
 
     def _try_copy(self, segment: Segment, next_seq: int) -> SegmentCopy | None:
         files, number, seqs = self._files, segment.number, segment_seqs(segment.number)
+        self._verifier.verify(segment)
         with self._memory:
             survivors = Survivors(
                 list(segment.saved(seqs)), [each for each in segment.delivery_counts(seqs) if each[1]]

@@ -1,5 +1,6 @@
 """A sparse array by sequence number, so that a queue with few messages needs little memory."""
 
+import sys
 import zlib
 from array import array
 from contextlib import suppress
@@ -9,6 +10,17 @@ from operator import sub
 from typing import Any, Generic, NamedTuple, TypeVar
 
 V = TypeVar("V", bytearray, "array[int]")
+
+_PLANES = range(8) if sys.byteorder == "little" else range(7, -1, -1)
+"""The position of each byte in a 64-bit integer, the least significant first."""
+
+
+class PackedColumn(NamedTuple):
+    """A column in the form in which `summary` stores it."""
+
+    first: int = 0
+    data: bytes = b""
+    """Empty if no value has been written."""
 
 
 class _Packed(NamedTuple):
@@ -25,7 +37,7 @@ def _pack(values: "bytearray | array[int]") -> _Packed:
     differences = array("q", map(sub, values, chain((0,), values)))
     # Byte by byte position, because the high bytes are all alike.
     data = differences.tobytes()
-    return _Packed(values.typecode, zlib.compress(b"".join(data[at::8] for at in range(8)), 1))
+    return _Packed(values.typecode, zlib.compress(b"".join(data[at::8] for at in _PLANES), 1))
 
 
 @lru_cache(maxsize=8)
@@ -35,8 +47,8 @@ def _unpack(packed: _Packed) -> Any:
     if not packed.typecode:
         return bytearray(planes)
     data, count = bytearray(len(planes)), len(planes) // 8
-    for at in range(8):
-        data[at::8] = planes[at * count : (at + 1) * count]
+    for plane, at in enumerate(_PLANES):
+        data[at::8] = planes[plane * count : (plane + 1) * count]
     return array(packed.typecode, accumulate(array("q", data)))
 
 
@@ -60,6 +72,18 @@ class Column(Generic[V]):
         if values and not isinstance(values, _Packed):
             with suppress(OverflowError):
                 self._span = base, _pack(values)
+
+    def dump(self) -> PackedColumn:
+        """Return the values for `load`. Raises `OverflowError` if two neighbors differ by 2**63 or more."""
+        base, values = self._span
+        if not values:
+            return PackedColumn()
+        return PackedColumn(base, (values if isinstance(values, _Packed) else _pack(values)).data)
+
+    def load(self, packed: PackedColumn) -> None:
+        """Take the values that `dump` has returned. They stay compressed until they are changed."""
+        if packed.data:
+            self._span = packed.first, _Packed(getattr(self._zero, "typecode", ""), packed.data)
 
     def unpack(self) -> tuple[int, V]:
         """Make the values changeable, and return them with the sequence number of the first."""

@@ -147,6 +147,7 @@ class EntryReader:
         for seq in sorted(seqs):
             if segment.holds(range(seq, seq + 1)):
                 self._on_unreadable([seq])
+                segment.flawed = True
                 segment.acknowledge(range(seq, seq + 1))
                 self._stats.damaged += 1
                 log.error("discarded a damaged index entry", seq=seq, directory=self._files.directory)

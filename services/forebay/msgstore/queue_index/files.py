@@ -54,6 +54,8 @@ class IndexDirectory:
         """Bytes of each segment file, by number; filled by `recover` and updated by checkpoints."""
         self.segment_bytes = 0
         """Their sum."""
+        self.summary_bytes = 0
+        """Size of the summary, which exists only while the index is closed."""
         known = Counter(file.head.marker if file.head else file.guess for file in self.found)
         del known[None]
         best = max(known, key=known.__getitem__, default=None)

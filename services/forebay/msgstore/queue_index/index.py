@@ -7,7 +7,7 @@
 matter to the segments, syncs them, and only then deletes the journal. A fully acknowledged segment is deleted without
 being read, and one that is mostly acknowledged is compacted. A crash can duplicate records, which is harmless, but
 never loses one. Each journal starts with the marks and the next sequence number, because all earlier messages may have
-been deleted.
+been deleted. `close` leaves a summary of the segments, so that the next recovery need not read them.
 """
 
 import errno
@@ -21,6 +21,7 @@ from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault, DiskHealth
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
+from forebay.msgstore.queue_index import summary
 from forebay.msgstore.queue_index.checkpoint import Checkpoint, Steps, run_steps
 from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
 from forebay.msgstore.queue_index.damage import IndexDamage
@@ -55,6 +56,7 @@ from forebay.msgstore.queue_index.records import (
 from forebay.msgstore.queue_index.recovery import IndexRecovery
 from forebay.msgstore.queue_index.segment import JournaledBatch, Segment, SegmentSave, SegmentTable
 from forebay.msgstore.queue_index.usage import IndexUsage, Usage
+from forebay.msgstore.queue_index.verifier import SegmentVerifier
 from forebay.msgstore.record import FILE_HEAD_SIZE
 from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.reserve import Reserve
@@ -162,11 +164,19 @@ class QueueIndex:
         self._closed = False
         recovery = IndexRecovery(self._files, self._table, self._marks)
         numbers = recovery.run(self.report)
+        self._verifier = SegmentVerifier(self._files, self._table.segments(), self.report, self._damage)
         self._unmarked = list(self._marks.after_last_mark)
         self.generation, self._copies = recovery.generation, list(recovery.copies.values())
         self._journal = self._reserve.retry(lambda: Journal(self._files, numbers, self._health))
         self._checkpoint = Checkpoint(
-            self._files, self._journal, self._health, self.stats, self._reserve, self._buffer_lock, self._damage
+            self._files,
+            self._journal,
+            self._health,
+            self.stats,
+            self._reserve,
+            self._buffer_lock,
+            self._damage,
+            self._verifier,
         )
         self._reader = EntryReader(
             self._files, self._table, self.stats, self._buffer_lock, self._disk_lock, self.report_unreadable
@@ -179,16 +189,19 @@ class QueueIndex:
         """End of the buffer at the last `take`."""
         self.incomplete = recovery.incomplete()
         """Whether recovery found an index file missing or truncated."""
-        if self.incomplete:
-            log.error("an index file is missing or truncated: its messages are lost", directory=directory)
-        self._damage.add_records(self.report.damaged + self.incomplete)
-        self.recovered_bytes = recovery.total_bytes()
+        self._report_recovered_damage()
+        self.recovered_bytes = self._totals.message_bytes
         """Total size of the recovered messages."""
         self.saved_section = recovery.saved_section
         """The last section of the write-ahead log that the files include; see `wal.logged_index`."""
         self._finish_recovery(recovery)
         self.report.messages = len(self)
         self.report.seconds = perf_counter() - begun
+
+    def _report_recovered_damage(self) -> None:
+        if self.incomplete:
+            log.error("an index file is missing or truncated: its messages are lost", directory=self._files.directory)
+        self._damage.add_records(self.report.damaged + self.incomplete)
 
     def _finish_recovery(self, recovery: IndexRecovery) -> None:
         with suppress(DiskFullError):
@@ -226,12 +239,13 @@ class QueueIndex:
     @property
     def usage(self) -> Usage:
         """The disk space and memory that the index uses."""
-        size = self._files.segment_bytes + self._journal.size()
+        size = self._files.segment_bytes + self._journal.size() + self._files.summary_bytes
         memory = 0 if self._closed else self._totals.unsaved_bytes + self._totals.unsaved_overhead
         return Usage(size, max(0, size - self._needed_bytes()), memory)
 
     def _needed_bytes(self) -> int:
-        return self._totals.live_bytes + self._journal.initial_size + FILE_HEAD_SIZE * len(self._files.segment_sizes)
+        heads = FILE_HEAD_SIZE * len(self._files.segment_sizes)
+        return self._totals.live_bytes + self._journal.initial_size + heads + self._files.summary_bytes
 
     @property
     def checkpoint_due(self) -> bool:
@@ -501,11 +515,13 @@ class QueueIndex:
                 run_steps(self._checkpoint_steps(everything=everything, busy=busy, marks=marks))
 
     def _checkpoint_steps(self, *, everything: bool, busy: bool, marks: QueueMarks | None) -> Steps:
+        self._checkpoint.unfinished = True
         try:
             yield from self._shrink_steps(busy=busy)
             yield from self._save_steps(everything=everything, marks=marks)
         except OSError as error:
             raise self._health.translate_error(error) from error
+        self._checkpoint.unfinished = False
 
     def _shrink_steps(self, *, busy: bool) -> Steps:
         with self._buffer_lock:
@@ -652,7 +668,20 @@ class QueueIndex:
 
     def references(self) -> Iterator[tuple[bytes, int]]:
         """Yield (ID, reference count) for the bodies that this queue needs, as input to `MessageStore.recount`."""
-        return self._reader.references()
+        while self.unverified:  # A damaged entry yields no reference, so its body would be deleted unnoticed.
+            self.verify_next()
+        yield from self._reader.references()
+
+    # Verification
+    @property
+    def unverified(self) -> bool:
+        """Whether `verify_next` has work: recovery has taken segments from a summary, without reading them."""
+        return bool(self._verifier.waiting) and not self._closed
+
+    def verify_next(self) -> int:
+        """Scan one such segment for damage, and return the bytes read. Blocks, and raises `OSError`."""
+        with self._disk_lock:
+            return self._verifier.verify_next() if self.unverified else 0
 
     # Shutdown
     def close(self) -> None:
@@ -669,11 +698,13 @@ class QueueIndex:
             self.write_level(Removals(*self.taken), sync=True)
             raise
         finally:
-            self._close_journal()
+            self._close_journal(summarize=True)
 
-    def _close_journal(self) -> None:
+    def _close_journal(self, *, summarize: bool = False) -> None:
         self._journals.discard(self._release_journal)
         with self._disk_lock:
+            if summarize and not self._closed:
+                self._save_summary()
             self._close_locked()
 
     def _close_locked(self) -> None:
@@ -681,6 +712,21 @@ class QueueIndex:
             self._closed = self._reader.closed = True
             self._report_usage()
         self._journal.close()
+
+    def _save_summary(self) -> None:
+        # Recovery skips the logged copies of what the summary lists, so the segment files must be durable.
+        if self._checkpoint.unfinished or self._files.segment_bytes < summary.MIN_SUMMARIZED_BYTES:
+            return
+        with suppress(StoreFailedError):
+            self._health.check()
+            self._files.summary_bytes = summary.save(self._files, self._summaries())
+
+    def _summaries(self) -> Iterator[summary.SegmentSummary]:
+        for number, size in self._files.segment_sizes.items():
+            with self._buffer_lock:
+                found = self._table.segment(number).summarize(size)
+            if found:
+                yield found
 
     def erase(self) -> None:
         """Delete the queue's files. The index cannot be used afterwards."""

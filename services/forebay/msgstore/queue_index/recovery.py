@@ -1,14 +1,11 @@
-"""Queue index recovery: replay the segment files and journals once, in the order in which they were written."""
+"""Queue index recovery: replay the journals, and the segment files without a summary, in the order of their writing."""
 
 from array import array
-from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import repeat
-from operator import sub
 
-from forebay.msgstore.queue_index.column import Column
+from forebay.msgstore.queue_index import summary
 from forebay.msgstore.queue_index.entry_batch import to_batches
-from forebay.msgstore.queue_index.files import IndexDirectory, Kind
+from forebay.msgstore.queue_index.files import IndexDirectory, IndexFile, Kind
 from forebay.msgstore.queue_index.marks import PINNED, QueueMarks
 from forebay.msgstore.queue_index.records import (
     ACKNOWLEDGE,
@@ -32,13 +29,10 @@ from forebay.msgstore.queue_index.records import (
     ranges,
 )
 from forebay.msgstore.queue_index.segment import (
-    ENTRY_BYTES,
     JournaledBatch,
     SegmentTable,
     body_lengths,
     segment_number,
-    segment_seqs,
-    split_by_segment,
 )
 from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import ScannedRecord, Scanner
@@ -60,8 +54,6 @@ class IndexRecovery:
         self._horizon = 0
         self._segment_bytes = 0
         self._replayed_changes = False
-        self._extra_sizes: dict[int, Column[array[int]]] = defaultdict(lambda: Column(array("i", [0])))
-        """By how much each message exceeds its embedded body. A long backlog of embedded messages needs none."""
 
     def run(self, report: RecoveryReport) -> list[int]:
         """Replay all files, and return the journal numbers in ascending order."""
@@ -70,12 +62,14 @@ class IndexRecovery:
 
     def _read(self, report: RecoveryReport) -> list[int]:
         journals: list[int] = []
+        summaries = summary.take(self._files)
         for file in self._files.found:
             if file.kind is Kind.SEGMENT:
                 self._table.segment(file.number).has_file = True
-                for scanner, block in self._files.recover(file, report):
-                    self._replay_segment(scanner, block)
-                self._table.pack_next()
+                if file.number in summaries:
+                    self._resume_segment(summaries[file.number], report)
+                else:
+                    self._scan_segment(file, report)
         for file in self._files.found:
             if file.kind is Kind.JOURNAL:
                 journals.append(file.number)
@@ -98,16 +92,20 @@ class IndexRecovery:
         """Return the first sequence number that has never been used."""
         return max(self._horizon, self._table.highest() + 1)
 
-    def total_bytes(self) -> int:
-        """Return the total size of the unacknowledged messages."""
-        embedded = self._table.totals.live_bytes - len(self._table) * ENTRY_BYTES
-        return embedded + sum(
-            sum(sizes.read(seqs))
-            for number, sizes in self._extra_sizes.items()
-            for seqs in self._table.holding(segment_seqs(number))
-        )
-
     # Segments
+    def _resume_segment(self, saved: summary.SegmentSummary, report: RecoveryReport) -> None:
+        self._table.segment(saved.number).resume(saved)
+        self._files.resize(saved.number, saved.file_size)
+        report.files += 1
+        report.size_bytes += saved.file_size
+
+    def _scan_segment(self, file: IndexFile, report: RecoveryReport) -> None:
+        damaged = report.damaged
+        for scanner, block in self._files.recover(file, report):
+            self._replay_segment(scanner, block)
+        self._table.segment(file.number).flawed = report.damaged > damaged
+        self._table.pack_next()
+
     def _replay_segment(self, scanner: Scanner, block: Sequence[ScannedRecord]) -> None:
         for run in _record_runs(block):
             if run[0].kind == PUBLISH:
@@ -122,8 +120,7 @@ class IndexRecovery:
         segment = self._table.segment(segment_number(first))
         offsets = array("I", [found.offset for found in run])
         lengths = body_lengths([found.size - PUBLISH_HEAD.size for found in run])
-        segment.restore(first, offsets, array("Q", expiries) if any(expiries) else None, lengths)
-        self._note_sizes(first, array("I", sizes), lengths)
+        segment.restore(first, offsets, array("I", sizes), array("Q", expiries) if any(expiries) else None, lengths)
         segment.stored |= not all(flag & EMBEDDED for flag in flags)
         for transient in ranges(seq for seq, flag in enumerate(flags, first) if not flag & PERSISTENT):
             segment.acknowledge(transient)
@@ -154,17 +151,9 @@ class IndexRecovery:
         for batch in to_batches(entries):
             first, ids, sizes, expiries, bodies, persistent, _ = batch
             heads = encode_heads(self._files.codec, first, ids, sizes, expiries, bodies, persistent=persistent)
-            self._table.publish(journaled := JournaledBatch.of(batch, heads))
-            self.note_batch(journaled)
+            self._table.publish(JournaledBatch.of(batch, heads))
             if not persistent:
                 self._table.acknowledge(batch.seqs)
-
-    def note_batch(self, journaled: JournaledBatch) -> None:
-        """Record the sizes of entries that were added to the table, for `total_bytes`."""
-        batch = journaled.batch
-        for seqs in split_by_segment(batch.seqs):
-            part = slice(seqs.start - batch.first, seqs.stop - batch.first)
-            self._note_sizes(seqs.start, batch.sizes[part], journaled.lengths[part] if journaled.lengths else None)
 
     def _replay_other(self, found: ScannedRecord, body: bytes, *, saved: bool) -> None:
         if found.kind == MARK:
@@ -185,11 +174,6 @@ class IndexRecovery:
             self._table.deliver(seqs, times, saved=saved)
         elif found.kind == ACKNOWLEDGE:
             self._table.acknowledge(decode_acknowledge(found.stamp, body), saved=saved)
-
-    def _note_sizes(self, first: int, sizes: "array[int]", lengths: "array[int] | None") -> None:
-        """Record the sizes of consecutive messages in one segment."""
-        if sizes != lengths or segment_number(first) in self._extra_sizes:
-            self._extra_sizes[segment_number(first)].write(first, array("i", map(sub, sizes, lengths or repeat(0))))
 
 
 def _implies_earlier_stored(found: ScannedRecord, body: bytes) -> bool:

@@ -1,9 +1,9 @@
 """The in-memory state of a queue index, divided into segments of 16,384 sequence numbers.
 
 An entry is "held" from when it is published until it is acknowledged. A checkpointed entry costs 1 byte of memory for
-its state and 4 for its file offset, plus 2 for the size of an embedded body, 2 for the delivery count and 8 for the
-expiry if its segment uses them. Only the part of a segment that has been used is allocated, and the segments in the
-middle of a long backlog are compressed.
+its state and 4 for its file offset. If its segment uses them, it costs 2 more for the size of an embedded body, 4 for
+that of any other, 2 for the delivery count and 8 for the expiry. Only the part of a segment that has been used is
+allocated, and the segments in the middle of a long backlog are compressed.
 """
 
 import re
@@ -14,10 +14,11 @@ from itertools import accumulate, groupby
 from operator import add
 from typing import NamedTuple
 
-from forebay.msgstore.queue_index.column import Column
+from forebay.msgstore.queue_index.column import Column, PackedColumn
 from forebay.msgstore.queue_index.entry_batch import EntryBatch
 from forebay.msgstore.queue_index.expiries import Expiries
 from forebay.msgstore.queue_index.records import PUBLISH_HEAD, encode_acknowledge, encode_deliver, interleave_bodies
+from forebay.msgstore.queue_index.summary import SegmentSummary, SummaryColumns
 from forebay.msgstore.record import HEAD_SIZE, Codec
 
 ENTRIES = 16384
@@ -39,7 +40,7 @@ _MAX_LENGTH = 0xFFFF
 _NONE, _PUBLISHED, _ACKNOWLEDGED = 0, 1, 2
 _HELD = re.compile(b"\x01+")
 _NO_STATE, _NO_OFFSET, _NO_DELIVERIES = bytearray(1), array("I", [0]), array("H", [0])
-_NO_LENGTH = _NO_DELIVERIES
+_NO_LENGTH, _NO_SIZE, _NOT_TRANSIENT = _NO_DELIVERIES, _NO_OFFSET, _NO_STATE
 
 
 def body_lengths(lengths: Sequence[int]) -> "array[int]":
@@ -78,11 +79,12 @@ class JournaledBatch(NamedTuple):
 class Totals:
     """Sums over the segments of one index, so that a commit need not visit each."""
 
-    __slots__ = ("live", "live_bytes", "shrunk", "unsaved_bytes", "unsaved_overhead")
+    __slots__ = ("live", "live_bytes", "message_bytes", "shrunk", "unsaved_bytes", "unsaved_overhead")
 
     def __init__(self) -> None:
         self.live = 0
         self.live_bytes = 0
+        self.message_bytes = 0
         self.unsaved_bytes = 0
         """Bytes of the entries that are only in the journal."""
         self.unsaved_overhead = 0
@@ -135,16 +137,21 @@ class Segment:
         "_expiries",
         "_lengths",
         "_offsets",
+        "_sizes",
         "_state",
         "_totals",
+        "_transient",
         "damaged",
+        "flawed",
         "has_file",
         "live",
         "live_bytes",
+        "message_bytes",
         "number",
         "packed",
         "stored",
         "unsaved",
+        "unverified",
     )
 
     def __init__(self, number: int, totals: Totals) -> None:
@@ -153,10 +160,16 @@ class Segment:
         """The number of held entries."""
         self.live_bytes = 0
         """The size of their publish records."""
+        self.message_bytes = 0
+        """The size of their messages, whether embedded or not."""
         self.has_file = False
         self.packed = False
         self.damaged = False
         """Its file has unreadable entries, which a compaction would silently drop."""
+        self.flawed = False
+        """Damage was found in its file. It gets no summary, so that each start reports the damage again."""
+        self.unverified = False
+        """It was resumed from a summary, and its file has not been scanned since."""
         self.stored = False
         """Whether any entry's body is in the message store."""
         self.unsaved = UnsavedChanges()
@@ -165,6 +178,9 @@ class Segment:
         self._offsets = Column(_NO_OFFSET)
         self._lengths = Column(_NO_LENGTH)
         self._totals = totals
+        self._sizes: Column[array[int]] | None = None
+        """None while the size of each message is the length of its embedded body."""
+        self._transient: Column[bytearray] | None = None
         self._deliveries: Column[array[int]] | None = None
         self._expiries: Expiries | None = None
 
@@ -176,23 +192,34 @@ class Segment:
         if state.count(_NONE) < len(state):
             self._publish_unknown(journaled, state)
             return
-        self._enter(batch.first, len(batch.ids), batch.expiries, journaled.lengths)
+        self._enter(batch.first, batch.sizes, batch.expiries, journaled.lengths)
+        if not batch.persistent:
+            self._transient = self._transient or Column(_NOT_TRANSIENT)
+            self._transient.write(batch.first, bytearray(b"\x01") * len(batch.ids))
         self.stored |= batch.bodies is None or None in batch.bodies
         self.unsaved.published.append(journaled)
         self._totals.count_unsaved(journaled, 1)
 
-    def restore(self, first: int, offsets: "array[int]", expiries: "array[int] | None", lengths: "array[int]") -> None:
+    def restore(
+        self,
+        first: int,
+        offsets: "array[int]",
+        sizes: "array[int]",
+        expiries: "array[int] | None",
+        lengths: "array[int]",
+    ) -> None:
         """Replay consecutive publish records found at these offsets in the segment file."""
         seqs = range(first, first + len(offsets))
         # In a segment file, a record that follows the acknowledgement of its number was written by `republish`.
         self.release(seqs)
         self._offsets.write(first, offsets)
         if not self.holds(seqs):
-            self._enter(first, len(seqs), expiries, lengths if any(lengths) else None)
+            self._enter(first, sizes, expiries, lengths if any(lengths) else None)
             return
         for at, state in enumerate(self._state.read(seqs)):
             if state == _NONE:
-                self._enter(first + at, 1, expiries[at : at + 1] if expiries else None, lengths[at : at + 1])
+                one = slice(at, at + 1)
+                self._enter(first + at, sizes[one], expiries[one] if expiries else None, lengths[one])
 
     def deliver(self, seqs: range, times: int, *, saved: bool = False) -> None:
         """Set the delivery count of a range. `saved` means that the segment file already has the change."""
@@ -216,7 +243,8 @@ class Segment:
             state[start:stop] = b"\x02" * held
         else:
             state[start:stop] = state[start:stop].replace(b"\x01", b"\x02")
-        self._count(-held, -self._lengths.clear(seqs))
+        body_bytes = self._lengths.clear(seqs)
+        self._count(-held, -body_bytes, -(self._sizes.clear(seqs) if self._sizes else body_bytes))
         shrunk = self._totals.shrunk
         shrunk[self.number] = shrunk.pop(self.number, self)
         if not saved:
@@ -235,9 +263,57 @@ class Segment:
     def pack(self) -> None:
         """Compress the state of a segment whose entries are all held, until the first is acknowledged."""
         self.packed = True
-        for part in (self._state, self._offsets, self._lengths, self._expiries):
+        for part in (self._state, self._offsets, self._lengths, self._sizes, self._expiries):
             if part is not None:
                 part.pack()
+
+    # Summaries
+    def summarize(self, file_size: int) -> SegmentSummary | None:
+        """Return the state, or None unless the file includes all changes and is believed to be intact."""
+        if not self.live or self.unsaved or self.damaged or self.flawed:
+            return None
+        try:
+            expiries, block_minimums = self._expiries.dump() if self._expiries else (PackedColumn(), {})
+        except OverflowError:
+            return None
+        columns = self._state, self._offsets, self._lengths, self._sizes, self._transient, self._deliveries
+        dumped = [column.dump() if column else PackedColumn() for column in columns]
+        return SegmentSummary(
+            self.number,
+            file_size,
+            self.live,
+            self.live_bytes - self.live * ENTRY_BYTES,
+            self.message_bytes,
+            self.stored,
+            block_minimums,
+            SummaryColumns._make([*dumped, expiries]),
+        )
+
+    def resume(self, summary: SegmentSummary) -> None:
+        """Fill a new segment from a summary instead of its file, and drop the transient entries."""
+        columns = summary.columns
+        self._count(summary.live, summary.body_bytes, summary.message_bytes)
+        self.stored = summary.stored
+        self.packed = self.unverified = True
+        self._state.load(columns.state)
+        if self.live < ENTRIES:  # `release` changes it in place.
+            self._state.unpack()
+        self._offsets.load(columns.offsets)
+        self._lengths.load(columns.lengths)
+        if columns.sizes.data:
+            self._sizes = Column(_NO_SIZE)
+            self._sizes.load(columns.sizes)
+        if columns.deliveries.data:
+            self._deliveries = Column(_NO_DELIVERIES)
+            self._deliveries.load(columns.deliveries)
+        if columns.expiries.data:
+            self._expiries = Expiries(self._state)
+            self._expiries.load(columns.expiries, summary.block_minimums)
+        transient = Column(_NOT_TRANSIENT)
+        transient.load(columns.transient)
+        first, flags = transient.unpack()
+        for match in _HELD.finditer(flags):
+            self.acknowledge(range(first + match.start(), first + match.end()))
 
     # Queries
     def has_acknowledged(self, seqs: range) -> bool:
@@ -363,6 +439,7 @@ class Segment:
 
     def relocate(self, seqs: Sequence[int], offsets: Sequence[int]) -> None:
         """Replace all file offsets, after the file was replaced by one that has only these ascending entries."""
+        self.flawed = self.unverified = False
         self._offsets = Column(_NO_OFFSET)
         if seqs:
             column = _NO_OFFSET * (seqs[-1] - seqs[0] + 1)
@@ -400,18 +477,31 @@ class Segment:
         if start < seqs.stop:
             yield range(start, seqs.stop)
 
-    def _count(self, entries: int, body_bytes: int) -> None:
+    def _count(self, entries: int, body_bytes: int, message_bytes: int) -> None:
         size = entries * ENTRY_BYTES + body_bytes
         self.live += entries
         self.live_bytes += size
+        self.message_bytes += message_bytes
         self._totals.live += entries
         self._totals.live_bytes += size
+        self._totals.message_bytes += message_bytes
 
-    def _enter(self, first: int, count: int, expiries: "array[int] | None", lengths: "array[int] | None") -> None:
+    def _enter(
+        self, first: int, sizes: "array[int]", expiries: "array[int] | None", lengths: "array[int] | None"
+    ) -> None:
+        count = len(sizes)
         self._state.write(first, bytearray(b"\x01") * count)
-        self._count(count, sum(lengths) if lengths else 0)
+        self._count(count, sum(lengths) if lengths else 0, sum(sizes))
+        if self._sizes is None and sizes != lengths:
+            base, earlier = self._lengths.unpack()
+            self._sizes = Column(_NO_SIZE)
+            self._sizes.write(base, array("I", earlier))
+        if self._sizes is not None:
+            self._sizes.write(first, sizes)
         if lengths:
             self._lengths.write(first, lengths)
+        if self._transient is not None:
+            self._transient.clear(range(first, first + count))
         if self._deliveries is not None:
             self._deliveries.write(first, _NO_DELIVERIES * count)
         if expiries:

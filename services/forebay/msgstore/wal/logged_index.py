@@ -65,6 +65,7 @@ class LoggedIndex(QueueIndex):
         postponed: Callable[[], Collection[bytes]],
         fault: DiskFault,
         may_checkpoint_on_close: Callable[[], bool],
+        may_summarize: Callable[[], bool],
         on_closed: "Callable[[LoggedIndex], None]",
         damage: DamageLog,
     ) -> None:
@@ -75,6 +76,7 @@ class LoggedIndex(QueueIndex):
         self.in_use = True
         """False after `close`. If its checkpoint did not fit, `save_logged` can still make up for it."""
         self._may_checkpoint_on_close = may_checkpoint_on_close
+        self._may_summarize = may_summarize
         self._on_closed = on_closed
         self._wal = wal
         self._last_record = 0
@@ -101,7 +103,6 @@ class LoggedIndex(QueueIndex):
 
     # Recovery
     def _finish_recovery(self, recovery: IndexRecovery) -> None:
-        self._recovery: IndexRecovery | None = recovery
         self.section = self.saved_section
         self._young_from = self.next_seq
         if not self._files.found:  # No commit syncs the new journal, and a missing one would count as damage.
@@ -141,10 +142,8 @@ class LoggedIndex(QueueIndex):
     def finish_replay(self) -> None:
         """Include the replayed entries in the results of recovery."""
         self._move_young()
-        if self._recovery and self.section > self.saved_section:
-            self.recovered_bytes = self._recovery.total_bytes()
-            self.report.messages = len(self)
-        self._recovery = None
+        self.recovered_bytes = self._totals.message_bytes
+        self.report.messages = len(self)
         self.report_usage()
 
     # Changes
@@ -233,11 +232,8 @@ class LoggedIndex(QueueIndex):
     def _add_to_segments(self, batch: EntryBatch) -> None:
         first, ids, sizes, expiries, bodies, persistent, _ = batch
         heads = encode_heads(self._codec, first, ids, sizes, expiries, bodies, persistent=persistent)
-        journaled = JournaledBatch.of(batch, heads)
-        self._table.publish(journaled)
+        self._table.publish(JournaledBatch.of(batch, heads))
         self._segments_changed = True
-        if self._recovery:
-            self._recovery.note_batch(journaled)
 
     # Writing
     def take(self) -> JournalPosition | None:
@@ -382,7 +378,7 @@ class LoggedIndex(QueueIndex):
 
     def _close_if_saved(self) -> None:
         if not self.in_use and self.section == self.saved_section:
-            self.abandon()
+            self._close_journal(summarize=self._may_summarize())
 
     def _logged_steps(self) -> Steps:
         if not (yield from self._horizon_steps()):
@@ -543,16 +539,15 @@ class LoggedIndex(QueueIndex):
                     if self._sparse_segments() or not self._save_horizon():
                         self._save(everything=False)
         finally:
-            if self.section == self.saved_section:
-                self.abandon()
+            self._close_if_saved()
 
     def abandon(self) -> None:
         """Close the files without writing."""
         self._close_journal()
 
-    def _close_journal(self) -> None:
+    def _close_journal(self, *, summarize: bool = False) -> None:
         self.in_use = False
-        super()._close_journal()
+        super()._close_journal(summarize=summarize)
         self._on_closed(self)
 
     def _close_locked(self) -> None:

@@ -1,7 +1,9 @@
 """Opens the indexes that share a write-ahead log, and brings them up to date with it."""
 
 from contextlib import suppress
+from math import inf
 from threading import Lock
+from time import monotonic
 
 from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
@@ -16,6 +18,9 @@ from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.msgstore.wal.records import ERASURE, Section
 from forebay.runtime.python_gc import collection_paused
 from forebay.util.library_log import LibraryLogger
+
+SUMMARY_SECONDS = 10.0
+"""Indexes that close later than this in a stop leave no summary, so that the stop stays within its time limit."""
 
 log = LibraryLogger(__name__)
 
@@ -36,6 +41,7 @@ class LoggedIndexes:
         self.saved_in_group = False
         """Closing indexes leave their checkpoints to the last trim."""
         self._fault = fault
+        self._summaries_end = inf
         self._disk = disk
         self._wal = wal
         self._bodies = bodies
@@ -50,6 +56,11 @@ class LoggedIndexes:
     def find(self, directory: str) -> LoggedIndex | None:
         """Return the index of a directory if its files are open."""
         return self._open.get(directory)
+
+    def all_open(self) -> list[LoggedIndex]:
+        """Return the indexes whose files are open."""
+        with self._lock:
+            return list(self._open.values())
 
     def recover(self) -> dict[str, LoggedIndex]:
         """Replay the log, and return the indexes that this has opened, by directory. Blocks."""
@@ -126,6 +137,7 @@ class LoggedIndexes:
             postponed=lambda: self._bodies.postponed,
             fault=self._fault,
             may_checkpoint_on_close=self._may_checkpoint_on_close,
+            may_summarize=lambda: monotonic() < self._summaries_end,
             on_closed=self._note_closed,
             damage=self._bodies.damage,
         )
@@ -134,6 +146,7 @@ class LoggedIndexes:
         """Announce that all indexes will close. Their checkpoints then share a group, or else a time limit."""
         if not self._stopping:
             self._stopping = True
+            self._summaries_end = monotonic() + SUMMARY_SECONDS
             self.saved_in_group = forms_group(self._disk, len(self._open))
 
     def _may_checkpoint_on_close(self) -> bool:

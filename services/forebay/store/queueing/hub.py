@@ -55,7 +55,7 @@ TICK_SECONDS = 2.5
 """Interval between checks of rates, memory and disk."""
 PROCESS_SECONDS, PUBLISHING_SECONDS = 0.1, 0.025
 """Interval between checks of the process's size, and the same while publishers can make it grow quickly."""
-PRELOAD_MESSAGES = 32_768
+PRELOAD_MESSAGES = 4096
 """Messages that all queues together load while they open, if there is enough memory."""
 MIN_PRELOAD = 4
 

@@ -5,9 +5,12 @@ import errno
 
 import pytest
 
+from forebay.msgstore import scrubber
 from forebay.msgstore.disk import RealFile
+from forebay.msgstore.queue_index import summary
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import hub
+from forebay.store.replication.mirror import volume
 from support.store.hub import REJECT, RecordingConsumer
 from support.store.simulation.loop import PROCESS
 from support.store.simulation.world import simulate
@@ -151,6 +154,71 @@ def test_mirror_that_finds_damage_gets_a_new_copy():
         await world.until(lambda: not world.problems())
         assert world.primary is primary
 
+    simulate(run)
+
+
+async def restart_with_unread_damage(world, node):
+    """Damage an index entry of a mirror while it is stopped. Its summary keeps the next start from noticing."""
+    node.stop()
+    await world.until(lambda: node.process is None)
+    corrupt(node)
+    await world.start()
+    assert not node.process.pod.volume.damage.pending
+
+
+def test_mirror_finds_the_damage_that_its_start_has_not_read(monkeypatch):
+    async def run(world):
+        await fill(world, ENTRY)
+        primary, mirror = world.primary, world.mirrors()[0]
+        await restart_with_unread_damage(world, mirror)
+        damaged = mirror.process.pod.volume.replica
+        await world.until(lambda: mirror.process.pod.volume.replica is not damaged)
+        await world.check_replicas()
+        assert (world.primary, world.problems()) == (primary, {})
+
+    monkeypatch.setattr(summary, "MIN_SUMMARIZED_BYTES", 0)
+    simulate(run)
+
+
+def test_elected_mirror_with_undiscovered_damage_costs_no_healthy_copy(monkeypatch):
+    async def run(world):
+        await fill(world, ENTRY)
+        former, successor = world.primary.node, world.mirrors()[0]
+        await restart_with_unread_damage(world, successor)
+        former.stop()
+        await world.until(lambda: former.process is None)
+        await world.start()
+        damaged = world.primary
+        assert damaged.node is successor
+        await world.on(damaged, get(damaged.hub.queue("source")))
+        await world.until(lambda: not damaged.alive)
+        await world.check_replicas()
+        assert await numbers(world, "source") == list(range(COUNT))
+        assert not losses(world)
+
+    monkeypatch.setattr(summary, "MIN_SUMMARIZED_BYTES", 0)
+    monkeypatch.setattr(scrubber, "PAUSE_SECONDS", 3600)
+    simulate(run)
+
+
+def test_new_copy_is_read_back_in_full_despite_its_summaries(monkeypatch):
+    async def run(world):
+        async def open_after_damage(directory, *arguments):
+            for path in directory.glob("data/queues/*/*.segment") if directory.name == volume.INCOMING else ():
+                path.write_bytes(path.read_bytes().replace(b"%d " % VICTIM, b"x "))
+            return await open_replica(directory, *arguments)
+
+        await fill(world, ENTRY)
+        mirror, open_replica = world.mirrors()[0], volume.Replica.open
+        monkeypatch.setattr(volume.Replica, "open", open_after_damage)
+        await world.on(mirror.process, mirror.process.pod.volume.save(damaged=True))
+        mirror.kill()
+        mirror.start()
+        await world.until(
+            lambda: "does not read back" in world.primary.pod.primary.connector.problems.get(mirror.name, "")
+        )
+
+    monkeypatch.setattr(summary, "MIN_SUMMARIZED_BYTES", 0)
     simulate(run)
 
 

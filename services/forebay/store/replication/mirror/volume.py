@@ -15,6 +15,7 @@ from forebay.msgstore import MessageStoreError, RealDisk
 from forebay.msgstore.bodies.recovery import kept_name, snapshot_name
 from forebay.msgstore.bodies.store import PERSISTENT
 from forebay.msgstore.damage_log import DamageLog
+from forebay.msgstore.queue_index import summary
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Identity
@@ -180,6 +181,7 @@ class Volume:
         self._incoming.failed = True
         for name in (snapshot_name(PERSISTENT), kept_name(PERSISTENT)):  # without them, recovery reads every body
             (directory / DATA / name).unlink(missing_ok=True)
+        await in_thread(lambda: _delete_summaries(directory))
         self._incoming = await Replica.open(directory, self._clock, self.index_location)
         if self._incoming.storage.damage.pending or self._incoming.inventory() != written:
             self._incoming.failed = True
@@ -231,6 +233,12 @@ def _finish_swap(directory: Path, state: pb.ReplicaState) -> None:
     (directory / UNFINISHED).unlink(missing_ok=True)
     for name in (INCOMING, DISCARDED):
         shutil.rmtree(directory / name, ignore_errors=True)
+
+
+def _delete_summaries(directory: Path) -> None:
+    """Make the next recovery read every index in full."""
+    for path in list((directory / DATA / QUEUES).rglob(summary.NAME)):
+        path.unlink()
 
 
 def _size_of(directory: Path) -> int:
