@@ -15,7 +15,7 @@ def declared(objects, name):
 @pytest.mark.parametrize(
     ("name", "listener", "protocol"),
     [
-        *((name, {}, "tls") for name in ("grpc", "amqps", "mqtts", "wss")),
+        *((name, {}, "tls") for name in ("grpc", "grpcs", "amqps", "mqtts", "wss")),
         *((name, {}, "tcp") for name in ("amqp", "mqtt", "ws")),
         ("management", {}, "http"),
         ("management", {"tls": {}}, "https"),

@@ -128,6 +128,7 @@ def admitted(objects):
         ({"mirrors": 2, "virtualHosts": [{"name": "a"}]}, set()),
         ({"listeners": {"amqp": {}, "amqps": {}, "management": {}}}, {5672, 5671, 15672}),
         ({"listeners": {"ws": {}, "wss": {}}}, {8083, 8084}),
+        ({"listeners": {"grpcs": {}}, "mirrors": 1}, {7671}),
         ({"listeners": {"amqp": {}}, "mirrors": 1}, {5672, 7673}),
     ],
 )
