@@ -498,14 +498,20 @@ class CommitPositionsResponse(_message.Message):
     def __init__(self, removed: _Optional[int] = ...) -> None: ...
 
 class ListQueuesRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("page_size", "page_token")
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    page_size: int
+    page_token: str
+    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListQueuesResponse(_message.Message):
-    __slots__ = ("queues",)
+    __slots__ = ("queues", "next_page_token")
     QUEUES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     queues: _containers.RepeatedCompositeFieldContainer[QueueStatus]
-    def __init__(self, queues: _Optional[_Iterable[_Union[QueueStatus, _Mapping]]] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, queues: _Optional[_Iterable[_Union[QueueStatus, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class GetQueueRequest(_message.Message):
     __slots__ = ("queue",)
@@ -528,7 +534,7 @@ class GetQueueResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ..., insides: _Optional[_Iterable[_Union[QueueInsides, _Mapping]]] = ..., consumers: _Optional[_Iterable[_Union[ConsumerStatus, _Mapping]]] = ..., ttl_ms: _Optional[int] = ..., now_ms: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -554,6 +560,7 @@ class QueueStatus(_message.Message):
     POLICY_FIELD_NUMBER: _ClassVar[int]
     OPERATOR_POLICY_FIELD_NUMBER: _ClassVar[int]
     SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    STALL_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -579,7 +586,8 @@ class QueueStatus(_message.Message):
     policy: str
     operator_policy: str
     settings: _containers.RepeatedCompositeFieldContainer[EffectiveSetting]
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ...) -> None: ...
+    stall: str
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")
@@ -870,48 +878,66 @@ class UnbindResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class ListExchangesRequest(_message.Message):
-    __slots__ = ("offset",)
+    __slots__ = ("offset", "page_size", "page_token")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     offset: int
-    def __init__(self, offset: _Optional[int] = ...) -> None: ...
+    page_size: int
+    page_token: str
+    def __init__(self, offset: _Optional[int] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListExchangesResponse(_message.Message):
-    __slots__ = ("exchanges", "next_offset")
+    __slots__ = ("exchanges", "next_offset", "next_page_token")
     EXCHANGES_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     exchanges: _containers.RepeatedCompositeFieldContainer[Exchange]
     next_offset: int
-    def __init__(self, exchanges: _Optional[_Iterable[_Union[Exchange, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, exchanges: _Optional[_Iterable[_Union[Exchange, _Mapping]]] = ..., next_offset: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class ListBindingsRequest(_message.Message):
-    __slots__ = ("offset", "queue")
+    __slots__ = ("offset", "queue", "page_size", "page_token")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     offset: int
     queue: str
-    def __init__(self, offset: _Optional[int] = ..., queue: _Optional[str] = ...) -> None: ...
+    page_size: int
+    page_token: str
+    def __init__(self, offset: _Optional[int] = ..., queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListBindingsResponse(_message.Message):
-    __slots__ = ("bindings", "next_offset")
+    __slots__ = ("bindings", "next_offset", "next_page_token")
     BINDINGS_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     bindings: _containers.RepeatedCompositeFieldContainer[Binding]
     next_offset: int
-    def __init__(self, bindings: _Optional[_Iterable[_Union[Binding, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, bindings: _Optional[_Iterable[_Union[Binding, _Mapping]]] = ..., next_offset: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class ListConnectionsRequest(_message.Message):
-    __slots__ = ("offset",)
+    __slots__ = ("offset", "page_size", "page_token")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     offset: int
-    def __init__(self, offset: _Optional[int] = ...) -> None: ...
+    page_size: int
+    page_token: str
+    def __init__(self, offset: _Optional[int] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListConnectionsResponse(_message.Message):
-    __slots__ = ("connections", "next_offset")
+    __slots__ = ("connections", "next_offset", "next_page_token")
     CONNECTIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     connections: _containers.RepeatedCompositeFieldContainer[ConnectionStatus]
     next_offset: int
-    def __init__(self, connections: _Optional[_Iterable[_Union[ConnectionStatus, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, connections: _Optional[_Iterable[_Union[ConnectionStatus, _Mapping]]] = ..., next_offset: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class ConnectionStatus(_message.Message):
     __slots__ = ("protocol", "peer", "user", "virtual_host", "name", "client", "tls", "since", "channels", "consumers", "unacked", "published", "delivered", "blocked", "device", "id", "second_password")
@@ -998,20 +1024,26 @@ class ClientEvent(_message.Message):
     def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., listener: _Optional[str] = ..., peer: _Optional[str] = ..., user: _Optional[str] = ..., client_id: _Optional[str] = ..., reason: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
 
 class ListSessionsRequest(_message.Message):
-    __slots__ = ("offset", "client_id")
+    __slots__ = ("offset", "client_id", "page_size", "page_token")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     offset: int
     client_id: str
-    def __init__(self, offset: _Optional[int] = ..., client_id: _Optional[str] = ...) -> None: ...
+    page_size: int
+    page_token: str
+    def __init__(self, offset: _Optional[int] = ..., client_id: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListSessionsResponse(_message.Message):
-    __slots__ = ("sessions", "next_offset")
+    __slots__ = ("sessions", "next_offset", "next_page_token")
     SESSIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     sessions: _containers.RepeatedCompositeFieldContainer[SessionStatus]
     next_offset: int
-    def __init__(self, sessions: _Optional[_Iterable[_Union[SessionStatus, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, sessions: _Optional[_Iterable[_Union[SessionStatus, _Mapping]]] = ..., next_offset: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class SessionStatus(_message.Message):
     __slots__ = ("virtual_host", "user", "device", "client_id", "connected", "persistent", "expires", "subscriptions", "filters", "pending", "pending_bytes", "in_flight", "dropped")
@@ -1060,20 +1092,26 @@ class DeleteSessionResponse(_message.Message):
     def __init__(self, sessions: _Optional[int] = ..., messages: _Optional[int] = ...) -> None: ...
 
 class ListRetainedRequest(_message.Message):
-    __slots__ = ("offset", "filter")
+    __slots__ = ("offset", "filter", "page_size", "page_token")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     FILTER_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     offset: int
     filter: str
-    def __init__(self, offset: _Optional[int] = ..., filter: _Optional[str] = ...) -> None: ...
+    page_size: int
+    page_token: str
+    def __init__(self, offset: _Optional[int] = ..., filter: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListRetainedResponse(_message.Message):
-    __slots__ = ("messages", "next_offset")
+    __slots__ = ("messages", "next_offset", "next_page_token")
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     messages: _containers.RepeatedCompositeFieldContainer[RetainedMessage]
     next_offset: int
-    def __init__(self, messages: _Optional[_Iterable[_Union[RetainedMessage, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, messages: _Optional[_Iterable[_Union[RetainedMessage, _Mapping]]] = ..., next_offset: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class DeleteRetainedRequest(_message.Message):
     __slots__ = ("filter", "virtual_host")
