@@ -53,7 +53,8 @@ async def test_commands_delete_each_kind_of_leftover_and_report_a_typo(site):
     assert "Ready messages: 1." in await command("store", "delete-queue", NAME)
     await command("store", "delete-retained", "plant/#")
     await command("store", "close-connection", "--user", "local")
-    assert f"retained: {SHOWN} (1 messages)" in await command("status")
+    assert SHOWN in await command("detached", "list")
+    assert "DetachedData" not in await command("status")
 
 
 async def test_console_links_lead_to_forms_that_delete_each_kind_of_leftover(site):
