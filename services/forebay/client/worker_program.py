@@ -40,6 +40,7 @@ def run_worker(
     shutdown_timeout: Seconds | None = None,
     retry_timeout: Seconds | None = None,
     settings: ConsumeSettings | None = None,
+    strict_order: bool = False,
 ) -> None:
     """Run a handler on a queue until SIGTERM or Ctrl-C. Call it from the main thread, outside any event loop.
 
@@ -60,6 +61,7 @@ def run_worker(
         shutdown_timeout: Seconds that running handlers get to finish after a signal. None means no limit.
         retry_timeout: Seconds to wait for an unavailable store. Default: that of `settings`, or 300.
         settings: Buffer and retry settings.
+        strict_order: Retry a failed job before the later ones, instead of after a growing delay. See `Store.worker`.
 
     Raises:
         ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
@@ -80,7 +82,13 @@ def run_worker(
         consume_settings=settings,
     )
     worker = store.worker(
-        queue, handler, concurrency=concurrency, prefetch=prefetch, consumer=consumer, shutdown_timeout=shutdown_timeout
+        queue,
+        handler,
+        concurrency=concurrency,
+        prefetch=prefetch,
+        consumer=consumer,
+        shutdown_timeout=shutdown_timeout,
+        strict_order=strict_order,
     )
     with _stopped_by_signals(worker):
         error = asyncio.run(_run(store, worker)) if is_async(handler) else _run_in_background(store, worker)

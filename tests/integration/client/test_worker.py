@@ -5,12 +5,14 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import partial
 from unittest.mock import Mock
 
 import pytest
 
-from forebay.client import ClosedError, ConsumeSettings, NotFoundError, Store, make_message
+from forebay.client import ArgumentError, ClosedError, ConsumeSettings, NotFoundError, Store, make_message
+from forebay.client.store import job_series
 from forebay.client.store import worker as worker_module
 from support.common.eventually import eventually
 
@@ -71,7 +73,7 @@ async def test_a_worker_acknowledges_on_return_and_requeues_on_an_exception(stor
         if job.body == b"2":
             job.reject()
 
-    async with store.worker("limited", wrap(handle)):
+    async with store.worker("limited", wrap(handle), strict_order=True):
         await until_empty(store, "limited")
     assert seen == [(0, 0), (1, 0), (1, 1), (1, 2), (2, 0)]
     assert sorted(body for body, _ in await remaining(store, "failed")) == [1, 2]
@@ -202,7 +204,7 @@ async def test_job_is_retried_if_its_task_group_fails_or_its_task_is_canceled(st
         with suppress(ExceptionGroup):
             await fail_in_a_task_group()
 
-    async with store.worker("jobs", handle):
+    async with store.worker("jobs", handle, strict_order=True):
         await until_empty(store)
     assert attempts == [0, 1, 2]
 
@@ -224,7 +226,7 @@ async def test_a_stop_is_graceful_in_a_task_whose_task_group_failed_earlier(stor
     assert await remaining(store) == []
 
 
-async def test_a_message_that_always_fails_is_retried_slowly(store, monkeypatch):
+async def test_a_message_that_always_fails_is_retried_slowly_in_strict_order(store, monkeypatch):
     monkeypatch.setattr(worker_module, "SLOW_RETRY_SECONDS", 3600)
     await fill(store, 1)
     attempts = []
@@ -233,7 +235,7 @@ async def test_a_message_that_always_fails_is_retried_slowly(store, monkeypatch)
         attempts.append(job)
         raise asyncio.CancelledError
 
-    async with store.worker("jobs", fail, shutdown_timeout=0.2):
+    async with store.worker("jobs", fail, shutdown_timeout=0.2, strict_order=True):
         await eventually(lambda: len(attempts) > worker_module.QUICK_RETRIES)
     assert [job.settled for job in attempts] == [True] * worker_module.QUICK_RETRIES + [False]
 
@@ -354,3 +356,76 @@ async def test_forced_exit_within_the_shutdown_abandons_the_job(store, monkeypat
     with pytest.raises(worker_module.ForcedExit):
         await worker.run()
     assert await remaining(store) == [(0, 1)]
+
+
+@pytest.fixture
+async def own_queue(store):
+    """A queue that is deleted afterwards, with the messages that still wait for their delay."""
+    await store.declare_queue("own")
+    await store.bind("amq.topic", "own", "own")
+    yield "own"
+    await store.delete_queue("own")
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("prefetch", [2, 20])
+async def test_failing_jobs_wait_while_later_ones_proceed(store, own_queue, monkeypatch, prefetch):
+    monkeypatch.setattr(worker_module, "FIRST_DELAY_SECONDS", 300)
+    await fill(store, 20, own_queue)
+    seen = []
+
+    def handle(job):
+        seen.append(int(job.body))
+        if int(job.body) % 4 == 0:
+            raise RuntimeError
+
+    async with store.worker(own_queue, handle, concurrency=2, prefetch=prefetch):
+        await eventually(lambda: len(seen) == 20)
+    assert sorted(seen) == list(range(20))
+    assert await remaining(store, own_queue) == [(number, 1) for number in range(0, 20, 4)]
+
+
+async def test_delayed_retries_end_at_the_delivery_limit(store, monkeypatch):
+    monkeypatch.setattr(worker_module, "FIRST_DELAY_SECONDS", 0.001)
+    await fill(store, 1, "limited")
+    attempts = []
+    async with store.worker("limited", lambda job: attempts.append(job.deliveries) or 1 / 0):
+        await until_empty(store, "limited")
+    assert (attempts, await remaining(store, "failed")) == ([0, 1, 2], [(0, 0)])
+
+
+def test_strict_order_needs_one_job_at_a_time():
+    with pytest.raises(ArgumentError, match="one job at a time"):
+        Store.connect("127.0.0.1:1").worker("jobs", print, prefetch=2, strict_order=True)
+
+
+@pytest.mark.quick
+async def test_thread_takes_waiting_jobs_in_fresh_contexts_until_the_worker_stops(store, monkeypatch):
+    monkeypatch.setattr(job_series, "SERIES_SECONDS", 3600)
+    await fill(store, 20)
+    variable, seen = ContextVar("previous", default=None), []
+
+    def handle(job):
+        seen.append(variable.get())
+        variable.set(job)
+        if job.body == b"9":
+            worker.stop()
+
+    worker = store.worker("jobs", handle, prefetch=20)
+    worker._threads.run = handoffs = Mock(wraps=worker._threads.run)
+    await worker.run()
+    assert (seen, handoffs.call_count) == ([None] * 10, 1)
+    assert await remaining(store) == [(number, 0) for number in range(10, 20)]
+
+
+@pytest.mark.quick
+async def test_finished_jobs_are_acknowledged_while_the_next_one_blocks_their_thread(store):
+    await fill(store, 5)
+    release = threading.Event()
+
+    async def holds_only_the_last_job():
+        return len(await remaining(store)) == 1
+
+    async with store.worker("jobs", lambda job: job.body != b"4" or release.wait(), prefetch=5):
+        await eventually(holds_only_the_last_job)
+        release.set()

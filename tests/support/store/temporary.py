@@ -25,7 +25,7 @@ def broker(shared_store):
     """A blocking client of a real Store, whose queues are empty."""
     with SyncStore(shared_store.address, timeout=120) as store:
         yield store
-        while any(queue.consumers for queue in store.queues()):
+        while any(queue.consumers for queue in store.queues() if queue.name in QUEUES):
             time.sleep(0.01)
         for queue in QUEUES:
             store.purge(queue)

@@ -1,6 +1,5 @@
 """The client for the store service."""
 
-import math
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Self, TypeVar
@@ -14,32 +13,35 @@ from forebay.client.failures import explain
 from forebay.client.secret import read_secret
 from forebay.client.settings import ConsumeSettings, PublishSettings
 from forebay.client.store.consumer import Consumer, finish_settlements
-from forebay.client.store.messages import as_delay_ms
+from forebay.client.store.delivery import Delivery
+from forebay.client.store.messages import make_message as make_message
+from forebay.client.store.messages import make_reply
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
 from forebay.client.store.publish_window import MESSAGES
 from forebay.client.store.publisher import Publisher
+from forebay.client.store.replies import Requester, send_reply
 from forebay.client.store.topology import TIMEOUT, TopologyCalls
 from forebay.client.store.worker import Handler, Worker
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel
 from forebay.runtime.arguments import (
-    MAX_UINT32,
     MAX_UINT64,
     Body,
     Directory,
     Seconds,
-    as_bytes,
     as_integer,
     as_name,
     as_seconds,
     as_tls_directory,
 )
 from forebay.runtime.closing import Closing
-from forebay.runtime.errors import ForebayError
+from forebay.runtime.errors import ArgumentError, ForebayError
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpc.login_metadata import login_metadata
+from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR
+from forebay.util.reply_queues import DIRECT_REPLY_TO
 
 R = TypeVar("R")
 
@@ -48,90 +50,8 @@ MAX_REDIRECTS = 3
 DEFAULT_PREFETCH = 256
 MAX_PREFETCH = 65_535
 MAX_GET_COUNT = 1000
-MAX_TTL_SECONDS = 2**53 // 1000
 BROWSE_PAGE_SIZE = 100
-
-
-def make_message(
-    address: str,
-    body: Body,
-    *,
-    headers: Mapping[str, str] | None = None,
-    ttl: Seconds | None = None,
-    priority: int = 0,
-    transient: bool = False,
-    exchange: str | None = None,
-    delay: Seconds | None = None,
-    content_type: str = "",
-    content_encoding: str = "",
-    correlation_id: Body = b"",
-    reply_to: str = "",
-    message_id: str = "",
-    retain: bool = False,
-) -> pb.Message:
-    """Build a message for `Publisher.send` or `Publisher.publish`.
-
-    Args:
-        address: Routing address, e.g. `orders.eu.new`.
-        body: The payload. Text is encoded as UTF-8.
-        headers: Application headers, which headers exchanges match.
-        ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
-        priority: Priority; 0 is the lowest.
-        transient: If true, the message is lost when the store restarts.
-        exchange: Exchange that routes the message by its address. Default: `amq.topic`. With `""`, the address is
-            the name of a queue.
-        delay: Seconds for which the store holds the message before it routes it; at most 10 years.
-        content_type: MIME type of the body.
-        content_encoding: MIME content encoding of the body.
-        correlation_id: Relates a reply to its request. Text is encoded as UTF-8.
-        reply_to: Name of the queue for replies.
-        message_id: The application's identifier. It is not used for deduplication.
-        retain: If true, MQTT clients that subscribe later receive it too. An empty body deletes the retained one.
-
-    Returns:
-        The message.
-
-    Raises:
-        TypeError: An argument has the wrong type.
-        ArgumentError: The TTL, the delay or the priority is out of range.
-    """
-    try:
-        message = pb.Message(address=address, body=body)  # type: ignore[arg-type]
-    except TypeError:
-        if not isinstance(address, str):
-            raise TypeError(f"address is {address!r}: use a str, such as 'orders.eu.new'") from None
-        message = pb.Message(address=address, body=as_bytes("body", body))
-    if headers:
-        _set_headers(message, headers)
-    if ttl is not None and (seconds := as_seconds("ttl", ttl)) != math.inf:
-        # 0 has a meaning of its own, so a short TTL must not be rounded to it.
-        message.ttl_ms = max(round(min(seconds, MAX_TTL_SECONDS) * 1000), int(seconds > 0))
-    if priority:
-        message.priority = as_integer("priority", priority, 0, MAX_UINT32)
-    if transient or retain:
-        message.transient = bool(transient)
-        message.retain = bool(retain)
-    if exchange is not None:
-        message.exchange = as_name("exchange", exchange)
-    if delay is not None:
-        message.delay_ms = as_delay_ms(delay)
-    if content_type or content_encoding or correlation_id or reply_to or message_id:
-        message.correlation_id = as_bytes("correlation_id", correlation_id or b"")
-        message.content_type = as_name("content_type", content_type or "")
-        message.content_encoding = as_name("content_encoding", content_encoding or "")
-        message.reply_to = as_name("reply_to", reply_to or "")
-        message.message_id = as_name("message_id", message_id or "")
-    return message
-
-
-def _set_headers(message: pb.Message, headers: Mapping[str, str]) -> None:
-    for name, value in dict(headers).items():
-        try:
-            message.headers[name] = value
-        except TypeError:
-            raise TypeError(
-                f"header {name!r} has a value of type {type(value).__name__}: names and values must be str"
-            ) from None
+REQUEST_TIMEOUT = 30.0
 
 
 class Store(TopologyCalls, Closing):
@@ -159,6 +79,9 @@ class Store(TopologyCalls, Closing):
         self._consume_settings = consume_settings
         self._publisher: Publisher | None = None
         self._consumers: WeakSet[Consumer] = WeakSet()
+        self._requesters: dict[str, Requester] = {}
+        """One for each virtual host, by the name of `DIRECT_REPLY_TO` there."""
+        self._has_chosen_host = False
 
     @classmethod
     def connect(
@@ -203,7 +126,9 @@ class Store(TopologyCalls, Closing):
         def connect(target: str) -> ClientChannel:
             return open_channel(target, directory, LARGE_MESSAGE_LIMIT, metadata)
 
-        return cls(PrimaryRoute(connect(address), connect), publish_settings, consume_settings)
+        store = cls(PrimaryRoute(connect(address), connect), publish_settings, consume_settings)
+        store._has_chosen_host = bool(virtual_host)
+        return store
 
     @classmethod
     def from_secret(cls, directory: Directory | None = None, **options: Any) -> Self:
@@ -231,6 +156,9 @@ class Store(TopologyCalls, Closing):
         """Close all calls and connections. Messages that `publish` has not sent yet never are."""
         if self._publisher and self._publisher._is_usable():
             await self._publisher.close()
+        for requester in list(self._requesters.values()):
+            if requester.is_usable():
+                await requester.close()
         await finish_settlements(list(self._consumers))
         await self._route.close()
 
@@ -319,6 +247,105 @@ class Store(TopologyCalls, Closing):
             self._publisher = self.publisher()
             self._publisher.start()
         return self._publisher
+
+    async def request(
+        self,
+        address: str,
+        body: Body,
+        *,
+        timeout: Seconds = REQUEST_TIMEOUT,
+        headers: Mapping[str, str] | None = None,
+        priority: int = 0,
+        transient: bool = False,
+        exchange: str | None = None,
+        content_type: str = "",
+        content_encoding: str = "",
+        message_id: str = "",
+    ) -> Delivery:
+        """Publish a request, and wait for the reply of a worker or of an AMQP server.
+
+        The reply queue needs no declaration and no permission. Concurrent calls share it.
+
+        Args:
+            address: Routing address, e.g. `prices.quote`.
+            body: The payload. Text is encoded as UTF-8.
+            timeout: Seconds to wait for the reply. It is also the request's time to live.
+            headers: Application headers.
+            priority: Priority; 0 is the lowest.
+            transient: If true, the request is lost when the store restarts.
+            exchange: Exchange that routes the request, as for `publish`.
+            content_type: MIME type of the body.
+            content_encoding: MIME content encoding of the body.
+            message_id: The application's identifier.
+
+        Returns:
+            The first reply. It needs no acknowledgement.
+
+        Raises:
+            NotStoredError: No queue is bound to the address, or the request was refused.
+            DeadlineExceededError: No reply came in time. With `may_arrive`, the request may be handled all the same.
+            UnimplementedError: The store is older than 0.5.0.
+        """
+        seconds = as_seconds("timeout", timeout)
+        message = make_message(
+            address,
+            body,
+            ttl=seconds,
+            headers=headers,
+            priority=priority,
+            transient=transient,
+            exchange=exchange,
+            content_type=content_type,
+            content_encoding=content_encoding,
+            message_id=message_id,
+        )
+        host, separator, _ = (exchange or "").partition(SEPARATOR)
+        requester = self._requester(f"{host}{separator}{DIRECT_REPLY_TO}" if separator else DIRECT_REPLY_TO)
+        return await requester.request(message, seconds, self._shared_publisher, lambda: self.problem)
+
+    def _requester(self, queue: str) -> Requester:
+        requester = self._requesters.get(queue)
+        if requester is None or not requester.is_usable():
+            self._route.endpoint()  # As in `_shared_publisher`.
+            requester = self._requesters[queue] = Requester(queue, self._reply_consumer)
+        return requester
+
+    def _reply_consumer(self, start: pb.ConsumeStart) -> Consumer:
+        start.MergeFrom(_consume_start(start.queue, DEFAULT_PREFETCH, "replies"))
+        return self._consumer(start, None)
+
+    async def reply(
+        self,
+        request: Delivery,
+        body: Body,
+        *,
+        headers: Mapping[str, str] | None = None,
+        content_type: str = "",
+        content_encoding: str = "",
+    ) -> bool:
+        """Answer a request, and wait until the reply is stored. A worker's handler uses `Delivery.reply` instead.
+
+        Args:
+            request: The delivery of the request. Acknowledge it afterwards.
+            body: The payload. Text is encoded as UTF-8.
+            headers: Application headers.
+            content_type: MIME type of the body.
+            content_encoding: MIME content encoding of the body.
+
+        Returns:
+            True, or False if the requester has gone, or has asked for no reply.
+
+        Raises:
+            NotStoredError: The reply was refused, e.g. for lack of `write` access to `amq.default`.
+        """
+        if not request.reply_to:
+            return False
+        return await self._send_reply(make_reply(request.message, body, headers, content_type, content_encoding))
+
+    async def _send_reply(self, message: pb.Message) -> bool:
+        if self._has_chosen_host and SEPARATOR not in message.exchange:  # Deliveries omit only the default host.
+            message.exchange = f"{DEFAULT_HOST}{SEPARATOR}{message.exchange}"
+        return await send_reply(self._shared_publisher, message)
 
     async def publish_batch(
         self,
@@ -454,6 +481,7 @@ class Store(TopologyCalls, Closing):
         consumer: str = "",
         shutdown_timeout: Seconds | None = None,
         settings: ConsumeSettings | None = None,
+        strict_order: bool = False,
     ) -> Worker:
         """Create a worker for a program that has its own event loop and signal handling. See also `run_worker`.
 
@@ -465,6 +493,8 @@ class Store(TopologyCalls, Closing):
             consumer: Display name of the consumer.
             shutdown_timeout: Seconds that running handlers get to finish after a stop. None means no limit.
             settings: Buffer and retry settings.
+            strict_order: Retry a failed job before the later ones, instead of after a growing delay. It needs a
+                concurrency and a prefetch of 1, and a queue without a redelivery delay.
 
         Returns:
             The worker. Await its `run`, or run it in the background with `async with`.
@@ -472,9 +502,12 @@ class Store(TopologyCalls, Closing):
         concurrency = as_integer("concurrency", concurrency, 1, MAX_PREFETCH)
         prefetch = concurrency if prefetch is None else as_integer("prefetch", prefetch, concurrency, MAX_PREFETCH)
         timeout = None if shutdown_timeout is None else as_seconds("shutdown_timeout", shutdown_timeout)
+        if strict_order and prefetch > 1:
+            raise ArgumentError("strict_order", "needs one job at a time: set concurrency and prefetch to 1")
         start = _consume_start(queue, prefetch, consumer)
         start.credit = prefetch
-        return Worker(self._consumer(start, settings), handler, concurrency, timeout)
+        stream = self._consumer(start, settings)
+        return Worker(stream, handler, concurrency, timeout, strict_order=strict_order, send_reply=self._send_reply)
 
     def _consumer(self, start: pb.ConsumeStart, settings: ConsumeSettings | None) -> Consumer:
         consumer = Consumer(self._route, start, settings or self._consume_settings)

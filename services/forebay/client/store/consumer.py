@@ -55,7 +55,11 @@ class Consumer(Closing):
         self._clock = clock or SystemClock()
         self._retrying = StreamRetry("consuming", self._settings.backoff, self._settings.retry_timeout, self._clock)
         self._connected_at: float | None = None
+        self._connected = asyncio.Event()
+        """Set from the first response of a stream until that fails."""
+        self._requeue_mode = pb.REQUEUE_MODE_UNSPECIFIED
         self._ready: deque[Delivery] = deque()
+        """Other threads may take from its left end at any moment."""
         self._ready_bytes = 0
         """With `buffer_bytes`: bytes received since `_ready` was last empty."""
         self._has_room = asyncio.Event()
@@ -116,11 +120,23 @@ class Consumer(Closing):
                 async for delivery in self:
                     yield delivery
             return
-        ready, now, pacer = self._ready, self._clock.monotonic, self._pacer
+        now = self._clock.monotonic
+        pacer = self._pacer
         while await self._wait_for_deliveries():
-            yield ready.popleft()
-            while ready and not self._stopped and (now() < pacer.due or not self._settlements.buffered):
-                yield ready.popleft()
+            while taken := self._pop():
+                yield taken
+                if self._stopped or (self._settlements.buffered and now() >= pacer.due):
+                    break
+
+    def _pop(self) -> Delivery | None:
+        try:
+            return self._ready.popleft()
+        except IndexError:
+            return None
+
+    def _take(self) -> Delivery | None:
+        """Return a delivery that has arrived, unless the consumer is stopped. Any thread may call it."""
+        return None if self._stopped else self._pop()
 
     async def read(self) -> list[Delivery]:
         """Wait for deliveries, within `async with`. Cancelling this call loses none.
@@ -284,6 +300,7 @@ class Consumer(Closing):
 
     def _ended(self, running: "asyncio.Task[None]") -> None:
         self._settlements.mark_lost()
+        self._connected.clear()
         self._wake()
         if self._timer:
             self._timer.cancel()
@@ -312,6 +329,7 @@ class Consumer(Closing):
     def _on_connection_lost(self) -> None:
         """Discard the buffered deliveries, which will be redelivered, unless they were auto-acknowledged."""
         self._settlements.mark_lost()
+        self._connected.clear()
         if not self._start.no_ack:
             self._ready.clear()
         self._wake()
@@ -360,15 +378,25 @@ class Consumer(Closing):
                 await call.write(request)
         last = settlements.take() or pb.ConsumeRequest()
         if not start.no_ack:
-            last.last_seen = self._received - len(self._ready)
-            self._ready.clear()
+            last.last_seen = self._received - self._discard_unseen()
         await call.write(last)
         await call.done_writing()
+
+    def _discard_unseen(self) -> int:
+        """Empty the buffer from its right end, and return the number of deliveries that no thread has taken."""
+        count = 0
+        with suppress(IndexError):
+            while self._ready.pop():
+                count += 1
+        return count
 
     def _handle_response(self, response: pb.ConsumeResponse, settlements: SettlementBuffer) -> None:
         self._retrying.heard()
         if self._connected_at is None:
             self._connected_at = self._clock.monotonic()
+            self._connected.set()
+            self._requeue_mode = pb.REQUEUE_MODE_UNSPECIFIED
+        self._requeue_mode = response.requeue_mode or self._requeue_mode
         if response.HasField("active"):
             self.active = response.active
         if response.settled or response.deferred:

@@ -1,13 +1,13 @@
 """Deliveries from a queue, and the buffer that batches their settlements."""
 
-import asyncio
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from weakref import WeakSet
 
-from forebay.client.errors import SettledError
-from forebay.client.store.messages import MqttProperties, as_delay_ms, exchange_of, read_mqtt_properties
+from forebay.client.errors import ClientError, SettledError
+from forebay.client.inbox import Inbox
+from forebay.client.store.messages import MqttProperties, as_delay_ms, exchange_of, make_reply, read_mqtt_properties
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.arguments import Seconds
+from forebay.runtime.arguments import Body, Seconds
 from forebay.util.library_log import LibraryLogger
 
 log = LibraryLogger(__name__)
@@ -180,12 +180,14 @@ class Delivery:
     redelivered.
     """
 
-    __slots__ = ("_delivery", "_settlements")
+    __slots__ = ("_delivery", "_replies", "_settlements")
 
     def __init__(self, delivery: pb.Delivery, settlements: SettlementBuffer | None) -> None:
         """`settlements` is the stream's buffer, or None for an auto-acknowledged delivery."""
         self._delivery = delivery
         self._settlements = settlements
+        self._replies: list[pb.Message] | None = None
+        """What a worker sends once the handler has returned; None outside a worker."""
 
     def __repr__(self) -> str:
         # Bodies and headers may hold secrets, and this ends up in logs.
@@ -278,6 +280,32 @@ class Delivery:
         """Position in the queue. Positions increase, but may have gaps."""
         return self._delivery.position
 
+    def reply(
+        self,
+        body: Body,
+        *,
+        headers: Mapping[str, str] | None = None,
+        content_type: str = "",
+        content_encoding: str = "",
+    ) -> None:
+        """Answer a request from a worker's handler. It has no effect on a message without `reply_to`.
+
+        The worker sends the reply when the handler returns, and acknowledges the request once the reply is stored.
+
+        Args:
+            body: The payload. Text is encoded as UTF-8.
+            headers: Application headers.
+            content_type: MIME type of the body.
+            content_encoding: MIME content encoding of the body.
+
+        Raises:
+            ClientError: The delivery is not in a worker's handler. Use `Store.reply` then.
+        """
+        if self._replies is None:
+            raise ClientError("only a worker's handler can call reply on a delivery: use `store.reply(delivery, body)`")
+        if self.reply_to:
+            self._replies.append(make_reply(self.message, body, headers, content_type, content_encoding))
+
     def ack(self) -> None:
         """Acknowledge the message, which removes it from the queue.
 
@@ -320,12 +348,12 @@ class Delivery:
 class ThreadSafeDelivery(Delivery):
     """A `Delivery` that any thread may settle."""
 
-    __slots__ = ("_loop", "_unsettled")
+    __slots__ = ("_inbox", "_unsettled")
 
-    def __init__(self, delivery: Delivery, loop: asyncio.AbstractEventLoop) -> None:
-        """`loop` runs the consumer that received `delivery`."""
-        super().__init__(delivery.raw, None)
-        self._loop = loop
+    def __init__(self, delivery: Delivery, inbox: Inbox) -> None:
+        """`inbox` belongs to the loop of the consumer that received `delivery`."""
+        super().__init__(delivery._delivery, None)
+        self._inbox = inbox
         self._unsettled = [delivery]
         """Holds the delivery until it is settled. `pop` is atomic, so only one thread can settle it."""
 
@@ -352,4 +380,4 @@ class ThreadSafeDelivery(Delivery):
             delivery = self._unsettled.pop()
         except IndexError:
             raise SettledError(f"delivery {self.raw.number} is already settled: settle it exactly once") from None
-        self._loop.call_soon_threadsafe(action, delivery)
+        self._inbox.post(action, delivery)

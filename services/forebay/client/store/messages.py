@@ -1,15 +1,119 @@
-"""Conversions of message fields that publishers, consumers and replays share."""
+"""Builds messages, and converts the fields that publishers, consumers and replays share."""
 
+import math
+from collections.abc import Mapping
 from io import BytesIO
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.arguments import Seconds, as_seconds
+from forebay.runtime.arguments import MAX_UINT32, Body, Seconds, as_bytes, as_integer, as_name, as_seconds
+from forebay.util.qualified_names import qualify, split
 
 MAX_DELAY_SECONDS = 3650 * 86_400
+MAX_TTL_SECONDS = 2**53 // 1000
 TOPIC_EXCHANGE = "amq.topic"
 _PAYLOAD_FORMAT = b"\x01"
 _USER_PROPERTY = b"\x26"
+
+
+def make_message(
+    address: str,
+    body: Body,
+    *,
+    headers: Mapping[str, str] | None = None,
+    ttl: Seconds | None = None,
+    priority: int = 0,
+    transient: bool = False,
+    exchange: str | None = None,
+    delay: Seconds | None = None,
+    content_type: str = "",
+    content_encoding: str = "",
+    correlation_id: Body = b"",
+    reply_to: str = "",
+    message_id: str = "",
+    retain: bool = False,
+) -> pb.Message:
+    """Build a message for `Publisher.send` or `Publisher.publish`.
+
+    Args:
+        address: Routing address, e.g. `orders.eu.new`.
+        body: The payload. Text is encoded as UTF-8.
+        headers: Application headers, which headers exchanges match.
+        ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
+        priority: Priority; 0 is the lowest.
+        transient: If true, the message is lost when the store restarts.
+        exchange: Exchange that routes the message by its address. Default: `amq.topic`. With `""`, the address is
+            the name of a queue.
+        delay: Seconds for which the store holds the message before it routes it; at most 10 years.
+        content_type: MIME type of the body.
+        content_encoding: MIME content encoding of the body.
+        correlation_id: Relates a reply to its request. Text is encoded as UTF-8.
+        reply_to: Name of the queue for replies.
+        message_id: The application's identifier. It is not used for deduplication.
+        retain: If true, MQTT clients that subscribe later receive it too. An empty body deletes the retained one.
+
+    Returns:
+        The message.
+
+    Raises:
+        TypeError: An argument has the wrong type.
+        ArgumentError: The TTL, the delay or the priority is out of range.
+    """
+    try:
+        message = pb.Message(address=address, body=body)  # type: ignore[arg-type]
+    except TypeError:
+        if not isinstance(address, str):
+            raise TypeError(f"address is {address!r}: use a str, such as 'orders.eu.new'") from None
+        message = pb.Message(address=address, body=as_bytes("body", body))
+    if headers:
+        _set_headers(message, headers)
+    if ttl is not None and (seconds := as_seconds("ttl", ttl)) != math.inf:
+        # 0 has a meaning of its own, so a short TTL must not be rounded to it.
+        message.ttl_ms = max(round(min(seconds, MAX_TTL_SECONDS) * 1000), int(seconds > 0))
+    if priority:
+        message.priority = as_integer("priority", priority, 0, MAX_UINT32)
+    if transient or retain:
+        message.transient = bool(transient)
+        message.retain = bool(retain)
+    if exchange is not None:
+        message.exchange = as_name("exchange", exchange)
+    if delay is not None:
+        message.delay_ms = as_delay_ms(delay)
+    if content_type or content_encoding or correlation_id or reply_to or message_id:
+        message.correlation_id = as_bytes("correlation_id", correlation_id or b"")
+        message.content_type = as_name("content_type", content_type or "")
+        message.content_encoding = as_name("content_encoding", content_encoding or "")
+        message.reply_to = as_name("reply_to", reply_to or "")
+        message.message_id = as_name("message_id", message_id or "")
+    return message
+
+
+def _set_headers(message: pb.Message, headers: Mapping[str, str]) -> None:
+    for name, value in dict(headers).items():
+        try:
+            message.headers[name] = value
+        except TypeError:
+            raise TypeError(
+                f"header {name!r} has a value of type {type(value).__name__}: names and values must be str"
+            ) from None
+
+
+def make_reply(
+    request: pb.Message, body: Body, headers: Mapping[str, str] | None, content_type: str, content_encoding: str
+) -> pb.Message:
+    """Build the reply to a message that has `reply_to`, in the same virtual host."""
+    exchange = exchange_of(request)
+    if not request.HasField("mqtt"):  # The response topic of an MQTT request is an address, and not a queue.
+        exchange = qualify(split(exchange)[0], "")
+    return make_message(
+        request.reply_to,
+        body,
+        exchange=exchange,
+        correlation_id=request.correlation_id,
+        headers=headers,
+        content_type=content_type,
+        content_encoding=content_encoding,
+    )
 
 
 class MqttProperties(NamedTuple):

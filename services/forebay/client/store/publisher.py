@@ -79,14 +79,13 @@ class Publisher:
         self._submitted = 0
         self._doubtful_end = 0
         """Messages below this number may have been stored by a stream that broke."""
-        self._connected = False
-        """Whether the store has responded on the current stream."""
+        self._clock = clock or SystemClock()
+        self._connected_at: float | None = None
+        """Time at which the store first responded on the current stream."""
         self._yielded_at = self._window.next
         """Number of the last message after which `send` let the stream run."""
         self._confirmations = ConfirmWaiters()
-        self._retrying = StreamRetry(
-            "publishing", self._settings.backoff, self._settings.retry_timeout, clock or SystemClock()
-        )
+        self._retrying = StreamRetry("publishing", self._settings.backoff, self._settings.retry_timeout, self._clock)
         self._has_work = asyncio.Event()
         self._has_capacity = asyncio.Event()
         self._ending = False
@@ -119,6 +118,9 @@ class Publisher:
     def _is_usable(self) -> bool:
         """Return whether the publisher is running on the caller's event loop."""
         return not self.over and self._running is not None and self._running.get_loop() is asyncio.get_running_loop()
+
+    def _connected_seconds(self) -> float:
+        return 0.0 if self._connected_at is None else self._clock.monotonic() - self._connected_at
 
     def start(self) -> None:
         """Start the stream. `async with` calls this."""
@@ -395,7 +397,7 @@ class Publisher:
 
     async def _stream(self, stub: Any) -> None:
         """Run one Publish stream until it ends."""
-        self._connected = False
+        self._connected_at = None
         call: Call = stub.Publish()
         writing = asyncio.ensure_future(self._write(call))
         try:
@@ -412,7 +414,7 @@ class Publisher:
         await call.write(self._name.request())
         while not self._ending:
             # Messages stay here while the store would not read them, so that they can still be withdrawn.
-            if self._connected and not self.blocked and self._prepare_request():
+            if self._connected_at is not None and not self.blocked and self._prepare_request():
                 await call.write(self._window.take())
             else:
                 self._has_work.clear()
@@ -449,7 +451,8 @@ class Publisher:
 
     def _handle_response(self, response: pb.PublishResponse) -> None:
         self._retrying.heard()
-        self._connected = True
+        if self._connected_at is None:
+            self._connected_at = self._clock.monotonic()
         self._note_block(response)
         for confirm in response.confirms:
             self._settle(confirm)

@@ -2,24 +2,29 @@
 
 import asyncio
 import inspect
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Awaitable, Callable
 from types import TracebackType
 from typing import Self
 
 from forebay.client.errors import ClosedError
+from forebay.client.inbox import Inbox
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.handler_threads import HandlerThreads
+from forebay.client.store.job_series import JobSeries
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.library_log import LibraryLogger
 
 Handler = Callable[[Delivery], object]
 """A plain or async function that processes one delivery."""
 
+FIRST_DELAY_SECONDS = 1.0
+MAX_DELAY_SECONDS = 300.0
+"""The delay of a failed job doubles with each delivery, from the first to this."""
 QUICK_RETRIES = 10
 SLOW_RETRY_SECONDS = 1.0
-"""Pause before requeuing a message that has failed more often than `QUICK_RETRIES`, so that it cannot spin."""
+"""In strict order: pause before requeuing a message that has failed more often than `QUICK_RETRIES`."""
 
 log = LibraryLogger(__name__)
 
@@ -32,11 +37,21 @@ class Worker:
     """Runs a handler on a queue. Create it with `Store.worker`.
 
     A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has settled it.
+    A failed job waits for a growing delay while later ones proceed, unless the order is strict.
     `async with` runs the worker in the background, and stops it gracefully on exit.
     """
 
-    def __init__(self, consumer: Consumer, handler: Handler, concurrency: int, shutdown_timeout: float | None) -> None:
-        """Take ownership of a consumer that has not been started."""
+    def __init__(
+        self,
+        consumer: Consumer,
+        handler: Handler,
+        concurrency: int,
+        shutdown_timeout: float | None,
+        *,
+        strict_order: bool = False,
+        send_reply: Callable[[pb.Message], Awaitable[object]] | None = None,
+    ) -> None:
+        """Take ownership of a consumer that has not been started. Without `send_reply`, handlers cannot reply."""
         if not callable(handler) or inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"handler is {handler!r}: use a plain or async function that takes a delivery")
         self._consumer = consumer
@@ -44,6 +59,9 @@ class Worker:
         self._threads = None if is_async(handler) else HandlerThreads()
         self._concurrency = concurrency
         self._shutdown_timeout = shutdown_timeout
+        self._strict_order = strict_order
+        self._send_reply = send_reply
+        self._inbox: Inbox
         self._jobs: set[asyncio.Task[None]] = set()
         self._wakeup = asyncio.Event()
         """Set when a job ends or the worker is stopped."""
@@ -77,6 +95,7 @@ class Worker:
         if self._loop is not None:
             raise ClosedError("a worker runs only once: create another")
         self._loop = asyncio.get_running_loop()
+        self._inbox = Inbox(self._loop)
         self._running = asyncio.current_task()
         self._earlier_cancellations = self._running.cancelling() if self._running else 0
         async with self._consumer:
@@ -145,30 +164,72 @@ class Worker:
                 job.cancel()
             await asyncio.wait(self._jobs)
 
+    def _as_job(self, delivery: Delivery) -> Delivery:
+        job = ThreadSafeDelivery(delivery, self._inbox) if self._threads else delivery
+        if self._send_reply:
+            job._replies = []
+        return job
+
+    def _take_job(self) -> Delivery | None:
+        delivery = self._consumer._take()
+        return delivery and self._as_job(delivery)
+
     async def _run_job(self, delivery: Delivery) -> None:
-        job = ThreadSafeDelivery(delivery, asyncio.get_running_loop()) if self._threads else delivery
-        settle = job.ack
+        series = JobSeries(self._as_job(delivery), self._handler, self._take_job)
+        has_succeeded = False
+        delay = None
         try:
-            result = await self._threads.run(partial(self._handler, job)) if self._threads else self._handler(job)
-            if inspect.isawaitable(result):
-                await result
+            await self._handle(series)
+            has_succeeded = True
         except (Exception, asyncio.CancelledError):
             if self._abandoned and is_cancelled():
                 return
+            job = series.job
             log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
-            settle = job.requeue
-            if job.deliveries >= QUICK_RETRIES and not job.settled:
-                await asyncio.sleep(SLOW_RETRY_SECONDS)
+            delay = await self._prepare_retry(job)
         except (ForcedExit, GeneratorExit):
             raise
         except BaseException as error:  # noqa: BLE001 `run` raises it
-            self._exit, settle = error, job.requeue
+            self._exit = error
             self.stop()
         # A handler that has swallowed its cancellation may not have done its job.
-        if not job.settled and not (self._abandoned and is_cancelled()):
-            settle()
-            if self._threads:
-                await asyncio.sleep(0)  # The settlement is a callback on the loop, which must run before `close`.
+        if not series.job.settled and not (self._abandoned and is_cancelled()):
+            if has_succeeded:
+                series.job.ack()
+            else:
+                series.job.requeue(delay=delay)
+        if self._threads:
+            await asyncio.sleep(0)  # The settlements are a callback on the loop, which must run before `close`.
+
+    async def _handle(self, series: JobSeries) -> None:
+        """Run the handler, and send its replies."""
+        if self._threads:
+            if self._consumer._ready and self._consumer._start.prefetch > self._concurrency:
+                series.open()
+            try:
+                result = await self._threads.run(series.run)
+            finally:
+                series.close()
+        else:
+            result = self._handler(series.job)
+        if inspect.isawaitable(result):
+            await result
+        replies, series.job._replies = series.job._replies, None
+        if replies and self._send_reply and not (self._abandoned and is_cancelled()):
+            for reply in replies:
+                await self._send_reply(reply)
+
+    async def _prepare_retry(self, job: Delivery) -> float | None:
+        """Return the delay with which to requeue a failed job. None leaves it to the queue."""
+        mode = self._consumer._requeue_mode
+        if job.settled or mode == pb.REQUEUE_MODE_DELAYED:
+            return None
+        # A store that reports no mode may have a single active consumer, whose order a delay would break.
+        if mode == pb.REQUEUE_MODE_IMMEDIATE and not self._strict_order:
+            return min(FIRST_DELAY_SECONDS * 2.0 ** min(job.deliveries, 32), MAX_DELAY_SECONDS)
+        if job.deliveries >= QUICK_RETRIES:
+            await asyncio.sleep(SLOW_RETRY_SECONDS)
+        return None
 
 
 def is_async(handler: Handler) -> bool:

@@ -4,7 +4,8 @@ import asyncio
 import atexit
 import math
 import threading
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+import time
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Self
@@ -20,8 +21,8 @@ from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient, ch
 from forebay.client.sync.blocking_publish import BlockingPublish
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
-from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.login_metadata import login_metadata
+from forebay.runtime.errors import DeadlineExceededError, ForebayError
 
 _OPEN_CONSUMERS: set["SyncConsumer"] = set()
 
@@ -32,7 +33,7 @@ class SyncDelivery(ThreadSafeDelivery):
     __slots__ = ()
 
     def __init__(self, delivery: Delivery) -> None:
-        super().__init__(delivery, LOOP.get())
+        super().__init__(delivery, LOOP.inbox())
 
 
 class SyncConsumer:
@@ -47,7 +48,6 @@ class SyncConsumer:
         self._consumer = consumer
         consumer._handlers_share_loop = False
         self._timeout = timeout
-        self._deliveries: AsyncIterator[Delivery] = aiter(consumer)
         self._receiving = asyncio.Lock()
         self._failed_flushes = 0
         self._thread = threading.local()
@@ -74,21 +74,21 @@ class SyncConsumer:
         Raises:
             ServiceError: The queue does not exist, exclusive access conflicts, or the store stayed unavailable.
         """
-        seconds = None if timeout is None else as_seconds("timeout", timeout, -math.inf)
-        delivery = LOOP.run(partial(self._receive, seconds), None)
-        return SyncDelivery(delivery) if delivery else None
+        deadline = math.inf if timeout is None else time.monotonic() + as_seconds("timeout", timeout, -math.inf)
+        LOOP.get()  # A forked process must not take its parent's deliveries.
+        # The loop is needed only while the buffer is empty.
+        while (delivery := self._consumer._take()) is None:
+            if not LOOP.run(partial(self._wait, deadline - time.monotonic()), None):
+                return None
+        return SyncDelivery(delivery)
 
-    async def _receive(self, seconds: float | None) -> Delivery | None:
+    async def _wait(self, seconds: float) -> bool:
+        """Return True once a delivery has arrived, or False after the timeout or once the consumer has ended."""
         try:
             async with asyncio.timeout(None if seconds == math.inf else seconds), self._receiving:
-                try:
-                    return await anext(self._deliveries, None)
-                except BaseException:
-                    # A timeout or an error ends the generator, though not the consumer's buffer.
-                    self._deliveries = aiter(self._consumer)
-                    raise
+                return await self._consumer._wait_for_deliveries()
         except TimeoutError:
-            return None
+            return False
 
     def stop(self) -> None:
         """End the iteration, but keep settling until `close`. Any thread or signal handler may call it."""
@@ -234,6 +234,58 @@ class SyncStore(SyncClient[Store]):
 
     def _shared_publisher(self) -> Publisher:
         return self._connected()._shared_publisher()
+
+    def request(
+        self,
+        address: str,
+        body: Body,
+        *,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
+        priority: int = 0,
+        transient: bool = False,
+        exchange: str | None = None,
+        content_type: str = "",
+        content_encoding: str = "",
+        message_id: str = "",
+    ) -> Delivery:
+        """Publish a request and return its reply. `timeout` replaces that of the client. See `Store.request`."""
+        seconds = self._timeout if timeout is None else timeout
+        return LOOP.run(
+            lambda: self._connected().request(
+                address,
+                body,
+                timeout=math.inf if seconds is None else seconds,
+                headers=headers,
+                priority=priority,
+                transient=transient,
+                exchange=exchange,
+                content_type=content_type,
+                content_encoding=content_encoding,
+                message_id=message_id,
+            ),
+            None,
+        )
+
+    def reply(
+        self,
+        request: Delivery,
+        body: Body,
+        *,
+        headers: Mapping[str, str] | None = None,
+        content_type: str = "",
+        content_encoding: str = "",
+    ) -> bool:
+        """Answer a request, and return whether its requester is still there. See `Store.reply`."""
+        try:
+            return self._call(
+                lambda store: store.reply(
+                    request, body, headers=headers, content_type=content_type, content_encoding=content_encoding
+                )
+            )
+        except DeadlineExceededError as error:
+            error.may_arrive = True
+            raise
 
     def publish_many(
         self, messages: Iterable[pb.Message], name: str = "", first: int = 1, settings: PublishSettings | None = None

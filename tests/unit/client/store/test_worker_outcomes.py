@@ -17,7 +17,9 @@ ACK, REQUEUE, REJECT = (pb.DISPOSITION_ACK, 0), (pb.DISPOSITION_REQUEUE, 0), (pb
 class OneMessage:
     """A consumer that delivers one message, and records what is settled until it is closed."""
 
-    def __init__(self, deliveries=0):
+    def __init__(self, deliveries=0, mode=pb.REQUEUE_MODE_UNSPECIFIED):
+        self._requeue_mode = mode
+        self._ready = ()
         self._deliveries = deliveries
         self._buffer = SettlementBuffer(100, *[lambda *_: None] * 3)
         self._stopped = asyncio.Event()
@@ -142,3 +144,49 @@ async def test_job_that_keeps_failing_is_requeued_only_after_a_delay(monkeypatch
     worker.stop()
     await running
     assert consumer.settled == expected
+
+
+@pytest.mark.parametrize(
+    ("mode", "strict_order", "deliveries", "delay_ms"),
+    [
+        (pb.REQUEUE_MODE_IMMEDIATE, False, 0, 1000),
+        (pb.REQUEUE_MODE_IMMEDIATE, False, 3, 8000),
+        (pb.REQUEUE_MODE_IMMEDIATE, False, 65_535, 300_000),
+        (pb.REQUEUE_MODE_IMMEDIATE, True, 0, 0),
+        (pb.REQUEUE_MODE_ORDERED, False, 0, 0),
+        (pb.REQUEUE_MODE_DELAYED, False, QUICK_RETRIES, 0),
+    ],
+)
+async def test_failed_job_gets_a_growing_delay_unless_the_queue_or_the_order_decides(
+    monkeypatch, mode, strict_order, deliveries, delay_ms
+):
+    async def handle(_job):
+        worker.stop()
+        raise RuntimeError
+
+    monkeypatch.setattr(worker_module, "SLOW_RETRY_SECONDS", 3600)
+    worker = Worker(consumer := OneMessage(deliveries, mode), handle, 1, None, strict_order=strict_order)
+    await worker.run()
+    assert consumer.settled == [(pb.DISPOSITION_REQUEUE, delay_ms)]
+
+
+@pytest.mark.parametrize(
+    ("failing", "expected"), [(None, (1, ACK)), ("handler", (0, REQUEUE)), ("store", (1, REQUEUE))]
+)
+async def test_request_is_acknowledged_only_once_its_reply_is_stored(failing, expected):
+    async def handle(job):
+        worker.stop()
+        job.message.reply_to = "answers"
+        job.reply("answer")
+        if failing == "handler":
+            raise RuntimeError
+
+    async def send_reply(message):
+        sent.append(message)
+        if failing == "store":
+            raise RuntimeError
+
+    sent = []
+    worker = Worker(consumer := OneMessage(), handle, 1, None, send_reply=send_reply)
+    await worker.run()
+    assert (len(sent), *consumer.settled) == expected

@@ -1,0 +1,124 @@
+"""Request and reply: receives the replies to a client's requests, and sends those of a responder."""
+
+import asyncio
+from collections.abc import Callable
+from copy import copy
+from secrets import token_bytes, token_hex
+from typing import Any
+
+from forebay.client.errors import ClosedError, NotStoredError, with_fate
+from forebay.client.store.consumer import Consumer
+from forebay.client.store.delivery import Delivery
+from forebay.client.store.publisher import Publisher
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import DeadlineExceededError, NotFoundError, PermissionDeniedError, UnimplementedError
+from forebay.runtime.errors import ForebayError
+from forebay.util.reply_queues import DIRECT_REPLY_TO, reply_queue_name
+
+KEY_BYTES = 32
+RECONNECT_SECONDS = 5.0
+"""Time after a responder has connected in which requesters may still be reconnecting, as after a restart."""
+RETRY_SECONDS = 0.2
+
+
+class Requester:
+    """The reply queue of one client in one virtual host. It keeps its name when the consumer reconnects."""
+
+    def __init__(self, queue: str, consume: Callable[[pb.ConsumeStart], Consumer]) -> None:
+        """Start to receive, on the running loop. `queue` is the name of `DIRECT_REPLY_TO` in the virtual host."""
+        key = token_bytes(KEY_BYTES)
+        self._queue = reply_queue_name(key)
+        start = pb.ConsumeStart(queue=queue, no_ack=True, reply_key=key)
+        self._consumer = consume(start)
+        self._waiting: dict[bytes, asyncio.Future[Delivery | None]] = {}
+        self._error: Exception = ClosedError("the store client is closed")
+        self._receiving = asyncio.get_running_loop().create_task(self._receive(), name="replies")
+
+    def is_usable(self) -> bool:
+        """Return whether it is running on the caller's event loop."""
+        return not self._receiving.done() and self._receiving.get_loop() is asyncio.get_running_loop()
+
+    async def close(self) -> None:
+        """Fail the waiting requests, and end the stream."""
+        self._receiving.cancel()
+        await asyncio.wait([self._receiving])
+
+    async def request(
+        self, message: pb.Message, seconds: float, publisher: Callable[[], Publisher], problem: Callable[[], str]
+    ) -> Delivery:
+        """Publish a message, and return its reply. `problem` says why the client is waiting, if that is known."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + seconds
+        message.reply_to = self._queue
+        message.correlation_id = correlation_id = token_hex(16).encode()
+        reply: asyncio.Future[Delivery | None] = loop.create_future()
+        self._waiting[correlation_id] = reply
+        try:
+            await self._wait_for_queue(reply, seconds, problem)
+            await publisher().publish(message, timeout=max(0.0, deadline - loop.time()))
+            if not reply.done():
+                await asyncio.wait([reply], timeout=max(0.0, deadline - loop.time()))
+        finally:
+            del self._waiting[correlation_id]
+        if reply.done() and (delivery := reply.result()):
+            return delivery
+        cause = problem() or f"check that a worker answers the requests to {message.address!r}"
+        timeout = DeadlineExceededError(f"no reply within {seconds:g} s: {cause}")
+        error = copy(self._error) if reply.done() else timeout
+        if isinstance(error, ForebayError):
+            error.may_arrive = True
+        raise error
+
+    async def _wait_for_queue(
+        self, reply: asyncio.Future[Delivery | None], seconds: float, problem: Callable[[], str]
+    ) -> None:
+        """Wait until the reply queue exists. An earlier reply would be dropped."""
+        if self._consumer._connected.is_set():
+            return
+        connected = asyncio.ensure_future(self._consumer._connected.wait())
+        events: list[asyncio.Future[Any]] = [connected, reply]
+        try:
+            done, _ = await asyncio.wait(events, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            connected.cancel()
+        if reply.done():
+            raise with_fate(self._error, may_arrive=False)
+        if not done:
+            cause = problem() or "check that the service is running"
+            raise with_fate(DeadlineExceededError(f"no reply within {seconds:g} s: {cause}"), may_arrive=False)
+
+    async def _receive(self) -> None:
+        try:
+            async with self._consumer:
+                async for delivery in self._consumer:
+                    if (reply := self._waiting.get(delivery.correlation_id)) and not reply.done():
+                        reply.set_result(delivery)
+        except Exception as error:  # noqa: BLE001 `request` raises it
+            self._error = error
+            if isinstance(error, NotFoundError | PermissionDeniedError) and _names_pseudo_queue(error):
+                self._error = UnimplementedError("the store has no reply queues over gRPC: upgrade it to 0.5.0")
+        finally:
+            for reply in self._waiting.values():
+                if not reply.done():
+                    reply.set_result(None)
+
+
+def _names_pseudo_queue(error: Exception) -> bool:
+    """Return whether a store has taken `DIRECT_REPLY_TO` for the name of a queue, as earlier releases do."""
+    return DIRECT_REPLY_TO in str(error) and f"{DIRECT_REPLY_TO}." not in str(error)
+
+
+async def send_reply(publisher: Callable[[], Publisher], message: pb.Message) -> bool:
+    """Publish a reply, and return whether its requester is still there. Raises like `Publisher.publish`."""
+    while True:
+        current = publisher()
+        try:
+            await current.publish(message)
+        except NotStoredError as error:
+            if error.confirm.outcome != pb.OUTCOME_UNROUTED:
+                raise
+        else:
+            return True
+        if current._connected_seconds() >= RECONNECT_SECONDS:
+            return False
+        await asyncio.sleep(RETRY_SECONDS)
