@@ -21,8 +21,8 @@ from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient, ch
 from forebay.client.sync.blocking_publish import BlockingPublish
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
-from forebay.runtime.grpc.login_metadata import login_metadata
 from forebay.runtime.errors import DeadlineExceededError, ForebayError
+from forebay.runtime.grpc.login_metadata import login_metadata
 
 _OPEN_CONSUMERS: set["SyncConsumer"] = set()
 
