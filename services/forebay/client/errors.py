@@ -30,11 +30,15 @@ class NotStoredError(ClientError):
             named = f" {message_address!r}" if message_address else ""
             remedy = "bind one, or use the exchange '' to publish to a queue by its name"
             reason = f"no queue is bound to its address{named}: {remedy}"
+        if confirm.forwarded:
+            reason = f"connected MQTT subscribers got it, but {reason}"
         others = f" (and {count - 1} more like it)" if count > 1 else ""
         super().__init__(f"message {confirm.first} was not stored{others}: {reason}")
         self.count = count
         self.confirm = confirm
         self.message_address = message_address
+        self.forwarded = confirm.forwarded
+        """Whether connected MQTT subscribers got the message all the same."""
 
 
 NotKeptError = NotStoredError

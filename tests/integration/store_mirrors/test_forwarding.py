@@ -21,6 +21,12 @@ async def test_calls_and_their_errors_pass_through_a_mirror(pods):
         stub = StoreServiceStub(channel)
         assert await publish(channel, "orders", numbered(3)) == [pb.OUTCOME_CONFIRMED] * 3
         assert await take(channel, "orders") == numbered(3)
+        messages = [pb.Message(address="orders", body=b"sent"), pb.Message(exchange="missing")]
+        sent = await stub.Send(pb.SendRequest(messages=messages))
+        assert [each.outcome for each in sent.results] == [pb.OUTCOME_CONFIRMED, pb.OUTCOME_REFUSED]
+        assert await take(channel, "orders") == [b"sent"]
+        with pytest.raises(AioRpcError, match="send 1 to 1000"):
+            await stub.Send(pb.SendRequest())
         assert await lifecycle.detached() == []
         with pytest.raises(AioRpcError) as missing:
             await take(channel, "ordres")

@@ -94,6 +94,7 @@ class RecordingConsumer:
         self.deferred: list[int] = []
         self.active: bool | None = None
         self.changed = asyncio.Event()
+        self.notice = ""
         self.session = attach(hub, queue, self.changed.set, credit=credit, **start)
         self.poll()
 
@@ -102,6 +103,7 @@ class RecordingConsumer:
         while data := self.session.take():
             response = pb.ConsumeResponse.FromString(data)
             self.received += response.deliveries
+            self.notice += response.notice
             self.used_bytes += response.credit_bytes
             self.settled += [n for run in response.settled for n in range(run.first, run.first + run.count)]
             self.deferred += [n for run in response.deferred for n in range(run.first, run.first + run.count)]

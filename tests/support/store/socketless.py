@@ -164,6 +164,11 @@ class SocketlessStore:
         responses = self.handle("Publish", once(read_batch(request.SerializeToString())), user)
         return [each.outcome async for response in responses for each in response.confirms for _ in range(each.count)]
 
+    async def send(self, *messages, user=None, **fields):
+        """Call Send, and return the results."""
+        request = pb.SendRequest(messages=messages, **fields)
+        return (await self.handle("Send", once(read_batch(request.SerializeToString())), user)).results
+
     async def bodies(self, queue):
         """Return the bodies in a queue, without removing them."""
         return [each.message.body for each in (await self.call("Browse", queue=queue)).deliveries]

@@ -23,7 +23,9 @@ class PublisherName:
 
     def request(self) -> bytes:
         """Return the first request of a call."""
-        return pb.PublishRequest(publisher=self.text, owner=self._owner, acquire=self.must_acquire).SerializeToString()
+        request = pb.PublishRequest(publisher=self.text, owner=self._owner, acquire=self.must_acquire)
+        request.isolate_faults = True
+        return request.SerializeToString()
 
     def outlasts(self, reason: str) -> bool:
         """Note why a call has failed, and return whether that is a conflict over the name to wait out."""

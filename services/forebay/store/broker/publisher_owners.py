@@ -66,6 +66,11 @@ class PublisherOwners:
             self._record(key, owner)
             await self._table.flush()
 
+    def check_unused(self, name: str) -> None:
+        """Raise `FailedPreconditionError` if a stream holds a name, since another's numbers would collide with its."""
+        if name in self._holders:
+            raise _in_use(name)
+
     def release(self, stream: NameHolder) -> None:
         """Free the name of a stream that has ended, if it still holds one."""
         if self._holders.get(stream.name) is stream:

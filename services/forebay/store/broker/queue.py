@@ -36,6 +36,10 @@ class Queue(Protocol):
         """Apply settlements in order, and dispatch. Raises `UnknownDeliveryError` at one that is not outstanding."""
         ...
 
+    def report_acknowledgements(self, consumer: Consumer) -> None:
+        """Report a quiet consumer's acknowledgements so far, once they are durable."""
+        ...
+
     def cancel(self, consumer: Consumer) -> None:
         """Stop delivering to a consumer, which may still settle what it holds."""
         ...

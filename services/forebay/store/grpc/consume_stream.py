@@ -71,6 +71,8 @@ class ConsumeStream:
                 session.settle(request.settlements)
             if request.credit or request.credit_bytes:
                 session.allow(request.credit, request.credit_bytes)
+            if request.flush:
+                session.flush()
             if request.HasField("last_seen"):
                 session.leave(request.last_seen)
                 return

@@ -1,16 +1,29 @@
 """The consumer behind a Consume stream: applies settlements and builds Consume responses."""
 
+import asyncio
+import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import BATCH_BYTES
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.broker.queue import Queue
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing.delivery.consumers import MAX_OUTSTANDING, Consumer, Settlement
 from forebay.store.queueing.spec import QueueSpec
+
+AUTO_PREFETCH = 100
+"""The default prefetch of a consumer that does not manage credit."""
+AUTO_CREDIT = 1 << 62
+NO_CREDIT = "the consumer has no credit, so it gets nothing: set start.auto_credit, or grant credit in a request"
+NO_CREDIT_SECONDS = 10.0
+"""Time after which a consumer that has never had credit is logged."""
+
+log = ThrottledLog("consumer has no credit", time.monotonic)
 
 _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJECT}
 
@@ -24,12 +37,15 @@ class StreamConsumer:
         """Attach to the queue, or raise like `Queue.attach`. A batch holds `budget` until it has been sent."""
         self._budget = budget
         self._queue = queue
+        self._credit_is_implied = _implies_auto_credit(start)
+        is_automatic = start.auto_credit or self._credit_is_implied
+        prefetch = start.prefetch or (AUTO_PREFETCH if is_automatic else 0)
         self._consumer = Consumer(
             start.consumer,
             peer,
             wake=wake,
-            credit=start.credit,
-            prefetch=(1 << 32) - 1 if start.exclusive and start.unlimited_prefetch else start.prefetch,
+            credit=AUTO_CREDIT if is_automatic else start.credit,
+            prefetch=(1 << 32) - 1 if start.exclusive and start.unlimited_prefetch else prefetch,
             exclusive=start.exclusive,
             no_ack=start.no_ack,
             priority=start.priority,
@@ -39,7 +55,17 @@ class StreamConsumer:
         self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
         self._reported_spec: object = None
+        self._consumer.unreported = [] if start.quiet else None
         queue.attach(self._consumer)
+        self._notice = "" if self._consumer.credit else NO_CREDIT
+        self._warning: asyncio.TimerHandle | None = None
+        if self._notice:
+            self._warning = asyncio.get_running_loop().call_later(NO_CREDIT_SECONDS, self._warn_without_credit)
+
+    def _warn_without_credit(self) -> None:
+        consumer = self._consumer
+        if not (consumer.credit or consumer.batch_first):
+            log.warn(queue=self._queue.spec.name, consumer=consumer.name, peer=consumer.peer, problem=NO_CREDIT)
 
     @property
     def failure(self) -> ServiceError | None:
@@ -48,6 +74,10 @@ class StreamConsumer:
 
     def allow(self, credit: int, credit_bytes: int = 0) -> None:
         """See `ConsumerSession`."""
+        if credit and self._credit_is_implied:
+            self._credit_is_implied = False
+            self._consumer.credit -= AUTO_CREDIT
+            self._consumer.prefetch = max(self._consumer.prefetch, MAX_OUTSTANDING)
         self._consumer.credit += credit
         self._consumer.credit_bytes += credit_bytes
         self._consumer.wake()
@@ -69,6 +99,12 @@ class StreamConsumer:
             raise _invalid_settlement(index, "first", str(error)) from None
         except UnavailableError:
             pass  # The stream reports this through `failure`.
+
+    def flush(self) -> None:
+        """See `ConsumerSession`."""
+        if not self._consumer.failure:
+            with suppress(UnavailableError):  # The stream reports this through `failure`.
+                self._queue.report_acknowledgements(self._consumer)
 
     def _check(self, index: int, each: pb.Settlement) -> Settlement:
         if each.disposition not in _DISPOSITIONS:
@@ -99,6 +135,7 @@ class StreamConsumer:
     def _status_response(self) -> pb.ConsumeResponse:
         """Build the part of a response that is not deliveries."""
         consumer, response = self._consumer, pb.ConsumeResponse()
+        response.notice, self._notice = self._notice, ""
         deferred, consumer.deferred = consumer.deferred, []
         for numbers in deferred:
             response.deferred.add(first=numbers.start, count=len(numbers))
@@ -145,6 +182,14 @@ class StreamConsumer:
         self.leave()
         self._budget.release(self._consumer)
         self._consumer.disconnect()
+        if self._warning:
+            self._warning.cancel()
+
+
+def _implies_auto_credit(start: pb.ConsumeStart) -> bool:
+    """Return whether a start has no limit of its own. With `no_ack`, a message that nobody asked for could be lost."""
+    has_limit = start.prefetch or start.unlimited_prefetch or start.credit or start.HasField("credit_bytes")
+    return not (has_limit or start.no_ack or start.auto_credit)
 
 
 def _requeue_mode(spec: QueueSpec) -> pb.RequeueMode:

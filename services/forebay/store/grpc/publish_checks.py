@@ -1,11 +1,12 @@
-"""Checks the batches of a Publish stream against the broker's exchanges and the caller's permissions."""
+"""Checks the batches of Publish and Send calls against the broker's exchanges and the caller's permissions."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 
 from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.store.amqp_codec.copy_keys import copies_of
 from forebay.store.amqp_codec.edited_fields import apply_edits
 from forebay.store.amqp_codec.errors import AmqpError
@@ -13,30 +14,75 @@ from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
-from forebay.store.queueing.publishing.messages import Messages, PublishBatch
+from forebay.store.queueing.publishing.messages import Messages, PublishBatch, malformed_messages
+from forebay.store.queueing.publishing.pending_confirm import Fault
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
+
+MAX_REASON_LENGTH = 1000
+MESSAGE_FAULTS = InvalidArgumentError, NotFoundError, PermissionDeniedError
 
 
 class CheckedBatches:
     """Passes on the batches that may be published. Unlike a generator, it keeps none in memory."""
 
-    def __init__(self, batches: AsyncIterator[PublishBatch], session: Session) -> None:
+    def __init__(
+        self,
+        batches: AsyncIterator[PublishBatch],
+        session: Session,
+        refused: Callable[[str], None] = lambda _: None,
+        *,
+        isolates_faults: bool | None = None,
+    ) -> None:
+        """`refused` is given the reason for each isolated fault. By default, the first batch chooses that mode."""
         self._batches = batches
         self._session = session
+        self._refused = refused
+        self._isolates_faults = isolates_faults
 
     def __aiter__(self) -> "CheckedBatches":
         return self
 
     async def __anext__(self) -> PublishBatch:
         batch = await anext(self._batches)
+        if self._isolates_faults is None:
+            self._isolates_faults = batch.isolate_faults
         try:
-            if batch.messages and self._check(batch.messages):
-                await self._prepare(batch.messages)
-        except DecodeError:
-            pass  # The publisher's session reports it.
+            must_prepare = bool(batch.messages.contents) and self._check(batch.messages)
+        except (DecodeError, *MESSAGE_FAULTS) as error:
+            if not self._isolates_faults:
+                raise malformed_messages() if isinstance(error, DecodeError) else error from None
+            batch = batch._replace(messages=self._without_faults(batch.messages))
+            must_prepare = True
+        if must_prepare:
+            await self._prepare(batch.messages)
         if origin := batch.messages.origin:
             origin.publisher = self._session.publisher_name(origin.publisher)
         return batch._replace(publisher=self._session.publisher_name(batch.publisher)) if batch.publisher else batch
+
+    def _without_faults(self, messages: Messages) -> Messages:
+        """Check the messages one by one. An empty message stands in for each faulty one, to keep the numbering."""
+        checked: list[pb.Message] = []
+        faults: dict[int, Fault] = {}
+        for position, content in enumerate(messages.contents):
+            try:
+                checked.append(self._check_one(content))
+            except MESSAGE_FAULTS as error:
+                checked.append(pb.Message())
+                faults[position] = Fault(error.message[:MAX_REASON_LENGTH])
+                faults[position].code = error.code.value[0]
+                self._refused(faults[position])
+        rest = Messages.of(checked)
+        rest.origin = messages.origin
+        rest.faults = faults
+        return rest
+
+    def _check_one(self, content: bytes) -> pb.Message:
+        try:
+            message = pb.Message.FromString(content)
+        except DecodeError:
+            raise malformed_messages() from None
+        self._check(Messages([content], lambda: [message]))
+        return message
 
     async def _prepare(self, messages: Messages) -> None:
         if any(each.delay_ms for each in messages.read):

@@ -42,12 +42,10 @@ class PublishStream:
 
     def end(self) -> None:
         """Stop reading. The stream ends once every message read has its outcome."""
-        problem = "the store is shutting down: republish the unconfirmed messages"
-        self.fail(UnavailableError(problem, retry_after=RETRY_SECONDS))
+        self.fail(shutting_down())
 
     def _shed(self) -> None:
-        problem = "the store is out of memory: republish the unconfirmed messages, or raise its spec.memory.limit"
-        self.fail(UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=SHED_RETRY_SECONDS))
+        self.fail(out_of_memory())
 
     def fail(self, error: ServiceError) -> None:
         """Like `end`, with another error."""
@@ -133,3 +131,14 @@ class PublishStream:
                 await self._has_capacity.wait()
         finally:
             self._intake.unpark(self, size)
+
+
+def shutting_down() -> UnavailableError:
+    """Return the error for a publisher whose call is ended by shutdown."""
+    return UnavailableError("the store is shutting down: republish the unconfirmed messages", retry_after=RETRY_SECONDS)
+
+
+def out_of_memory() -> UnavailableError:
+    """Return the error for a publisher whose call is ended to free memory."""
+    problem = "the store is out of memory: republish the unconfirmed messages, or raise its spec.memory.limit"
+    return UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=SHED_RETRY_SECONDS)

@@ -27,6 +27,7 @@ from forebay.store.grpc.owned_batches import OwnedBatches
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.grpc.reply_queues import open_reply_queue
+from forebay.store.grpc.send_call import SendCall
 from forebay.store.grpc.sessions import MqttSessions
 from forebay.store.listeners.connections import Connections
 from forebay.store.queueing.publishing.messages import PublishBatch, read_batch
@@ -73,7 +74,7 @@ class StoreServicer(GeneratedServicer):
         self._connections = connections
         self._members = members
         self._losses = losses
-        self._publishing: set[PublishStream] = set()
+        self._publishing: set[PublishStream | SendCall] = set()
         self._consuming: set[ConsumeStream] = set()
         self._blocked = ""
         self._ending = asyncio.Event()
@@ -102,11 +103,27 @@ class StoreServicer(GeneratedServicer):
             raise shutdown_error()
         with counted_stream(self._connections, session.principal):
             stream = PublishStream(session.broker.open_publisher, self._blocked, session.broker.intake)
-            batches = OwnedBatches(CheckedBatches(requests, session), session.broker.publisher_owners, stream.fail)
+            checked = CheckedBatches(requests, session, self._record_refusal)
+            batches = OwnedBatches(checked, session.broker.publisher_owners, stream.fail)
             with _registered(self._publishing, stream), closing(batches):
                 async with aclosing(stream.run(batches)) as responses:
                     async for response in responses:
                         yield response
+
+    async def Send(  # type: ignore[override]  # see `add_to_server`
+        self, requests: AsyncIterator[PublishBatch], context: Context
+    ) -> pb.SendResponse:
+        """Publish one request. It arrives as a stream, so that it is received only when the memory budget allows."""
+        session = self._session(context)
+        if self._ending.is_set():
+            raise shutdown_error()
+        broker = session.broker
+        call = SendCall(broker.open_publisher, self._blocked, broker.intake, broker.publisher_owners)
+        with _registered(self._publishing, call):
+            return await call.run(CheckedBatches(requests, session, self._record_refusal, isolates_faults=True))
+
+    def _record_refusal(self, reason: str) -> None:
+        self._connections.refusals.record("MESSAGE_REFUSED", reason, current_client()[1])
 
     async def Consume(  # type: ignore[override]  # see `add_to_server`
         self, requests: AsyncIterator[pb.ConsumeRequest], context: Context
@@ -330,12 +347,13 @@ def _read_request(request: bytes) -> PublishBatch:
 
 
 def add_to_server(servicer: StoreServicer, server: grpc.aio.Server) -> None:
-    """Register the servicer, with handlers for Publish, Consume and ReadRange that leave messages serialized."""
+    """Register the servicer, with handlers for Publish, Send, Consume and ReadRange that leave messages serialized."""
     add_StoreServiceServicer_to_server(servicer, server)
     handlers: dict[str, Handler] = {
         "Publish": grpc.stream_stream_rpc_method_handler(
             servicer.Publish, _read_request, pb.PublishResponse.SerializeToString
         ),
+        "Send": grpc.stream_unary_rpc_method_handler(servicer.Send, _read_request, pb.SendResponse.SerializeToString),
         "Consume": grpc.stream_stream_rpc_method_handler(servicer.Consume, pb.ConsumeRequest.FromString, None),
         "ReadRange": grpc.unary_unary_rpc_method_handler(servicer.ReadRange, pb.ReadRangeRequest.FromString, None),
     }

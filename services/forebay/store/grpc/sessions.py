@@ -58,6 +58,10 @@ class ConsumerSession(Protocol):
         """Apply settlements. Raises `InvalidArgumentError` for a delivery that is not outstanding."""
         ...
 
+    def flush(self) -> None:
+        """Report the acknowledgements so far once they are durable, even if the consumer is quiet."""
+        ...
+
     def take(self) -> bytes | None:
         """Return the next serialized response: deliveries, durable settlements, or a change of `active`.
 

@@ -97,7 +97,12 @@ class BacklogSpace:
         def is_kept(exchange: str, address: str) -> bool:
             return any(feed.key.persistent and feed.key.acknowledged for feed in self._matching(exchange, address))
 
+        @cache
+        def is_heard(exchange: str, address: str) -> bool:
+            return any(feed.online for feed in self._matching(exchange, address))
+
         read = messages.read
         admission.passing = {
             at for at in admission.kept if not (read[at].retain or is_kept(read[at].exchange, read[at].address))
         }
+        admission.forwarded = {at for at in admission.passing if is_heard(read[at].exchange, read[at].address)}

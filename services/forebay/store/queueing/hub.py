@@ -19,7 +19,6 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import (
     FailedPreconditionError,
     FieldViolation,
-    InvalidArgumentError,
     NotFoundError,
     Resource,
     UnavailableError,
@@ -36,7 +35,7 @@ from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
 from forebay.store.queueing.loop_pass import LoopPass
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
-from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.messages import Messages, malformed_messages
 from forebay.store.queueing.publishing.router import DELAYED, MessageRouter
 from forebay.store.queueing.publishing.session import HubPublisher
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
@@ -212,7 +211,7 @@ class QueueHub:
         try:
             incoming = IncomingBatch(messages, self._now_ms, publisher=publisher, first=first)
         except DecodeError:
-            raise _malformed() from None
+            raise malformed_messages() from None
         self.memory.process.expect(incoming.size_bytes)
         if incoming.largest > (limit := self.max_message_bytes):
             sizes = enumerate(map(len, messages.contents))
@@ -566,11 +565,6 @@ def _change(process: QueueProcess, queue: QueueSpec) -> dict[str, FieldViolation
     if queue != process.spec:
         process.change(queue)
     return {}
-
-
-def _malformed() -> InvalidArgumentError:
-    problem = "contains bytes that are not a valid Message: serialize with the generated classes"
-    return InvalidArgumentError(f"messages {problem}", violations=[FieldViolation("messages", problem)])
 
 
 def _bindings(queue: QueueSpec) -> list[Binding]:

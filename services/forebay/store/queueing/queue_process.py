@@ -312,6 +312,11 @@ class QueueProcess:
                     consumer.wake()
                 live.dispatcher.serve()
 
+    def report_acknowledgements(self, consumer: Consumer) -> None:
+        """See `DeliveryDispatcher.report_acknowledgements`."""
+        with self.running() as live:
+            live.dispatcher.report_acknowledgements(consumer)
+
     def cancel(self, consumer: Consumer) -> None:
         """See `DeliveryDispatcher.cancel`."""
         with self.running() as live:

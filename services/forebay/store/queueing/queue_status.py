@@ -73,7 +73,7 @@ def consumer_to_proto(consumer: Consumer) -> pb.ConsumerStatus:
         peer=consumer.peer,
         unacked=consumer.outstanding.count,
         prefetch=consumer.prefetch,
-        credit=min(consumer.credit, MAX_REPORTED_CREDIT),
+        credit=min(max(consumer.credit, 0), MAX_REPORTED_CREDIT),
         active=consumer.active,
         exclusive=consumer.exclusive,
         priority=consumer.priority,

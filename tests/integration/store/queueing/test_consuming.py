@@ -125,7 +125,7 @@ async def test_a_sole_consumer_gets_larger_batches_until_another_joins(queues):
     await queues.publish("q", *numbered(2000))
     session = attach(queues.hub, "q", credit=100_000)
     assert len(pb.ConsumeResponse.FromString(session.take()).deliveries) == 800
-    RecordingConsumer(queues.hub, "q", credit=0)
+    RecordingConsumer(queues.hub, "q", credit=0, prefetch=10)
     assert len(pb.ConsumeResponse.FromString(session.take()).deliveries) == 200
 
 

@@ -136,7 +136,7 @@ class TestQueueExpiry:
         await timed.hub.queue("q").get(1)
         await timed.pass_time(8)
         assert timed.status("q").ready == 1
-        tap = RecordingConsumer(timed.hub, "q", credit=0)
+        tap = RecordingConsumer(timed.hub, "q", credit=0, prefetch=10)
         await timed.pass_time(100)
         assert timed.status("q").ready == 1
         tap.close()

@@ -3,6 +3,7 @@
 from contextlib import aclosing
 
 import pytest
+from grpc import StatusCode
 from pika.spec import BasicProperties, Queue
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -25,6 +26,15 @@ def publish(*keys, copies=(), **fields):
         if copies:
             record_copies(messages[0], copies)
         await store.publish(*messages, user=user)
+
+    return act
+
+
+def send(key, **fields):
+    async def act(store, user):
+        (result,) = await store.send(pb.Message(address=key, **fields), user=user)
+        if result.code == StatusCode.PERMISSION_DENIED.value[0]:
+            raise RefusedError(result.reason)
 
     return act
 
@@ -85,6 +95,8 @@ ROWS = [
         [*PUBLISH_TOPIC, "impersonator"],
         refusal="no write access|user_id is",
     ),
+    Row("Send", send("old"), PUBLISH_TOPIC),
+    Row("Send, exchange", send("old", exchange="events"), PUBLISH),
     Row("Consume", consume, ["read jobs"]),
     unary("Get", JOBS, ["read jobs"]),
     unary("Purge", JOBS, ["read jobs"]),

@@ -384,7 +384,7 @@ async def test_every_pod_accepts_ten_thousand_streams_and_a_mirror_fewer_than_th
 @scenario
 async def test_resumed_primary_delivers_only_once_it_knows_that_it_still_leads(world, replaced):
     async def attach():
-        return RecordingConsumer(old.hub, "plain", credit=0)
+        return RecordingConsumer(old.hub, "plain", credit=0, prefetch=10)
 
     assert await world.publish("plain")
     old = world.primary

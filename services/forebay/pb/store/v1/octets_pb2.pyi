@@ -7,20 +7,22 @@ from typing import ClassVar as _ClassVar, Optional as _Optional
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PublishOctets(_message.Message):
-    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire")
+    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults")
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    ISOLATE_FAULTS_FIELD_NUMBER: _ClassVar[int]
     publisher: str
     first: int
     messages: _containers.RepeatedScalarFieldContainer[bytes]
     origin: bytes
     owner: str
     acquire: bool
-    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[bytes]] = ..., origin: _Optional[bytes] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ...) -> None: ...
+    isolate_faults: bool
+    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[bytes]] = ..., origin: _Optional[bytes] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ...) -> None: ...
 
 class AmqpOctets(_message.Message):
     __slots__ = ("address", "body", "death", "exchange", "amqp_properties")

@@ -26,6 +26,7 @@ class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     OUTCOME_UNROUTED: _ClassVar[Outcome]
     OUTCOME_REFUSED: _ClassVar[Outcome]
     OUTCOME_DUPLICATE: _ClassVar[Outcome]
+    OUTCOME_FORWARDED: _ClassVar[Outcome]
 
 class Disposition(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -57,6 +58,7 @@ OUTCOME_CONFIRMED: Outcome
 OUTCOME_UNROUTED: Outcome
 OUTCOME_REFUSED: Outcome
 OUTCOME_DUPLICATE: Outcome
+OUTCOME_FORWARDED: Outcome
 DISPOSITION_UNSPECIFIED: Disposition
 DISPOSITION_ACK: Disposition
 DISPOSITION_REQUEUE: Disposition
@@ -170,20 +172,50 @@ class Death(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire")
+    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults")
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    ISOLATE_FAULTS_FIELD_NUMBER: _ClassVar[int]
     publisher: str
     first: int
     messages: _containers.RepeatedCompositeFieldContainer[Message]
     origin: Origin
     owner: str
     acquire: bool
-    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., origin: _Optional[_Union[Origin, _Mapping]] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ...) -> None: ...
+    isolate_faults: bool
+    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., origin: _Optional[_Union[Origin, _Mapping]] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ...) -> None: ...
+
+class SendRequest(_message.Message):
+    __slots__ = ("publisher", "first", "messages")
+    PUBLISHER_FIELD_NUMBER: _ClassVar[int]
+    FIRST_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    publisher: str
+    first: int
+    messages: _containers.RepeatedCompositeFieldContainer[Message]
+    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ...) -> None: ...
+
+class SendResponse(_message.Message):
+    __slots__ = ("results",)
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[SendResult]
+    def __init__(self, results: _Optional[_Iterable[_Union[SendResult, _Mapping]]] = ...) -> None: ...
+
+class SendResult(_message.Message):
+    __slots__ = ("outcome", "reason", "too_large", "code")
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    outcome: Outcome
+    reason: str
+    too_large: bool
+    code: int
+    def __init__(self, outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ...) -> None: ...
 
 class Origin(_message.Message):
     __slots__ = ("publisher", "numbers", "ordered")
@@ -204,20 +236,22 @@ class PublishResponse(_message.Message):
     def __init__(self, confirms: _Optional[_Iterable[_Union[Confirm, _Mapping]]] = ..., blocked: _Optional[str] = ...) -> None: ...
 
 class Confirm(_message.Message):
-    __slots__ = ("first", "count", "outcome", "reason", "too_large", "code")
+    __slots__ = ("first", "count", "outcome", "reason", "too_large", "code", "forwarded")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     outcome: Outcome
     reason: str
     too_large: bool
     code: int
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ...) -> None: ...
+    forwarded: bool
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., forwarded: _Optional[bool] = ...) -> None: ...
 
 class GetPublisherRequest(_message.Message):
     __slots__ = ("publisher",)
@@ -232,21 +266,23 @@ class GetPublisherResponse(_message.Message):
     def __init__(self, last_number: _Optional[int] = ...) -> None: ...
 
 class ConsumeRequest(_message.Message):
-    __slots__ = ("start", "credit", "settlements", "last_seen", "credit_bytes")
+    __slots__ = ("start", "credit", "settlements", "last_seen", "credit_bytes", "flush")
     START_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     SETTLEMENTS_FIELD_NUMBER: _ClassVar[int]
     LAST_SEEN_FIELD_NUMBER: _ClassVar[int]
     CREDIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    FLUSH_FIELD_NUMBER: _ClassVar[int]
     start: ConsumeStart
     credit: int
     settlements: _containers.RepeatedCompositeFieldContainer[Settlement]
     last_seen: int
     credit_bytes: int
-    def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ..., last_seen: _Optional[int] = ..., credit_bytes: _Optional[int] = ...) -> None: ...
+    flush: bool
+    def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ..., last_seen: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., flush: _Optional[bool] = ...) -> None: ...
 
 class ConsumeStart(_message.Message):
-    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch", "reply_key")
+    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch", "quiet", "auto_credit", "reply_key")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
     PREFETCH_FIELD_NUMBER: _ClassVar[int]
@@ -257,6 +293,8 @@ class ConsumeStart(_message.Message):
     MAX_RESPONSE_BYTES_FIELD_NUMBER: _ClassVar[int]
     CREDIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     UNLIMITED_PREFETCH_FIELD_NUMBER: _ClassVar[int]
+    QUIET_FIELD_NUMBER: _ClassVar[int]
+    AUTO_CREDIT_FIELD_NUMBER: _ClassVar[int]
     REPLY_KEY_FIELD_NUMBER: _ClassVar[int]
     queue: str
     consumer: str
@@ -268,8 +306,10 @@ class ConsumeStart(_message.Message):
     max_response_bytes: int
     credit_bytes: int
     unlimited_prefetch: bool
+    quiet: bool
+    auto_credit: bool
     reply_key: bytes
-    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., reply_key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., quiet: _Optional[bool] = ..., auto_credit: _Optional[bool] = ..., reply_key: _Optional[bytes] = ...) -> None: ...
 
 class Settlement(_message.Message):
     __slots__ = ("first", "count", "disposition", "delay_ms")
@@ -284,20 +324,22 @@ class Settlement(_message.Message):
     def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., delay_ms: _Optional[int] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
-    __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes", "requeue_mode")
+    __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes", "requeue_mode", "notice")
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     SETTLED_FIELD_NUMBER: _ClassVar[int]
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
     DEFERRED_FIELD_NUMBER: _ClassVar[int]
     CREDIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     REQUEUE_MODE_FIELD_NUMBER: _ClassVar[int]
+    NOTICE_FIELD_NUMBER: _ClassVar[int]
     deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
     settled: _containers.RepeatedCompositeFieldContainer[Settled]
     active: bool
     deferred: _containers.RepeatedCompositeFieldContainer[Settled]
     credit_bytes: int
     requeue_mode: RequeueMode
-    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ..., deferred: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., credit_bytes: _Optional[int] = ..., requeue_mode: _Optional[_Union[RequeueMode, str]] = ...) -> None: ...
+    notice: str
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ..., deferred: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., credit_bytes: _Optional[int] = ..., requeue_mode: _Optional[_Union[RequeueMode, str]] = ..., notice: _Optional[str] = ...) -> None: ...
 
 class Settled(_message.Message):
     __slots__ = ("first", "count")

@@ -27,6 +27,11 @@ class StoreServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.PublishRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.PublishResponse.FromString,
                 _registered_method=True)
+        self.Send = channel.unary_unary(
+                '/forebay.store.v1.StoreService/Send',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.SendRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.SendResponse.FromString,
+                _registered_method=True)
         self.Consume = channel.stream_stream(
                 '/forebay.store.v1.StoreService/Consume',
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ConsumeRequest.SerializeToString,
@@ -190,9 +195,18 @@ class StoreServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Send(self, request, context):
+        """Publishes messages in one call, and returns the outcome of each once it is durable. One message's fault fails no
+        other. While an alarm blocks publishing, the call fails with UNAVAILABLE (`PUBLISHING_BLOCKED`) and stores nothing.
+        After a timeout or a lost connection, the messages may have been stored: see `SendRequest.publisher`.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Consume(self, request_iterator, context):
-        """Consumes from a queue. The first request names the queue; later ones grant credit and settle deliveries. Nothing is
-        delivered without credit, whatever the prefetch.
+        """Consumes from a queue. The first request names the queue; later ones settle deliveries. Set `start.auto_credit`,
+        unless the client grants credit itself.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -400,6 +414,11 @@ def add_StoreServiceServicer_to_server(servicer, server):
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.PublishRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.PublishResponse.SerializeToString,
             ),
+            'Send': grpc.unary_unary_rpc_method_handler(
+                    servicer.Send,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.SendRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.SendResponse.SerializeToString,
+            ),
             'Consume': grpc.stream_stream_rpc_method_handler(
                     servicer.Consume,
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.ConsumeRequest.FromString,
@@ -574,6 +593,33 @@ class StoreService:
             '/forebay.store.v1.StoreService/Publish',
             forebay_dot_store_dot_v1_dot_store__pb2.PublishRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_store__pb2.PublishResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Send(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/Send',
+            forebay_dot_store_dot_v1_dot_store__pb2.SendRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.SendResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -79,6 +79,8 @@ class Consumer:
         """Durable settlements that have not been reported yet."""
         self.deferred: list[range] = []
         """Rejections whose dead letters have to wait, not yet reported to it."""
+        self.unreported: list[range] | None = None
+        """Acknowledgements that are reported on request only; None if each one is reported."""
         self.shared = shared
         self.awaits_commits = True
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""

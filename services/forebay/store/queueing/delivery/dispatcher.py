@@ -25,6 +25,8 @@ from forebay.store.queueing.queue_moves import QueueMoves
 
 log = structlog.stdlib.get_logger(__name__)
 
+MAX_UNREPORTED = 256
+"""Separate ranges of acknowledgements that a quiet consumer may gather before they are reported unasked."""
 _UNNUMBERED = 1 << 62
 """The sequence number of messages that never enter the queue, above that of all others."""
 
@@ -346,6 +348,11 @@ class DeliveryDispatcher:
             self._oldest[consumer] = core.clock.monotonic()
             self._oldest.move_to_end(consumer)
         self.consumers.refresh(consumer)
+        if consumer.unreported is not None and disposition == pb.DISPOSITION_ACK:
+            core.counters.acked += len(numbers)
+            core.ack(spans)
+            self._report_later(consumer, consumer.unreported, numbers)
+            return
         consumer.unsettled += consumer.awaits_commits
         waiter = SettlementWaiter(consumer, numbers) if consumer.awaits_commits else None
         if disposition == pb.DISPOSITION_REJECT:
@@ -364,6 +371,21 @@ class DeliveryDispatcher:
             core.ack(spans)
             if waiter:
                 core.wait_lazily(waiter)
+
+    def _report_later(self, consumer: Consumer, unreported: list[range], numbers: range) -> None:
+        if unreported and unreported[-1].stop == numbers.start:
+            numbers = range(unreported.pop().start, numbers.stop)
+        unreported.append(numbers)
+        if len(unreported) > MAX_UNREPORTED:
+            self.report_acknowledgements(consumer)
+
+    def report_acknowledgements(self, consumer: Consumer) -> None:
+        """Report a quiet consumer's acknowledgements so far, after the next commit."""
+        if unreported := consumer.unreported:
+            consumer.unreported = []
+            consumer.unsettled += len(unreported)
+            for numbers in unreported:
+                self._report(SettlementWaiter(consumer, numbers))
 
     def _report(self, waiter: SettlementWaiter | None) -> None:
         if waiter:
@@ -384,6 +406,7 @@ class DeliveryDispatcher:
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
         """Remove a consumer and take back what it holds. last_seen: as in ConsumeRequest; None if unknown."""
         if not consumer.left:
+            self.report_acknowledgements(consumer)
             self._remove(consumer, last_seen)
             self.serve()
 

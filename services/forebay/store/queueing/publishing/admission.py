@@ -32,6 +32,8 @@ class Admission:
     """Those of `kept` that have expired on arrival. They are stored so that their dead letters cannot be lost."""
     passing: Set[int] = frozenset()
     """Those of `kept` that the queue only passes on to connected subscribers, so that they do not count as stored."""
+    forwarded: Set[int] = frozenset()
+    """Those of `passing` that have such a subscriber."""
 
     def refuse(self, reasons: Mapping[int, str]) -> None:
         """Refuse some of `kept` after all, given by their positions."""

@@ -3,10 +3,14 @@
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from itertools import repeat
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import PublishOctets
+from forebay.runtime.errors import FieldViolation, InvalidArgumentError
+
+if TYPE_CHECKING:
+    from forebay.store.queueing.publishing.pending_confirm import Fault
 
 MAX_COMPARED_BYTES = 64 << 10
 """Larger messages are parsed, because comparing them would take more copies and save nothing."""
@@ -24,6 +28,8 @@ class Messages:
         self._read = read
         self.targets: list[tuple[str, ...]] | None = None
         """The queues of each message, if it has been routed already. `read` may then omit the bodies."""
+        self.faults: dict[int, Fault] = {}
+        """The reasons for refusing some messages, by position. Empty messages stand in for those."""
 
     @classmethod
     def of(cls, messages: Sequence[pb.Message]) -> "Messages":
@@ -77,6 +83,7 @@ class PublishBatch(NamedTuple):
     """Size of the request."""
     owner: str = ""
     acquire: bool = False
+    isolate_faults: bool = False
 
 
 def read_batch(request: bytes) -> PublishBatch:
@@ -84,4 +91,10 @@ def read_batch(request: bytes) -> PublishBatch:
     raw = PublishOctets.FromString(request)
     origin = pb.Origin.FromString(raw.origin) if raw.HasField("origin") else None
     messages = Messages(list(raw.messages), lambda: pb.PublishRequest.FromString(request).messages, origin)
-    return PublishBatch(raw.publisher, raw.first, messages, len(request), raw.owner, raw.acquire)
+    return PublishBatch(raw.publisher, raw.first, messages, len(request), raw.owner, raw.acquire, raw.isolate_faults)
+
+
+def malformed_messages() -> InvalidArgumentError:
+    """Return the error for a message that cannot be parsed."""
+    problem = "contains bytes that are not a valid Message: serialize with the generated classes"
+    return InvalidArgumentError(f"messages {problem}", violations=[FieldViolation("messages", problem)])

@@ -1,12 +1,12 @@
 """Collects the outcomes of published batches from their target queues, and releases them in publish order."""
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from typing import NamedTuple
 
-UNROUTED, DUPLICATE, CONFIRMED, REFUSED, TOO_LARGE = range(5)
+UNROUTED, FORWARDED, DUPLICATE, CONFIRMED, REFUSED, TOO_LARGE = range(6)
 """Message outcomes. If queues report different ones, the highest wins."""
 
 
@@ -14,6 +14,14 @@ class TooLarge(str):
     """The reason for a refusal that no retry can overcome."""
 
     __slots__ = ()
+
+
+class Fault(str):
+    """The reason for refusing a message that is invalid or not allowed."""
+
+    __slots__ = ("code",)
+    code: int
+    """The gRPC status code."""
 
 
 class OutcomeRange(NamedTuple):
@@ -71,11 +79,11 @@ class PendingConfirm:
             for position in positions:
                 self._reasons.setdefault(position, reason)
 
-    def note_unrouted(self, positions: Iterable[int]) -> None:
-        """Withdraw the confirmation of messages that no queue keeps after all."""
+    def note_unrouted(self, positions: Iterable[int], forwarded: Container[int] = ()) -> None:
+        """Withdraw the confirmation of messages that no queue keeps after all. Subscribers get those in `forwarded`."""
         for position in positions:
             if self._codes[position] == CONFIRMED:
-                self._codes[position] = UNROUTED
+                self._codes[position] = FORWARDED if position in forwarded else UNROUTED
 
     def wait(self) -> None:
         """Add a pending operation, to be completed with `close`."""

@@ -20,7 +20,7 @@ from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.delayed_bytes import DelayedBytes
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
-from forebay.store.queueing.publishing.pending_confirm import TOO_LARGE, UNROUTED, PendingConfirm
+from forebay.store.queueing.publishing.pending_confirm import REFUSED, TOO_LARGE, UNROUTED, PendingConfirm
 from forebay.store.queueing.publishing.resends import withdraw_refused
 from forebay.store.queueing.publishing.topology import DELAYED as DELAYED
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
@@ -73,8 +73,9 @@ class MessageRouter:
         """
         incoming.ids = self._new_ids(len(incoming.contents))
         shares = self._shares(incoming)
-        if incoming.oversized:
-            shares = _without_oversized(shares, incoming.oversized, confirm)
+        if incoming.oversized or incoming.messages.faults:
+            shares = _without_refused(shares, incoming.oversized, TOO_LARGE, confirm)
+            shares = _without_refused(shares, incoming.messages.faults, REFUSED, confirm)
         admitted = [(queue, queue.admit(incoming, positions, name, confirm.first)) for queue, positions in shares]
         for rule in self.rules:
             if rule.active:
@@ -102,7 +103,8 @@ class MessageRouter:
                 queue.record_sequences(name, confirm.first, taken_from, taken, incoming)
         self._enter(incoming, confirm, admitted, targets)
         if passing:
-            confirm.note_unrouted(at for at in passing if targets[at] == 1)
+            forwarded = {at for _, admission in admitted for at in admission.forwarded}
+            confirm.note_unrouted((at for at in passing if targets[at] == 1), forwarded)
         confirm.close()
         return incoming.untaken[-1] + 1 if incoming.untaken and not incoming.numbers else stream_first
 
@@ -329,10 +331,10 @@ def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[
     return numbers
 
 
-def _without_oversized(shares: Shares, reasons: Mapping[int, str], confirm: PendingConfirm) -> Shares:
-    """Refuse the messages that exceed the Store's size limit."""
+def _without_refused(shares: Shares, reasons: Mapping[int, str], outcome: int, confirm: PendingConfirm) -> Shares:
+    """Refuse messages before any queue sees them."""
     for at, reason in reasons.items():
-        confirm.note([at], TOO_LARGE, reason)
+        confirm.note([at], outcome, reason)
     return [(queue, [at for at in positions if at not in reasons]) for queue, positions in shares]
 
 

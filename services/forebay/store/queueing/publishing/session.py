@@ -10,10 +10,12 @@ from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import (
     CONFIRMED,
     DUPLICATE,
+    FORWARDED,
     REFUSED,
     TOO_LARGE,
     UNROUTED,
     ConfirmWindow,
+    Fault,
     OutcomeRange,
     PendingConfirm,
 )
@@ -26,6 +28,7 @@ UNCONFIRMED_OVERHEAD = 200
 
 _OUTCOMES = {
     UNROUTED: pb.OUTCOME_UNROUTED,
+    FORWARDED: pb.OUTCOME_UNROUTED,
     DUPLICATE: pb.OUTCOME_DUPLICATE,
     CONFIRMED: pb.OUTCOME_CONFIRMED,
     REFUSED: pb.OUTCOME_REFUSED,
@@ -155,6 +158,8 @@ def _confirm(run: OutcomeRange) -> pb.Confirm:
         outcome=_OUTCOMES[run.outcome],
         reason=run.reason,
         too_large=run.outcome == TOO_LARGE,
+        code=run.reason.code if isinstance(run.reason, Fault) else 0,
+        forwarded=run.outcome == FORWARDED,
     )
 
 

@@ -21,6 +21,7 @@ from forebay.store.replication.mirror.publish_relay import Box, PublishRelay
 
 SERVICES = ("forebay.store.v1.StoreService", "forebay.lifecycle.v1.LifecycleService", "forebay.backup.v1.BackupService")
 PUBLISH = f"/{SERVICES[0]}/Publish"
+SEND = f"/{SERVICES[0]}/Send"
 CONSUME = f"/{SERVICES[0]}/Consume"
 WAIT_SECONDS = 10.0
 """Time that a call waits for a primary to be elected."""
@@ -117,10 +118,18 @@ class Forwarder:
         return forwarding
 
     async def _forward_unary(self, method: str, shape: str, request: Any, context: Context) -> bytes:
-        upstream, call = self._invoke(method, shape, request, context)
+        interruption = _primary_changed
+
+        def shed() -> None:
+            nonlocal interruption
+            interruption = _out_of_memory
+            call.cancel()
+
+        upstream, call = self._invoke(method, shape, None if method == SEND else request, context)
         upstream.unary.add(call)
         try:
-            with raise_if_interrupted(_primary_changed):
+            relay = self.publishers.relay(request, call, shed) if method == SEND else nullcontext()
+            with relay, raise_if_interrupted(lambda: interruption()):
                 return _unbox(await call)
         except AioRpcError as error:
             await _abort(context, error)

@@ -1,4 +1,4 @@
-"""Passes the requests of Publish streams from a mirror to the primary, within the mirror's memory limit."""
+"""Passes the requests of Publish and Send calls from a mirror to the primary, within the mirror's memory limit."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator

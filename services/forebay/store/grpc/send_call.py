@@ -1,0 +1,124 @@
+"""Server side of a Send call: publishes one request, and returns an outcome for each message."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import closing
+
+from google.protobuf.message import DecodeError
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import InvalidArgumentError, ServiceError, UnavailableError, invalid_field
+from forebay.store.broker.publisher_owners import PublisherOwners
+from forebay.store.budgets.intake import Intake
+from forebay.store.grpc.publish_stream import out_of_memory, shutting_down
+from forebay.store.grpc.sessions import PublisherSession
+from forebay.store.queueing.publishing.messages import PublishBatch
+from forebay.store.queueing.publishing.session import MAX_PUBLISHER_LENGTH, MAX_SEQUENCE_NUMBER
+
+MAX_MESSAGES = 1000
+"""It keeps the response within gRPC's default receive limit."""
+BLOCKED_RETRY_SECONDS = 1.0
+
+
+class SendCall:
+    """Refuses its request instead of holding it during an alarm, so the caller knows that nothing was stored."""
+
+    def __init__(
+        self,
+        open_session: Callable[[Callable[[], None]], PublisherSession],
+        blocked: str,
+        intake: Intake,
+        owners: PublisherOwners,
+    ) -> None:
+        """`open_session` is given the function that wakes the call. `blocked` is as for `block`."""
+        self._wakeup = asyncio.Event()
+        self._session = open_session(self._wakeup.set)
+        self._intake = intake
+        self._owners = owners
+        self._reading: asyncio.Timeout | None = None
+        self._refusal: ServiceError | None = None
+        self.block(blocked)
+
+    def end(self) -> None:
+        """Refuse the request, unless it has been published."""
+        self._refuse(shutting_down())
+
+    def block(self, reason: str) -> None:
+        """Like `end`, unless the reason is empty."""
+        if reason:
+            problem = f"publishing is blocked, and nothing was stored: {reason}"
+            self._refuse(UnavailableError(problem, reason="PUBLISHING_BLOCKED", retry_after=BLOCKED_RETRY_SECONDS))
+
+    def _refuse(self, error: ServiceError) -> None:
+        if self._reading and not self._refusal:
+            self._reading.reschedule(0)
+        self._refusal = error
+
+    async def run(self, requests: AsyncIterator[PublishBatch]) -> pb.SendResponse:
+        """Read the request within the memory budget, publish it, and wait for its outcomes."""
+        response = pb.SendResponse()
+        with closing(self._session):
+            count = self._publish(await self._read(requests))
+            while len(response.results) < count:
+                self._wakeup.clear()
+                if confirms := self._session.take():
+                    _add_results(response, confirms)
+                else:
+                    await self._wakeup.wait()
+        return response
+
+    async def _read(self, requests: AsyncIterator[PublishBatch]) -> PublishBatch:
+        request = None
+        try:
+            if not self._refusal:
+                async with asyncio.timeout(None) as self._reading:
+                    request = await self._intake.read(requests, lambda batch: batch.size_bytes, None, self._shed)
+        except TimeoutError:
+            if not self._refusal:
+                raise
+        except DecodeError:
+            raise InvalidArgumentError("the request cannot be parsed: send a SendRequest") from None
+        finally:
+            self._reading = None
+        if self._refusal:
+            raise self._refusal
+        if request is None:
+            raise InvalidArgumentError("the call has no request: send one")
+        return request
+
+    def _shed(self) -> None:
+        self._refuse(out_of_memory())
+
+    def _publish(self, request: PublishBatch) -> int:
+        """Return the number of messages."""
+        messages = request.messages
+        count = len(messages)
+        _check(request)
+        messages.origin = None
+        if request.publisher:
+            self._owners.check_unused(request.publisher)
+            # Concurrent calls overtake each other, so every number that a queue has not stored may still arrive.
+            numbers = range(request.first, request.first + count)
+            messages.origin = pb.Origin(publisher=request.publisher, numbers=numbers, ordered=False)
+        self._session.publish(0, messages)
+        return count
+
+
+def _check(request: PublishBatch) -> None:
+    count = len(request.messages)
+    if not 0 < count <= MAX_MESSAGES:
+        raise invalid_field("messages", f"has {count} entries: send 1 to {MAX_MESSAGES} in a call")
+    if len(request.publisher) > MAX_PUBLISHER_LENGTH:
+        raise invalid_field("publisher", f"has {len(request.publisher)} characters: use at most {MAX_PUBLISHER_LENGTH}")
+    if bool(request.publisher) != bool(request.first):
+        missing = "first" if request.publisher else "publisher"
+        raise invalid_field(missing, "is missing: set both publisher and first (from 1) to deduplicate, or neither")
+    if request.first + count - 1 > MAX_SEQUENCE_NUMBER:
+        raise invalid_field("first", f"{request.first} is too high: no number may exceed {MAX_SEQUENCE_NUMBER}")
+
+
+def _add_results(response: pb.SendResponse, confirms: Iterable[pb.Confirm]) -> None:
+    for each in confirms:
+        outcome = pb.OUTCOME_FORWARDED if each.forwarded else each.outcome
+        result = pb.SendResult(outcome=outcome, reason=each.reason, too_large=each.too_large, code=each.code)
+        response.results.extend([result] * each.count)

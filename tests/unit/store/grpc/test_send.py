@@ -1,0 +1,156 @@
+"""The Send call, and the outcomes of single messages in Send and Publish."""
+
+import asyncio
+from contextlib import aclosing
+
+import pytest
+from grpc import StatusCode
+
+from forebay.client.errors import not_stored
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, UnavailableError
+from forebay.runtime.grpc import proto_wire
+from forebay.store.queueing.publishing.messages import read_batch
+from support.common.fake_clock import settle
+from support.store.calls import once
+from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, UNROUTED, message
+from support.store.socketless import EVERYTHING, SocketlessStore
+from unit.store.grpc.streams import Requests
+from unit.store.permissions.clients import Mqtt
+
+FAULTS = {
+    "missing exchange": (pb.Message(exchange="missing"), StatusCode.NOT_FOUND),
+    "denied exchange": (pb.Message(exchange="amq.direct"), StatusCode.PERMISSION_DENIED),
+    "invalid delay": (pb.Message(address="jobs", delay_ms=1 << 60), StatusCode.INVALID_ARGUMENT),
+    "invalid properties": (pb.Message(address="jobs", amqp_properties=b"\xff"), StatusCode.INVALID_ARGUMENT),
+    "too large": (message("jobs", bytes(20_000)), StatusCode.OK),
+}
+
+
+@pytest.fixture
+async def store(tmp_path):
+    store = SocketlessStore(tmp_path)
+    store.spec = {"messages": {"maxSize": "16Ki"}}
+    store.add("StoreQueue", "jobs")
+    store.user("app", {"write": "^(amq.topic|missing)$"})
+    store.user("device", EVERYTHING)
+    async with store.running():
+        yield store
+
+
+def job(number):
+    return message("jobs", b"%d" % number)
+
+
+def serialized(*messages, **fields):
+    return pb.PublishRequest(messages=messages, **fields).SerializeToString()
+
+
+async def publish(store, request, user=None):
+    responses = store.handle("Publish", once(read_batch(request)), user)
+    return [confirm async for response in responses for confirm in response.confirms]
+
+
+async def outcomes(store, *messages, **fields):
+    return [each.outcome for each in await store.send(*messages, **fields)]
+
+
+async def test_faulty_message_fails_no_other_in_a_call_or_a_stream(store):
+    for name, (faulty, code) in FAULTS.items():
+        batch = job(1), faulty, job(2)
+        confirms = await publish(store, serialized(*batch, isolate_faults=True), "app")
+        for results in (await store.send(*batch, user="app"), confirms):
+            assert [each.outcome for each in results] == [CONFIRMED, REFUSED, CONFIRMED], name
+            assert (results[1].code, results[1].too_large) == (code.value[0], name == "too large"), name
+            assert results[1].reason
+    assert await store.bodies("jobs") == [b"1", b"2"] * 2 * len(FAULTS)
+
+
+async def test_malformed_message_fails_no_other(store):
+    request = serialized(job(1), isolate_faults=True) + proto_wire.repeated(3, [b"\xff"])
+    assert [each.outcome for each in await publish(store, request)] == [CONFIRMED, REFUSED]
+
+
+async def test_stream_of_a_released_client_still_ends_at_a_fault(store):
+    with pytest.raises(NotFoundError):
+        await publish(store, serialized(job(1), pb.Message(exchange="missing")))
+    assert await store.bodies("jobs") == []
+
+
+async def test_faulty_message_can_be_published_again_with_its_number(store):
+    options = {"publisher": "till", "first": 1, "isolate_faults": True}
+    await publish(store, serialized(job(1), pb.Message(exchange="missing"), job(3), **options))
+    again = await publish(store, serialized(job(1), job(2), job(3), **options))
+    assert [each.outcome for each in again] == [DUPLICATE, CONFIRMED, DUPLICATE]
+
+
+async def test_concurrent_calls_in_any_order_store_each_number_once(store):
+    numbers = [5, 1, 5, 3, 2, 1, 4]
+    results = await asyncio.gather(*(outcomes(store, job(n), publisher="till", first=n) for n in numbers))
+    assert results.count([DUPLICATE]) == 2
+    assert sorted(await store.bodies("jobs")) == [b"1", b"2", b"3", b"4", b"5"]
+
+
+async def test_calls_without_a_name_and_those_of_other_users_are_no_duplicates(store):
+    named = {"publisher": "till", "first": 1}
+    for fields in ({}, {}, named, named | {"user": "app"}):
+        assert await outcomes(store, job(1), **fields) == [CONFIRMED]
+
+
+async def test_invalid_call_stores_nothing(store):
+    requests = [
+        ([], {}),
+        ([job(1)] * 1001, {}),
+        ([job(1)], {"publisher": "till"}),
+        ([job(1)], {"first": 1}),
+        ([job(1)], {"publisher": "x" * 256, "first": 1}),
+        ([job(1)] * 2, {"publisher": "till", "first": (1 << 64) - 1}),
+    ]
+    for messages, fields in requests:
+        with pytest.raises(InvalidArgumentError):
+            await store.send(*messages, **fields)
+    assert await store.bodies("jobs") == []
+
+
+async def test_call_may_not_use_the_name_of_an_open_stream(store):
+    requests = Requests(read_batch(serialized(job(1), publisher="till", first=1)))
+    async with aclosing(store.handle("Publish", requests)) as responses:
+        while not (await anext(responses)).confirms:
+            pass
+        with pytest.raises(FailedPreconditionError, match="in use"):
+            await store.send(job(2), publisher="till", first=2)
+
+
+async def test_alarm_refuses_new_calls_and_those_that_are_still_receiving(store):
+    receiving = asyncio.ensure_future(store.handle("Send", Requests()))
+    await settle()
+    store.service._servicer.block("DISK: 12 MiB are free")
+    for call in (receiving, store.send(job(1))):
+        with pytest.raises(UnavailableError, match="nothing was stored: DISK"):
+            await call
+    assert await store.bodies("jobs") == []
+
+
+async def test_request_is_not_received_while_the_memory_budget_is_exhausted(store):
+    intake = store.session().broker.intake
+    requests = Requests(read_batch(serialized(job(1))))
+    intake.pin(1 << 40)
+    call = asyncio.ensure_future(store.handle("Send", requests))
+    await settle()
+    assert requests.read == 0
+    intake.pin(-1 << 40)
+    assert (await call).results[0].outcome == CONFIRMED
+    assert intake.pinned == 0
+
+
+async def test_outcome_says_whether_a_connected_subscriber_got_the_message(store):
+    device = await Mqtt(store).login("device")
+    device.no_properties = b""
+    await device.subscribe(0, "lamp")
+    on = message("lamp", b"on")
+    assert await outcomes(store, on, message("other", b"")) == [pb.OUTCOME_FORWARDED, UNROUTED]
+    (confirm,) = await publish(store, serialized(on))
+    assert (confirm.outcome, not_stored(1, confirm).forwarded) == (UNROUTED, True)
+    device.transport.close()
+    await store.flush()
+    assert await outcomes(store, on) == [UNROUTED]
