@@ -51,6 +51,10 @@ class World:
         self.errors = []
         self.spec = {"mirrors": mirrors}
         self.queues = dict(QUEUES)
+        self.corrupted = set()
+        """Bodies that were damaged on a running replica."""
+        self.dead_letter_queue = ""
+        """A queue whose messages count as held by the queues that they came from."""
         self.confirmed, self.requested, self.settled = set(), set(), set()
         """Pairs of queue and body: stored for certain, possibly removed by a consumer, removed for certain."""
         self.repeatable = set()
@@ -151,6 +155,9 @@ class World:
         process = process or self.primary
         return asyncio.ensure_future(self.on(process, self._publish(process, self._messages(address, count, size))))
 
+    async def publish_messages(self, process, messages):
+        await self.on(process, self._publish(process, messages))
+
     async def publish_transient(self, process, address):
         """Use up a sequence number on the primary alone."""
         await self.on(process, self._publish(process, [message(address, TRANSIENT, transient=True)]))
@@ -202,7 +209,9 @@ class World:
     def _check_copies(self, process, confirmed):
         """Record an error if a message that is still needed was confirmed with too few copies."""
         minimum = process.service._applied.spec.min_in_sync_replicas
-        if few := [pair for pair in confirmed if len(self.copies[pair]) < minimum and pair not in self.requested]:
+        needed = [pair for pair in confirmed if pair not in self.requested and pair[1] not in self.corrupted]
+        holders = {pair: self.copies[pair] | self.copies[self.dead_letter_queue, pair[1]] for pair in needed}
+        if few := [pair for pair in needed if len(holders[pair]) < minimum]:
             self.errors.append(AssertionError(f"confirmed with fewer than {minimum} copies: {_short(few)}"))
 
     async def consume(self, process, queue, count):
@@ -243,7 +252,8 @@ class World:
     async def check_messages(self):
         """Assert that the primary has exactly what its clients may expect."""
         held = [(queue, body) for queue in self.queues for body in await self.contents(queue) if body != TRANSIENT]
-        lost = _short(self.confirmed - self.requested - set(held))
+        moved = {body for queue, body in held if queue == self.dead_letter_queue}
+        lost = _short(pair for pair in self.confirmed - self.requested - set(held) if pair[1] not in moved)
         assert not lost, f"confirmed messages are lost: {lost}"
         for process in self.processes:
             if process.pod.primary and not process.pod.volume.verified:  # it serves what its own recovery found

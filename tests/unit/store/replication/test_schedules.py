@@ -6,6 +6,7 @@ import pytest
 
 from support.common.environment import SCALE, SEED
 from support.store.simulation import schedule
+from support.store.simulation.faults import Schedule
 from support.store.simulation.world import scenario
 
 pytestmark = pytest.mark.slow
@@ -31,7 +32,7 @@ async def test_simulation_recovery_waits_for_a_handover_caused_by_a_slow_disk(wo
     disk = old.pod.volume.disk
     await world.until(lambda: disk._samples[-2] > 2)
     await asyncio.sleep(1.1)  # the third slow sync has begun
-    await schedule.Schedule(world)._heal()
+    await Schedule(world)._heal()
     assert not old.alive
     assert world.all_in_sync()
 
