@@ -11,13 +11,11 @@ import pytest
 from forebay.runtime.grpc import accepts
 from forebay.runtime.grpc.server import GrpcSettings, make_server
 
-pytestmark = pytest.mark.quick
-
 
 @asynccontextmanager
-async def serving(behavior):
+async def serving(behavior, **settings):
     """Yield a server with the methods Busy and Other, and a blocking channel to it."""
-    server = make_server(GrpcSettings(memory_limit=65 << 20), [])
+    server = make_server(GrpcSettings(memory_limit=65 << 20, **settings), [])
     handler = grpc.unary_unary_rpc_method_handler(behavior)
     server.add_registered_method_handlers("test.Service", {"Busy": handler, "Other": handler})
     port = server.add_insecure_port("127.0.0.1:0")
@@ -46,6 +44,7 @@ async def results(calls):
     return await asyncio.to_thread(lambda: [call.exception() or call.result() for call in calls])
 
 
+@pytest.mark.quick
 async def test_waiting_calls_are_accepted_together():
     handled = []
 
@@ -72,6 +71,16 @@ async def test_flood_of_one_method_cancels_no_call_of_another():
         await results(flood)
 
 
+@pytest.mark.quick
+async def test_burst_of_one_connection_waits_in_its_client_and_cancels_no_call():
+    async with serving(echo, limits_each_connection=True) as (_, channel):
+        method = channel.unary_unary("/test.Service/Busy")
+        # The event loop is blocked meanwhile, so the server accepts none of them.
+        burst = [method.future(b"hello") for _ in range(1500)]
+        assert set(await results(burst)) == {b"hello"}
+
+
+@pytest.mark.quick
 @pytest.mark.parametrize("difference", ["release", "name"])
 async def test_server_works_with_another_grpcio(monkeypatch, difference):
     if difference == "release":

@@ -9,7 +9,9 @@ from forebay.runtime.grpc.channel import ChannelSettings
 from forebay.runtime.grpc.server import GrpcSettings
 
 LIBRARY = Path(cygrpc.__file__).read_bytes()
-NAMES = sorted({name for name, _ in (*GrpcSettings().options(), *ChannelSettings().options())})
+NAMES = sorted(
+    {name for name, _ in (*GrpcSettings(limits_each_connection=True).options(), *ChannelSettings().options())}
+)
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -48,6 +48,7 @@ class HostOptions:
                 send_limit=kind.message_limit,
                 concurrent_calls=kind.concurrent_calls,
                 memory_limit=_memory_limit(resource),
+                limits_each_connection=isinstance(resource, Store),
                 requires_login=bool(self.login_host),
                 login_listen=self._login_listen(resource),
             ),

@@ -23,6 +23,8 @@ PENDING_CALL_BYTES = 17 << 10
 """Memory of a call that waits in gRPC for the service to accept it."""
 PENDING_SHARE = 0.3
 """Fraction of the headroom for such calls. It lets all the streams that fit in memory reconnect at once."""
+SPARE_PENDING_CALLS = 100
+"""Places for the waiting calls of others, while one connection has all that it may."""
 ACCEPT_SECONDS = 60
 """Time that a connection has for its handshake, and that a call may wait for a busy server to accept it."""
 
@@ -60,6 +62,11 @@ class GrpcSettings:
     """Allows plaintext on non-loopback addresses, where only callers with a password are served."""
     login_listen: str = ""
     """A second listen address, for callers with a password. With TLS, it needs no client certificate."""
+    limits_each_connection: bool = False
+    """Makes the calls of a connection beyond `pending_calls` wait in their own client, so that its burst cancels none.
+
+    Only for a service that admits fewer streams than that, or a stream would wait without an error.
+    """
 
     @property
     def pending_calls(self) -> int:
@@ -74,7 +81,14 @@ class GrpcSettings:
 
     def options(self) -> list[tuple[str, int]]:
         """Return the gRPC server options."""
+        pending, limits = self.pending_calls, []
+        if self.limits_each_connection:
+            limits.append(("grpc.max_concurrent_streams", pending))
+            # Otherwise gRPC counts calls that have ended for the client, and resets the ones that take their place.
+            limits.append(("grpc.http.overload_protection", 0))
+            pending += SPARE_PENDING_CALLS
         return [
+            *limits,
             ("grpc.max_receive_message_length", self.receive_limit),
             ("grpc.max_send_message_length", self.send_limit),
             ("grpc.max_connection_age_ms", int(self.connection_age * 1000)),
@@ -83,8 +97,8 @@ class GrpcSettings:
             ("grpc.http2.min_ping_interval_without_data_ms", MIN_PING_SECONDS * 1000),
             ("grpc.keepalive_permit_without_calls", 1),
             # By default gRPC cancels calls at random once 1,000 wait to be accepted, as when all clients reconnect.
-            ("grpc.server.max_pending_requests", self.pending_calls),
-            ("grpc.server.max_pending_requests_hard_limit", self.pending_calls),
+            ("grpc.server.max_pending_requests", pending),
+            ("grpc.server.max_pending_requests_hard_limit", pending),
             ("grpc.server_max_unrequested_time_in_server", ACCEPT_SECONDS),
             ("grpc.server_handshake_timeout_ms", ACCEPT_SECONDS * 1000),
             ("grpc.max_allowed_incoming_connections", connection_limit()),

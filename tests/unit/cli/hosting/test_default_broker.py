@@ -46,6 +46,7 @@ def test_waiting_calls_are_limited_but_all_streams_can_reconnect_at_once():
     [store] = DefaultBroker(HOSTING, parse_host(""), {}, None).manifests.of(Store)
     streams = MemoryShares.of(store.spec).streams
     assert streams <= HOSTING.settings(store).grpc.pending_calls < 2 * streams
+    assert HOSTING.settings(store).grpc.limits_each_connection
 
 
 @pytest.mark.parametrize(
