@@ -1,0 +1,30 @@
+"""The stored owners of publisher names."""
+
+import pytest
+from grpc.aio import AioRpcError
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from integration.store.queueing.test_stored_format import extract
+from integration.store_service.streams import stub_of
+from support.store.calls import once
+from support.store.server import StoreServer
+
+
+async def test_recorded_name_belongs_to_its_last_owner(tmp_path):
+    """Never record the file again. The owner `second` has acquired the name `billing`, and published number 1."""
+    server = StoreServer(tmp_path)
+    server.queue("invoices")
+    extract("publisher-owner-v1.tar.xz", server.data)
+
+    async def resend(owner):
+        request = pb.PublishRequest(publisher="billing", owner=owner, first=1, messages=[{"address": "invoices"}])
+        async with stub_of(server) as stub:
+            return [each.outcome async for response in stub.Publish(once(request)) for each in response.confirms]
+
+    try:
+        await server.start()
+        with pytest.raises(AioRpcError, match="has taken over"):
+            await resend("first")
+        assert await resend("second") == [pb.OUTCOME_DUPLICATE]
+    finally:
+        await server.close()
