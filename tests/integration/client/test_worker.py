@@ -12,6 +12,7 @@ from unittest.mock import Mock
 import pytest
 
 from forebay.client import ArgumentError, ClosedError, ConsumeSettings, NotFoundError, Store, make_message
+from forebay.client.store import consumer as consumer_module
 from forebay.client.store import job_series
 from forebay.client.store import worker as worker_module
 from support.common.eventually import eventually
@@ -429,3 +430,26 @@ async def test_finished_jobs_are_acknowledged_while_the_next_one_blocks_their_th
     async with store.worker("jobs", lambda job: job.body != b"4" or release.wait(), prefetch=5):
         await eventually(holds_only_the_last_job)
         release.set()
+
+
+@pytest.mark.quick
+async def test_acknowledgements_are_reported_together_at_a_flush(store, monkeypatch):
+    monkeypatch.setattr(consumer_module, "REPORT_SECONDS", 3600)
+    await fill(store, 20)
+    async with store.consume("jobs", prefetch=1) as jobs:
+        for _ in range(20):
+            [job] = await jobs.read()
+            job.ack()
+        await until_empty(store)
+        assert jobs._settlements.durable < 20
+        assert await jobs.flush()
+        assert jobs._settlements.durable == 20
+
+
+async def test_idle_consumer_learns_that_its_last_acknowledgements_are_durable(store):
+    await fill(store, 3)
+    async with store.consume("jobs", prefetch=1) as jobs:
+        for _ in range(3):
+            [job] = await jobs.read()
+            job.ack()
+        await eventually(lambda: jobs._settlements.durable == 3)

@@ -26,6 +26,8 @@ Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
 
 CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to commit the settlements and end the stream."""
+REPORT_SECONDS = 0.25
+"""Interval at which a busy consumer asks which acknowledgements are durable. An outage leaves the rest in doubt."""
 
 
 class Consumer(Closing):
@@ -70,6 +72,7 @@ class Consumer(Closing):
         self._durable = asyncio.Event()
         """Set when the store answers settlements or the stream ends."""
         self._timer: asyncio.TimerHandle | None = None
+        self._report_timer: asyncio.TimerHandle | None = None
         self._missed = False
         """Whether a settlement since the last flush may have been lost."""
         self._missed_by: WeakSet[object] = WeakSet()
@@ -257,10 +260,7 @@ class Consumer(Closing):
     async def _flush(self, caller: object) -> bool:
         settlements = self._settlements
         missed, was_lost = self._missed, settlements.lost
-        self._due.set()
-        while settlements.unanswered:
-            self._durable.clear()
-            await self._durable.wait()
+        await self._wait_until_answered()
         missed |= self._missed or (not was_lost and settlements.durable < settlements.submitted)
         self._missed = False
         if caller in self._missed_by:
@@ -288,10 +288,25 @@ class Consumer(Closing):
         await asyncio.gather(running, return_exceptions=True)
 
     async def _wait_until_answered(self) -> None:
-        self._due.set()
-        while self._settlements.unanswered:
+        settlements = self._settlements
+        while settlements.unanswered:
+            self._ask_for_report()
             self._durable.clear()
             await self._durable.wait()
+
+    def _ask_for_report(self) -> None:
+        if self._settlements.ask_for_report():
+            self._due.set()
+
+    def _pace_reports(self) -> None:
+        """Ask for a report with the first settlements after a pause, and for that of the following ones together."""
+        if self._report_timer is None and self._settlements.buffered:
+            self._settlements.ask_for_report()
+            self._report_timer = asyncio.get_running_loop().call_later(REPORT_SECONDS, self._report_due)
+
+    def _report_due(self) -> None:
+        self._report_timer = None
+        self._ask_for_report()
 
     def _end_stream(self) -> None:
         self._ending = True
@@ -302,8 +317,9 @@ class Consumer(Closing):
         self._settlements.mark_lost()
         self._connected.clear()
         self._wake()
-        if self._timer:
-            self._timer.cancel()
+        for timer in (self._timer, self._report_timer):
+            if timer:
+                timer.cancel()
 
     def _wake(self) -> None:
         self._available.set()
@@ -365,6 +381,7 @@ class Consumer(Closing):
     async def _write(self, call: Any, settlements: SettlementBuffer) -> None:
         start = pb.ConsumeStart()
         start.CopyFrom(self._start)
+        start.quiet = True  # Earlier releases ignore it, and report every settlement.
         start.credit = 0 if self._stopped else start.credit or 2 * start.prefetch
         if self._settings.prefetch_bytes:
             start.credit_bytes = self._settings.prefetch_bytes
@@ -372,6 +389,7 @@ class Consumer(Closing):
         while not self._ending:
             await self._due.wait()
             self._due.clear()
+            self._pace_reports()
             if not self._ending and (request := settlements.take()):
                 self._pacer.sent(sum(run.count for run in request.settlements), self._clock.monotonic())
                 self._sent.set()

@@ -53,6 +53,9 @@ class SettlementBuffer:
         """Number of deliveries that the application has settled."""
         self.durable = 0
         """Number of settlements that the store has confirmed."""
+        self._asked = 0
+        """Number of settlements that the store has been asked to report."""
+        self._wants_report = False
         self.lost = False
         """Whether the stream has ended. Messages with unconfirmed settlements may be redelivered."""
 
@@ -86,6 +89,11 @@ class SettlementBuffer:
     def unanswered(self) -> bool:
         """The store has yet to report some settlements as durable or deferred."""
         return not self.lost and self.durable + len(self._deferred) < self.submitted
+
+    def ask_for_report(self) -> bool:
+        """Have the next request ask for a report, and return True, unless an earlier one covers all settlements."""
+        self._wants_report = self._asked < self.submitted
+        return self._wants_report
 
     def answer(self, response: pb.ConsumeResponse) -> None:
         """Note the settlements that the store reports."""
@@ -137,9 +145,13 @@ class SettlementBuffer:
 
     def take(self) -> pb.ConsumeRequest | None:
         """Return a request with everything buffered, or None if there is nothing to send."""
-        if not self.buffered and not self._credit and not self._credit_bytes:
+        if not self.buffered and not self._credit and not self._credit_bytes and not self._wants_report:
             return None
         request = pb.ConsumeRequest(credit=self._credit, credit_bytes=self._credit_bytes)
+        if self._wants_report:
+            request.flush = True
+            self._wants_report = False
+            self._asked = self.submitted
         for numbers, disposition in (
             (self._acked, pb.DISPOSITION_ACK),
             (self._requeued, pb.DISPOSITION_REQUEUE),
