@@ -144,7 +144,7 @@ class StreamConsumer:
             response.settled.add(first=numbers.start, count=len(numbers))
         if self._reported_active is not consumer.active and not consumer.left:
             self._reported_active = response.active = consumer.active
-        if self._reported_spec is not self._queue.spec:
+        if self._reported_spec is not self._queue.spec and not consumer.left:
             self._reported_spec = self._queue.spec
             response.requeue_mode = _requeue_mode(self._queue.spec)
         return response
