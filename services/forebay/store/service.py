@@ -51,6 +51,7 @@ from forebay.store.listeners.grpc_connections import GrpcConnections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
 from forebay.store.losses import loss_subject
+from forebay.store.queueing.delivery.stall import SAMPLE_SECONDS
 from forebay.store.queueing.hub import QueueHub, open_hub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication import outdated
@@ -151,9 +152,16 @@ class StoreService(BaseService[Store, Selection]):
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
         tasks.spawn("disk monitor", self._disk.run)
         tasks.spawn("slowness log", partial(log_degradations, self._slowness))
+        tasks.spawn("stall monitor", self._watch_progress)
         await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
+
+    async def _watch_progress(self) -> None:
+        while True:
+            await self._clock.sleep(SAMPLE_SECONDS)
+            if self._serving:
+                self._serving.hub.check_progress()
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         return select(document, self._identity)
@@ -462,6 +470,8 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
         yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
     if queue.delivery_problem:
         yield Degradation("DeliveriesLimited", queue.delivery_problem, *subject)
+    if queue.stall:
+        yield Degradation("ConsumersStalled", queue.stall, *subject)
     if counters.dead_letters_dropped:
         yield Degradation(
             "DeadLettersDropped",

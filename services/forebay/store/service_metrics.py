@@ -70,6 +70,9 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
         LabelSets({**labels, "state": text} for labels in series.labels for text in _STATES.values()),
         [float(queue.state == state) for queue in queues for state in _STATES],
     )
+    stalled = [float(bool(queue.stall)) for queue in queues]
+    documentation = "1 while the queue has messages and consumers, but makes no progress, else 0."
+    yield ColumnMetric(f"{PREFIX}_queue_stalled", documentation, "gauge", series, stalled)
     counters = [queue.counters for queue in queues]
     for name, documentation in (_COUNTERS | _OTHER_COUNTERS).items():
         full = f"{PREFIX}_messages_{name}" if name in _COUNTERS else f"{PREFIX}_{name}"

@@ -142,7 +142,7 @@ class ServingStore:
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics."""
         if self.started:
-            yield from service_metrics(self.hub.snapshot(), self.broker.list_queues(UNRESTRICTED))
+            yield from service_metrics(self.hub.snapshot(), self.broker.list_queues(UNRESTRICTED).all())
             yield from self.broker.collect()
             yield from self._undo_space.collect()
             yield from collect_usage(self._connections)

@@ -36,6 +36,10 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
         name = printable_line(queue.name)
         if queue.reason:
             echo_line(f"{name}: {queue.reason}")
+        if queue.stall:
+            echo_line(f"{name}: stalled: {queue.stall}")
+        if queue.delivery_problem not in ("", queue.stall):
+            echo_line(f"{name}: {queue.delivery_problem}")
         if queue.delayed:
             echo_line(f"{name}: {queue.delayed} waiting for {'routing' if queue.internal else 'redelivery'}")
         if queue.dead_letter_problem:
@@ -49,7 +53,8 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
     size = queue.ready_bytes + queue.unacked_bytes
-    return (queue.name, enum_name(_STATE, queue.state), *gauges, size, *counts)
+    state = "stalled" if queue.stall else enum_name(_STATE, queue.state)
+    return (queue.name, state, *gauges, size, *counts)
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:
@@ -84,7 +89,7 @@ def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
     values = message_to_dict(status)
     counters: dict[str, int] = values.pop("counters")
     del values["declaration"], values["internal"], values["settings"]
-    for name in ("resource", "policy", "operator_policy"):
+    for name in ("resource", "policy", "operator_policy", "stall"):
         if not values[name]:
             del values[name]
     if not is_resource(status):

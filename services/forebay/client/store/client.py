@@ -52,6 +52,7 @@ MAX_PREFETCH = 65_535
 MAX_GET_COUNT = 1000
 BROWSE_PAGE_SIZE = 100
 REQUEST_TIMEOUT = 30.0
+QUEUES_PAGE_SIZE = 5000
 
 
 class Store(TopologyCalls, Closing):
@@ -702,7 +703,8 @@ class Store(TopologyCalls, Closing):
 
     async def queues(self) -> list[pb.QueueStatus]:
         """Return the status of all queues, sorted by name."""
-        return list((await self._call(lambda stub: stub.ListQueues(pb.ListQueuesRequest(), timeout=TIMEOUT))).queues)
+        request = pb.ListQueuesRequest(page_size=QUEUES_PAGE_SIZE)
+        return [queue async for queue in self._list("ListQueues", request, "queues")]
 
     async def queue(self, name: str) -> pb.GetQueueResponse:
         """Describe a queue.

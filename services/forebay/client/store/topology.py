@@ -272,9 +272,12 @@ class TopologyCalls(ABC):
             page = await self._call(lambda stub: getattr(stub, method)(request, timeout=TIMEOUT))
             for entry in getattr(page, field):
                 yield entry
-            if page.next_offset <= request.offset:
+            if page.next_page_token:
+                request.page_token = page.next_page_token
+            elif getattr(page, "next_offset", 0) > getattr(request, "offset", 0):  # The Store predates tokens.
+                request.offset = page.next_offset
+            else:
                 return
-            request.offset = page.next_offset
 
     @abstractmethod
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:

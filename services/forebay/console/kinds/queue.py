@@ -52,14 +52,16 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
     # Clients of different Stores can declare the same name.
     refer = store.sibling if is_resource(status) else store.part
     ref, state = refer(QUEUE.name, status.resource or status.name), enum_label(pb.QueueState, status.state)
+    if status.stall:
+        health, state = Health.WARNING, "stalled"
     return Item(ref, health, state, values, status, label=status.name)
 
 
 def diagnose(item: Item) -> None:
-    """Report a queue whose backlog grows while its consumers finish nothing."""
+    """Report a queue whose backlog grows while its consumers finish nothing, unless its Store does."""
     stalls = [_stall(item, track) for track in item.history.tracks.values()] if item.history else []
     seconds, growth = max(stalls, default=(0, 0))
-    if seconds < STALL_SECONDS or growth <= 0:
+    if seconds < STALL_SECONDS or growth <= 0 or item.data.stall:
         return
     status: pb.QueueStatus = item.data
     message = (

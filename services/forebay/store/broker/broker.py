@@ -20,6 +20,7 @@ from forebay.store.broker.binding_owners import BindingOwners
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import RECORD_BYTES, Exchanges
 from forebay.store.broker.internal_queue import InternalQueue
+from forebay.store.broker.listing import Listing
 from forebay.store.broker.mqtt_gateway import MqttGateway
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.payloads import Payloads
@@ -46,6 +47,7 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
     from forebay.store.queueing.publishing.topology import Binding
+    from forebay.store.queueing.queue_process import QueueProcess
 
 DEFINITIONS_QUEUE = QueueSpec("amq.definitions", "internal-definitions", internal=True)
 DELAYED_QUEUE = QueueSpec(DELAYED, "internal-delayed", internal=True, delays=True, always_persistent=True)
@@ -244,33 +246,41 @@ class Broker:
             response.status.settings.extend(self.policies.describe_queue(queue.spec))
         return response
 
-    def list_queues(self, principal: Principal) -> list[pb.QueueStatus]:
-        """Return the queues on which a principal has any permission, sorted by name."""
-        statuses = (each for each in self._hub.list() if not (each.internal and principal.restricted))
-        return [self.with_declaration(each) for each in statuses if principal.may_see(each.name)]
+    def list_queues(self, principal: Principal) -> "Listing[QueueProcess, pb.QueueStatus]":
+        """Return the queues on which a principal has any permission, by name."""
+        queues = (each for each in self._hub.served() if not (each.spec.internal and principal.restricted))
+        visible = (each for each in queues if principal.may_see(each.spec.name))
+        return Listing(visible, lambda each: (each.spec.name,), lambda each: self.with_declaration(each.status()))
 
-    def list_exchanges(self, principal: Principal, offset: int) -> Iterator[pb.Exchange]:
-        """Like `list_queues`, from an offset."""
-        for name in sorted(name for name in self.topology.exchanges if principal.may_see(name))[offset:]:
-            exchange = arguments.exchange_message(self.topology.exchanges[name])
-            exchange.configured = self.exchanges.is_configured(name)
-            settings = self.policies.describe_exchange(self.topology.exchanges[name], configured=exchange.configured)
-            exchange.settings.extend(settings)
-            yield exchange
+    def list_exchanges(self, principal: Principal) -> Listing[str, pb.Exchange]:
+        """Like `list_queues`."""
+        return Listing(
+            filter(principal.may_see, self.topology.exchanges), lambda name: (name,), self._describe_exchange
+        )
 
-    def list_bindings(self, principal: Principal, offset: int, queue: str = "") -> Iterator[pb.Binding]:
-        """Yield the bindings whose destination a principal may see, or only those of one queue."""
+    def _describe_exchange(self, name: str) -> pb.Exchange:
+        exchange = arguments.exchange_message(self.topology.exchanges[name])
+        exchange.configured = self.exchanges.is_configured(name)
+        settings = self.policies.describe_exchange(self.topology.exchanges[name], configured=exchange.configured)
+        exchange.settings.extend(settings)
+        return exchange
+
+    def list_bindings(self, principal: Principal, queue: str = "") -> "Listing[Binding, pb.Binding]":
+        """Return the bindings whose destination a principal may see, or only those of one queue."""
         found: Iterable[Binding] = self.topology.bindings_to(queue) if queue else self.topology.bindings
-        for each in sorted(each for each in found if principal.may_see(each.destination))[offset:]:
-            yield pb.Binding(
-                exchange=each.source,
-                destination=each.destination,
-                to_exchange=each.to_exchange,
-                routing_key=each.key,
-                arguments=each.arguments,
-                configured=self.topology.bindings[each] > (each in self.exchanges.bindings),
-                suspended=self.topology.is_suspended(each),
-            )
+        visible = (each for each in found if principal.may_see(each.destination))
+        return Listing(visible, lambda each: each, self._describe_binding)
+
+    def _describe_binding(self, binding: "Binding") -> pb.Binding:
+        return pb.Binding(
+            exchange=binding.source,
+            destination=binding.destination,
+            to_exchange=binding.to_exchange,
+            routing_key=binding.key,
+            arguments=binding.arguments,
+            configured=self.topology.bindings[binding] > (binding in self.exchanges.bindings),
+            suspended=self.topology.is_suspended(binding),
+        )
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics of declarations."""

@@ -67,7 +67,6 @@ class Subscription:
         consumer.credit = 1 << 62
         consumer.receive_limit = UNLIMITED
         consumer.awaits_commits = False
-        consumer.splits_bursts = True
 
     def start(self, *, immediate: bool = False) -> None:
         """Start consuming. Raises like `Queue.attach`.

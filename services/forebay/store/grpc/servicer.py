@@ -1,10 +1,9 @@
 """gRPC handlers of StoreService."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager
 from functools import partial
-from itertools import islice
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import grpc
@@ -16,14 +15,16 @@ from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_serve
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.interceptor import current_client
-from forebay.runtime.grpc.response_size import BATCH_BYTES, M, batches
+from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.memory import PROCESS
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.listing import Listing
 from forebay.store.broker.session import Session
 from forebay.store.grpc.consume_stream import ConsumeStream
 from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.grpc.owned_batches import OwnedBatches
+from forebay.store.grpc.paging import cut_page
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.grpc.reply_queues import open_reply_queue
@@ -52,7 +53,6 @@ MAX_NAME_LENGTH = 255
 """Maximum length of the name of a publisher, consumer or claim owner."""
 MAX_PREFETCH = 65_535
 MAX_LEVELS = 256
-PAGE_SIZE = 5000
 
 
 class StoreServicer(GeneratedServicer):
@@ -169,9 +169,13 @@ class StoreServicer(GeneratedServicer):
         return pb.PurgeResponse(removed=await session.purge(session.inspect(request.queue)))
 
     async def ListQueues(self, request: pb.ListQueuesRequest, context: Context) -> pb.ListQueuesResponse:
-        """List all queues."""
+        """List a page of queues, or all of them."""
         session = self._session(context)
-        return pb.ListQueuesResponse(queues=session.broker.list_queues(session.principal))
+        queues = session.broker.list_queues(session.principal)
+        if not (request.page_size or request.page_token):
+            return pb.ListQueuesResponse(queues=queues.all())
+        page = cut_page(queues, request)
+        return pb.ListQueuesResponse(queues=page.entries, next_page_token=page.next_token)
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
         """Return the details of a queue."""
@@ -264,22 +268,29 @@ class StoreServicer(GeneratedServicer):
     async def ListExchanges(self, request: pb.ListExchangesRequest, context: Context) -> pb.ListExchangesResponse:
         """List exchanges."""
         session = self._session(context)
-        page, following = _page(session.broker.list_exchanges(session.principal, request.offset), request.offset)
-        return pb.ListExchangesResponse(exchanges=page, next_offset=following)
+        page = cut_page(session.broker.list_exchanges(session.principal), request, request.offset)
+        return pb.ListExchangesResponse(
+            exchanges=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
+        )
 
     async def ListBindings(self, request: pb.ListBindingsRequest, context: Context) -> pb.ListBindingsResponse:
         """List bindings."""
         session = self._session(context)
-        bindings = session.broker.list_bindings(session.principal, request.offset, request.queue)
-        page, following = _page(bindings, request.offset)
-        return pb.ListBindingsResponse(bindings=page, next_offset=following)
+        bindings = session.broker.list_bindings(session.principal, request.queue)
+        page = cut_page(bindings, request, request.offset)
+        return pb.ListBindingsResponse(
+            bindings=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
+        )
 
     async def ListConnections(self, request: pb.ListConnectionsRequest, context: Context) -> pb.ListConnectionsResponse:
         """List the connections that the caller may see."""
         principal = self._session(context).principal
-        visible = self._connections.visible_to(principal)[request.offset :]
-        page, following = _page((each.status() for each in visible), request.offset)
-        return pb.ListConnectionsResponse(connections=page, next_offset=following)
+        visible = self._connections.visible_to(principal)
+        listing = Listing(visible, lambda each: (each.started, each.id), lambda each: each.status(), portable=False)
+        page = cut_page(listing, request, request.offset)
+        return pb.ListConnectionsResponse(
+            connections=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
+        )
 
     async def ListClientEvents(
         self, request: pb.ListClientEventsRequest, context: Context
@@ -293,8 +304,10 @@ class StoreServicer(GeneratedServicer):
     async def ListSessions(self, request: pb.ListSessionsRequest, context: Context) -> pb.ListSessionsResponse:
         """List MQTT sessions."""
         principal = self._session(context).principal
-        page, following = _page(await self._mqtt().list_sessions(principal, request), request.offset)
-        return pb.ListSessionsResponse(sessions=page, next_offset=following)
+        page = cut_page(await self._mqtt().list_sessions(principal, request), request, request.offset)
+        return pb.ListSessionsResponse(
+            sessions=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
+        )
 
     async def DeleteSession(self, request: pb.DeleteSessionRequest, context: Context) -> pb.DeleteSessionResponse:
         """End MQTT sessions."""
@@ -306,8 +319,10 @@ class StoreServicer(GeneratedServicer):
     async def ListRetained(self, request: pb.ListRetainedRequest, context: Context) -> pb.ListRetainedResponse:
         """List retained MQTT messages."""
         principal = self._session(context).principal
-        page, following = _page(await self._mqtt().list_retained(principal, request), request.offset)
-        return pb.ListRetainedResponse(messages=page, next_offset=following)
+        page = cut_page(await self._mqtt().list_retained(principal, request), request, request.offset)
+        return pb.ListRetainedResponse(
+            messages=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
+        )
 
     async def DeleteRetained(self, request: pb.DeleteRetainedRequest, context: Context) -> pb.DeleteRetainedResponse:
         """Delete retained MQTT messages."""
@@ -329,13 +344,6 @@ class StoreServicer(GeneratedServicer):
     def _session(self, context: Context) -> Session:
         certificate, peer = current_client()
         return Session(self._broker(), self._principal(context), peer, certificate)
-
-
-def _page(items: Iterable[M], offset: int) -> tuple[list[M], int]:
-    """Return the leading items that fit in a response, and the offset of the rest, or 0."""
-    candidates = list(islice(items, PAGE_SIZE + 1))
-    page = next(batches(candidates[:PAGE_SIZE]))
-    return page, offset + len(page) if len(page) < len(candidates) else 0
 
 
 def _read_request(request: bytes) -> PublishBatch:

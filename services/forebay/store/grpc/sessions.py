@@ -1,11 +1,12 @@
 """Interfaces between the gRPC layer and the sessions of publishers, consumers and MQTT clients."""
 
-from collections.abc import Iterator, Sequence
-from typing import Protocol
+from collections.abc import Sequence
+from typing import Any, Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
+from forebay.store.broker.listing import Listing
 from forebay.store.broker.session import Session
 from forebay.store.queueing.publishing.messages import Messages
 
@@ -86,16 +87,18 @@ class ConsumerSession(Protocol):
 class MqttSessions(Protocol):
     """The administration of the MQTT state."""
 
-    async def list_sessions(self, caller: Principal, request: pb.ListSessionsRequest) -> Iterator[pb.SessionStatus]:
-        """Return the sessions that the caller may see, from an offset."""
+    async def list_sessions(self, caller: Principal, request: pb.ListSessionsRequest) -> Listing[Any, pb.SessionStatus]:
+        """Return the sessions that the caller may see."""
         ...
 
     async def delete_sessions(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
         """End the sessions with a client ID, durably."""
         ...
 
-    async def list_retained(self, caller: Principal, request: pb.ListRetainedRequest) -> Iterator[pb.RetainedMessage]:
-        """Return the retained messages that the caller may read, from an offset."""
+    async def list_retained(
+        self, caller: Principal, request: pb.ListRetainedRequest
+    ) -> Listing[Any, pb.RetainedMessage]:
+        """Return the retained messages that the caller may read."""
         ...
 
     async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:

@@ -9,6 +9,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError, NotFoundError
 from forebay.store.access.principal import Principal
+from forebay.store.broker.listing import Listing
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.context import Drop
 from forebay.store.mqtt.errors import MqttError, Reason
@@ -41,9 +42,12 @@ class MqttAdministration:
         )
         return [each for each in visible if client_id in ("", each.key.client_id)]
 
-    async def list_sessions(self, caller: Principal, request: pb.ListSessionsRequest) -> Iterator[pb.SessionStatus]:
-        """Return the sessions from an offset. A restricted caller sees those of its own user."""
-        return map(self._trimmed_status, (await self._visible(caller, request.client_id))[request.offset :])
+    async def list_sessions(
+        self, caller: Principal, request: pb.ListSessionsRequest
+    ) -> Listing[ClientSession, pb.SessionStatus]:
+        """Return the sessions by age. A restricted caller sees those of its own user."""
+        visible = await self._visible(caller, request.client_id)
+        return Listing(visible, lambda each: (each.serial,), self._trimmed_status, portable=False)
 
     def _trimmed_status(self, session: ClientSession) -> pb.SessionStatus:
         self._sessions.dispatcher.trimmer.trim(session)
@@ -73,20 +77,25 @@ class MqttAdministration:
 
     async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:
         """Delete the matching messages that the caller may read, and return their number."""
-        found = await self.list_retained(session.principal, pb.ListRetainedRequest(filter=request.filter))
-        if topics := [each.topic for each in found if each.virtual_host == request.virtual_host]:
+        found = await self._readable(session.principal, request.filter)
+        if topics := sorted(each.topic for each in found if each.host == request.virtual_host):
             await delete_topics(session, request, topics)
             await self._sessions.dispatcher.catch_up()
         return len(topics)
 
-    async def list_retained(self, caller: Principal, request: pb.ListRetainedRequest) -> Iterator[pb.RetainedMessage]:
-        """Return the retained messages that the caller may read, from an offset."""
+    async def list_retained(
+        self, caller: Principal, request: pb.ListRetainedRequest
+    ) -> Listing[RetainedTopic, pb.RetainedMessage]:
+        """Return the retained messages that the caller may read, by virtual host and topic."""
+        return Listing(await self._readable(caller, request.filter), lambda each: (each.host, each.topic), _describe)
+
+    async def _readable(self, caller: Principal, topic_filter: str) -> Iterable[RetainedTopic]:
         try:
-            pattern = request.filter and Filter.parse(request.filter).pattern
+            pattern = topic_filter and Filter.parse(topic_filter).pattern
         except MqttError as error:
             raise InvalidArgumentError(str(error), violations=[FieldViolation("filter", str(error))]) from None
         if not self._server.in_use.is_set():
-            return iter(())
+            return ()
         await self._server.open()
         retained = self._sessions.dispatcher.retained
         now_ms = self._context.now_ms
@@ -100,7 +109,7 @@ class MqttAdministration:
                 for each in found
                 if caller.may_receive(qualify(each.host, TOPIC_EXCHANGE), swap_separators(each.topic))
             ]
-        return map(_describe, sorted(found, key=lambda each: (each.host, each.topic))[request.offset :])
+        return found
 
 
 def _status(session: ClientSession) -> pb.SessionStatus:

@@ -1,5 +1,6 @@
 """The state of one MQTT client, which can outlast its connections."""
 
+from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from forebay.store.access.scope import Scope
@@ -13,6 +14,8 @@ if TYPE_CHECKING:
 
     from forebay.store.mqtt.feed import Reader
     from forebay.store.mqtt.outbox import Outbox
+
+_serials = count()
 
 
 class Grant(NamedTuple):
@@ -57,11 +60,24 @@ class SessionConnection(Protocol):
 class ClientSession:
     """`id` is the prefix of a persistent session's records, and empty for any other."""
 
-    __slots__ = ("connection", "dropped", "ends_ms", "expiry", "id", "key", "outbox", "subscriptions", "timer")
+    __slots__ = (
+        "connection",
+        "dropped",
+        "ends_ms",
+        "expiry",
+        "id",
+        "key",
+        "outbox",
+        "serial",
+        "subscriptions",
+        "timer",
+    )
 
     def __init__(self, key: ClientKey, id: str, expiry: int, ends_ms: int = 0) -> None:
         self.key = key
         self.id = id
+        self.serial = next(_serials)
+        """Orders the sessions of this process by age."""
         self.expiry = expiry
         """Seconds for which it outlasts a connection."""
         self.ends_ms = ends_ms

@@ -228,7 +228,7 @@ class QueueHub:
         """Return the highest number that a queue has durably accepted from a publisher, or None."""
         name = publisher.encode()
         # A queue that is not running raises an error, since it may hold the highest number.
-        known = [each for each in self._served() if not each.live or each.live.sequences.highest(name) is not None]
+        known = [each for each in self.served() if not each.live or each.live.sequences.highest(name) is not None]
         numbers = await asyncio.gather(*(process.last_number(name) for process in known))
         highest = max((number for number in numbers if number is not None), default=None)
         # The publisher will not send that message again, so the answer counts as a confirm.
@@ -258,12 +258,18 @@ class QueueHub:
 
     def list(self) -> Sequence[pb.QueueStatus]:
         """Return the status of all queues, sorted by name."""
-        return _statuses(self._served())
+        return _statuses(self.served())
 
-    def _served(self) -> Iterable[QueueProcess]:
+    def served(self) -> Iterable[QueueProcess]:
         """Return the configured queues, and those of the others that have a name that clients can use."""
         named = {*self.router.queues.values(), self.router.internal.get(DELAYED)}
         return (each for uid, each in self._queues.items() if uid not in self.unmanaged or each in named)
+
+    def check_progress(self) -> None:
+        """See `DeliveryDispatcher.check_progress`."""
+        for process in self._queues.values():
+            if process.live:
+                process.live.dispatcher.check_progress()
 
     def unhealthy_queues(self) -> Sequence[pb.QueueStatus]:
         """Like `list`, but omit queues without a crash, a loss or blocked dead letters."""

@@ -542,6 +542,7 @@ class LiveQueue:
         """
         size_bytes = self.response_bytes(min(receive_limit, MAX_GET_BYTES)) - count * ENVELOPE_BYTES
         self.use()
+        self.dispatcher.redelivery.offer_oversized(receive_limit)
         core, taken = self.core, list[Run]()
         try:
             while total(taken) < count and size_bytes > 0 and len(core.backing):
@@ -553,6 +554,9 @@ class LiveQueue:
                 if taken and size > size_bytes:
                     break
                 if size + ENVELOPE_BYTES > receive_limit:
+                    for message in core.backing.fetch(1, 0, counted=False):
+                        self.dispatcher.pass_over(message)
+                    self.dispatcher.serve()
                     raise exceeds_receive_limit(size + ENVELOPE_BYTES, receive_limit)
                 runs = core.backing.fetch(count - total(taken), size_bytes, counted=False)
                 size_bytes -= sum(run.size_bytes for run in runs)

@@ -528,7 +528,8 @@ class QueueProcess:
             or counters.lost
             or counters.index_damage
             or counters.dead_letters_dropped
-            or (self.live and (self.live.dead_letters.problem or self.live.dispatcher.limited))
+            or (self.live and (self.live.dead_letters.problem or self.live.dispatcher.problem))
+            or (self.live and self.live.dispatcher.stall)
             or (self.backing is not None and any(get_damage(self.backing)))
         )
 
@@ -556,6 +557,7 @@ class QueueProcess:
             status.delayed, status.dead_letters_pending = live.dispatcher.redelivery.delayed, live.core.dead_lettering
             status.dead_letter_problem = live.dead_letters.problem
             status.delivery_problem = live.dispatcher.problem
+            status.stall = live.dispatcher.stall
             status.unacked -= status.delayed + status.dead_letters_pending
             status.unacked_bytes -= live.dispatcher.redelivery.delayed_bytes + live.core.dead_lettering_bytes
             status.claimed_by = live.claim.owner

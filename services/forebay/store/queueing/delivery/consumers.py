@@ -84,8 +84,6 @@ class Consumer:
         self.shared = shared
         self.awaits_commits = True
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
-        self.splits_bursts = False
-        """Whether it takes only its part of the ready messages while other consumers wait too."""
         self.uncertain_below: Sequence[int] = ()
         """The result of `uncertainty.restore_bounds` for its queue."""
         self.left = False

@@ -12,13 +12,21 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
 from forebay.store.backing.arrivals import Arrivals
-from forebay.store.backing.run import Run, spans_of, total
+from forebay.store.backing.run import Run, Span, total
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing.commit.group_committer import Followers
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
-from forebay.store.queueing.delivery.consumers import SENDING_SECONDS, Consumer, ConsumerCapacity, ConsumerSet
+from forebay.store.queueing.delivery.consumers import (
+    SENDING_SECONDS,
+    SOLE_CONSUMER_TURNS,
+    Consumer,
+    ConsumerCapacity,
+    ConsumerSet,
+)
+from forebay.store.queueing.delivery.oversized import fits
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
+from forebay.store.queueing.delivery.stall import Sample, StallDetector
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
@@ -110,6 +118,7 @@ class DeliveryDispatcher:
         self._on_unused = on_unused
         self._guarded = guarded
         self.capacity = ConsumerCapacity(core.clock)
+        self._stall = StallDetector()
         self._uncertain_below: Sequence[int] = ()
 
     def restore(self, *, crashed: bool, epoch: int) -> None:
@@ -131,6 +140,7 @@ class DeliveryDispatcher:
         self.consumers.add(consumer)
         consumer.uncertain_below = self._uncertain_below
         self.consumers.expect(consumer, self._core.clock.monotonic())
+        self.redelivery.offer_oversized(consumer.receive_limit)
 
     def demand(self, count: int, size_bytes: int) -> int:
         """Return how many of `count` messages with this total size consumers are about to take; it may be more."""
@@ -163,13 +173,36 @@ class DeliveryDispatcher:
     def problem(self) -> str:
         """Why deliveries are limited, with the remedy; empty if they are not."""
         if not self.limited:
-            return ""
+            return self.redelivery.oversized.problem
         remedy = "or raise spec.memory.limit of the Store"
         if self._mostly_waiting:
             waiting = "messages wait for their redelivery delay, so no others are delivered"
             return f"{self.redelivery.delayed} {waiting}: fix their cause, {remedy}"
         unacked = "messages are held, so each consumer gets one at a time"
         return f"{self._core.backing.unacked} {unacked}: lower the consumers' prefetch, {remedy}"
+
+    @property
+    def stall(self) -> str:
+        """Why the queue makes no progress, with the remedy; empty unless it is stalled."""
+        problem = self._stall.problem and self._stall.problem_at(self._finished)
+        return self.problem if problem and self.limited else problem
+
+    @property
+    def _finished(self) -> int:
+        counters = self._core.counters
+        return counters.acked + counters.rejected + counters.delivery_limited
+
+    def check_progress(self) -> None:
+        """Update `stall`. Call it every `stall.SAMPLE_SECONDS`."""
+        core = self._core
+        if core.spec.internal or not (len(core.backing) or self._oldest):
+            self._stall.clear()
+            return
+        now = core.clock.monotonic()
+        busy_since = next(iter(self._oldest.values()), None)
+        if busy_since is None and any(map(_may_be_busy, self.consumers.all())):
+            busy_since = now
+        self._stall.observe(Sample(now, self._finished, self.redelivery.failures, bool(self.consumers), busy_since))
 
     @property
     def _mostly_waiting(self) -> bool:
@@ -192,7 +225,7 @@ class DeliveryDispatcher:
             if may_wait and self._must_wait(consumer):
                 break
             count = consumer.capacity if ready > 1 else 1
-            if count > 1 and consumer.splits_bursts:
+            if count > 1 and consumer.turns != SOLE_CONSUMER_TURNS:
                 turns = turns or consumers.count_able(consumer.priority)
                 count = min(count, ceil(ready / turns))
             turns = turns and turns - 1
@@ -258,6 +291,7 @@ class DeliveryDispatcher:
         backing = self._core.backing
         self.holders[holder] = None
         holder.uncertain_below = self._uncertain_below
+        self.redelivery.offer_oversized(holder.receive_limit)
         self.serve()
         while not (holder.batch or holder.left) and len(backing) > self.demand(len(backing), backing.octets):
             leading = asyncio.Event()
@@ -277,12 +311,25 @@ class DeliveryDispatcher:
             return False
         core.request_lazy_commit()
         fresh = self.redelivery.within_limit(runs)
-        if fresh and consumer.no_ack and not _receivable(fresh[0], consumer):
-            core.backing.requeue(spans_of(fresh))
-            self._dismiss(consumer, exceeds_receive_limit(fresh[0].size_bytes + ENVELOPE_BYTES, consumer.receive_limit))
+        if fresh and consumer.no_ack and not fits(fresh[0].sizes[0], consumer.receive_limit):
+            (message,) = fresh  # A large message is fetched alone.
+            self._dismiss(consumer, exceeds_receive_limit(message.size_bytes + ENVELOPE_BYTES, consumer.receive_limit))
+            self.pass_over(message, in_order=consumer.exclusive)
         elif fresh:
             self._assign(consumer, fresh)
         return True
+
+    def pass_over(self, message: Run, *, in_order: bool = False) -> None:
+        """Take back a held message that a client cannot receive.
+
+        Later messages overtake it, unless its consumers rely on the order, or the next one can receive it.
+        """
+        following = self.consumers.next()
+        if following and fits(message.size_bytes, following.receive_limit):
+            self.redelivery.too_large(message, set_aside=False)
+            self.redelivery.offer_oversized(following.receive_limit)
+        else:
+            self.redelivery.too_large(message, set_aside=not (in_order or self._core.spec.single_active_consumer))
 
     def _assign(self, consumer: Consumer, runs: Sequence[Run]) -> None:
         core = self._core
@@ -434,11 +481,25 @@ class DeliveryDispatcher:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
             redelivery.failed(outstanding.take_all())
         elif outstanding.count:
-            # Applications take deliveries in order, so only the oldest can be blamed.
-            redelivery.uncertain(outstanding.take_from(outstanding.oldest + 1))
-            (oldest,) = self._core.backing.held(outstanding.take_all())
-            (redelivery.failed if _receivable(oldest, consumer) else redelivery.uncertain)([oldest.span])
+            self._take_back(consumer)
         self._core.wake()
+
+    def _take_back(self, consumer: Consumer) -> None:
+        """Return the deliveries of a consumer that has not said which it saw, and blame one for its end."""
+        held = self._core.backing.held(consumer.outstanding.take_all())
+        limit = consumer.receive_limit
+        # Applications take deliveries in order, so it is the oldest, unless one has broken the stream.
+        suspect = next((run for run in held if not fits(max(run.sizes), limit)), held[0])
+        at = next((at for at, size in enumerate(suspect.sizes) if not fits(size, limit)), 0)
+        blamed = suspect.part(at, at + 1)
+        level, first, count = suspect.span
+        around = Span(level, first, at), Span(level, first + at + 1, count - at - 1)
+        others = [run.span for run in held if run is not suspect]
+        self.redelivery.uncertain([*others, *(span for span in around if span.count)])
+        if fits(blamed.size_bytes, limit):
+            self.redelivery.failed([blamed.span])
+        else:
+            self.pass_over(blamed, in_order=consumer.exclusive)
 
     # Timers
     def run_timers(self) -> None:
@@ -474,6 +535,8 @@ class DeliveryDispatcher:
         return next(iter(self._oldest.values()), now) + timeout - now
 
 
-def _receivable(run: Run, consumer: Consumer) -> bool:
-    """Return whether the first message fits the consumer's receive limit. A large message is always sent alone."""
-    return run.sizes[0] + ENVELOPE_BYTES <= consumer.receive_limit
+def _may_be_busy(consumer: Consumer) -> bool:
+    """Return whether a consumer can be working although it holds no delivery of this queue."""
+    if consumer.no_ack:
+        return consumer.batch_first > 0
+    return bool(consumer.shared and consumer.shared.limit and consumer.shared.used)

@@ -11,6 +11,7 @@ from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
+from forebay.store.queueing.delivery.oversized import OversizedMessages
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.spec import QueueSpec
 
@@ -39,6 +40,10 @@ class Redelivery:
         self.delayed = 0
         """Messages that stay held until their delay has passed."""
         self.delayed_bytes = 0
+        self.failures = 0
+        """Number of times that deliveries have failed."""
+        self.oversized = OversizedMessages()
+        """They count as delayed."""
         self._core = core
         self._dead_letters = dead_letters
         self._returned = returned
@@ -51,6 +56,7 @@ class Redelivery:
     def postpone(self, spans: Sequence[Span], delay_ms: int, done: Callable[[], None]) -> None:
         """Like `failed`, with a delay that is stored. `done` is called when it is durable."""
         core, waiting = self._core, []
+        self.failures += 1
         for run, before in _by_count(core.backing.held(spans)):
             set_deliveries(core.backing, run.span, min(before + 1, MAX_COUNTED))
             if 0 < core.spec.delivery_limit <= before + 1:
@@ -78,6 +84,7 @@ class Redelivery:
     def failed(self, spans: Sequence[Span]) -> None:
         """Take back messages that the application saw and did not finish. The delivery counts."""
         core, spec = self._core, self._core.spec
+        self.failures += bool(spans)
         if not (spec.delivery_limit or spec.redelivery_delay_ms):
             self._requeue(spans)
             return
@@ -102,6 +109,27 @@ class Redelivery:
         """Take back messages that may have been only prefetched."""
         self._count_uncertain(self._core.backing.held(spans), on_disk_only=False)
         self._requeue(spans)
+
+    def too_large(self, message: Run, *, set_aside: bool) -> None:
+        """Take back a message that exceeds a client's receive limit. It never counts toward the delivery limit."""
+        self.failures += 1
+        self._count_uncertain([message], on_disk_only=False)
+        if not set_aside:
+            self._requeue([message.span])
+            return
+        self.oversized.add(message, self._core.clock.monotonic())
+        self._count_delayed(message)
+
+    def offer_oversized(self, receive_limit: int) -> None:
+        """Make the messages ready that were set aside, and that a client with this limit can receive."""
+        if self.oversized.sizes:
+            self._requeue(self._take_oversized(receive_limit))
+
+    def _take_oversized(self, receive_limit: float) -> list[Span]:
+        taken = self.oversized.take(receive_limit)
+        self.delayed -= len(taken)
+        self.delayed_bytes -= sum(taken.values())
+        return list(taken)
 
     def prefetched(self, runs: Sequence[Run]) -> None:
         """Make a crash of the store count these new deliveries as `uncertain` does."""
@@ -132,6 +160,8 @@ class Redelivery:
     def due_in(self) -> float | None:
         """Return the seconds until the next delay ends, or None if no message is delayed."""
         times = [heap[0][0] for heap in (self._schedule, self._postponed) if heap]
+        if self.oversized.sizes:
+            times.append(self.oversized.due)
         return min(times) - self._core.clock.monotonic() if times else None
 
     def release(self, until: float) -> bool:
@@ -145,7 +175,8 @@ class Redelivery:
         postponed = self._pop(self._postponed, until)
         if postponed and self.stored:
             self.stored.forget(postponed)
-        return self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf) + postponed
+        oversized = self._take_oversized(inf) if self.oversized.sizes and self.oversized.due <= until else []
+        return self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf) + postponed + oversized
 
     def _pop(self, heap: list[tuple[float, Span, int]], until: float) -> list[Span]:
         spans = []
@@ -158,6 +189,9 @@ class Redelivery:
 
     def _delay(self, run: Run, seconds: float, heap: list[tuple[float, Span, int]]) -> None:
         heapq.heappush(heap, (self._core.clock.monotonic() + seconds, run.span, run.size_bytes))
+        self._count_delayed(run)
+
+    def _count_delayed(self, run: Run) -> None:
         self.delayed += len(run)
         self.delayed_bytes += run.size_bytes
         self._core.request_lazy_commit()

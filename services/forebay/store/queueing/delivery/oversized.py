@@ -1,0 +1,55 @@
+"""Schedules the messages that are set aside because they exceed a consumer's receive limit. No I/O."""
+
+from math import inf
+
+from forebay.store.backing.run import Run, Span
+from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
+
+FIRST_DELAY = 1.0
+MAX_DELAY = 600.0
+"""Seconds."""
+
+
+def fits(size_bytes: int, receive_limit: float) -> bool:
+    """Return whether a client can receive a message. A large message is always sent alone."""
+    return size_bytes + ENVELOPE_BYTES <= receive_limit
+
+
+class OversizedMessages:
+    """They are offered again after a delay, because a client can have a higher limit than it has declared.
+
+    Each attempt can break a stream. So all share one growing delay, in which the other messages proceed.
+    """
+
+    __slots__ = ("_delay", "due", "sizes")
+
+    def __init__(self) -> None:
+        self.sizes: dict[Span, int] = {}
+        self._delay = 0.0
+        self.due = -inf
+        """The monotonic time at which they are offered again."""
+
+    def add(self, message: Run, now: float) -> None:
+        """Set a message aside, and restart the delay of all."""
+        is_repeated = now < self.due + MAX_DELAY
+        self._delay = min(2 * self._delay, MAX_DELAY) if is_repeated else FIRST_DELAY
+        self.due = now + self._delay
+        self.sizes[message.span] = message.size_bytes
+
+    def take(self, receive_limit: float) -> dict[Span, int]:
+        """Remove and return the messages that fit a limit, with their sizes."""
+        taken = {span: size for span, size in self.sizes.items() if fits(size, receive_limit)}
+        for span in taken:
+            del self.sizes[span]
+        return taken
+
+    @property
+    def problem(self) -> str:
+        """What is set aside, with the remedy; empty if nothing is."""
+        if not self.sizes:
+            return ""
+        needed = max(self.sizes.values()) + ENVELOPE_BYTES
+        return (
+            f"{len(self.sizes)} messages exceed a consumer's receive limit, and are set aside: "
+            f"raise the limit of its gRPC channel and its max_response_bytes to at least {needed}"
+        )

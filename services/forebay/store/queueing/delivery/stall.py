@@ -1,0 +1,78 @@
+"""Tells from periodic samples whether a queue is stalled. No I/O."""
+
+from typing import NamedTuple
+
+SAMPLE_SECONDS = 10.0
+STALL_SECONDS = 60.0
+"""Time without progress after which a queue can be stalled."""
+REPEATED_FAILURES = 3
+"""Number of samples with failed deliveries that rule out a single restart of the consumers."""
+
+FAILING = (
+    "its deliveries keep failing, and no message is finished: fix the cause in the consumers, "
+    "or set a redelivery delay or a delivery limit so that later messages proceed"
+)
+NOT_TAKING = "its consumers take no messages: check that they read their streams and grant credit"
+
+
+class Sample(NamedTuple):
+    """The state of a queue that has messages."""
+
+    time: float
+    finished: int
+    """Messages so far that were acknowledged, rejected or given up."""
+    failures: int
+    """Failed deliveries so far."""
+    has_consumers: bool
+    busy_since: float | None
+    """The time since which a consumer may have been working on one message; None if none is."""
+
+
+class StallDetector:
+    """A consumer that holds a message is taken to be working on it, however long. Only `ackTimeout` ends that."""
+
+    __slots__ = ("_failed_at", "_idle_since", "_last", "_since", "problem")
+
+    def __init__(self) -> None:
+        self.problem = ""
+        """Why the queue is stalled, with the remedy; empty if it is not."""
+        self._last: Sample | None = None
+        self._since = 0.0
+        self._idle_since = 0.0
+        self._failed_at: tuple[float, ...] = ()
+
+    def clear(self) -> None:
+        """Note that the queue has no messages to deliver."""
+        self._last = None
+        self.problem = ""
+
+    def problem_at(self, finished: int) -> str:
+        """Return the problem, unless the queue has finished a message since the last sample."""
+        return self.problem if self._last and self._last.finished == finished else ""
+
+    def observe(self, sample: Sample) -> None:
+        """Update `problem`."""
+        now = sample.time
+        last = self._last
+        self._last = sample
+        if last is None or last.finished != sample.finished:
+            self._since = self._idle_since = now
+            self._failed_at = ()
+        elif last.failures != sample.failures:
+            self._failed_at = (*self._failed_at, now)[-REPEATED_FAILURES:]
+            self._idle_since = now
+        elif sample.busy_since is not None or not sample.has_consumers:
+            self._idle_since = now
+        if now - self._since >= STALL_SECONDS and self._keeps_failing(sample):
+            self.problem = FAILING
+        else:
+            self.problem = NOT_TAKING if now - self._idle_since >= STALL_SECONDS else ""
+
+    def _keeps_failing(self, sample: Sample) -> bool:
+        """Consumers need not be connected, because the message may be what ends them."""
+        if len(self._failed_at) < REPEATED_FAILURES:
+            return False
+        first, *_, latest = self._failed_at
+        if sample.busy_since is not None and sample.busy_since < first:
+            return False  # A long job has outlasted the failures of others.
+        return sample.time - latest <= max(STALL_SECONDS, latest - first)

@@ -1,0 +1,78 @@
+"""Listings are paged by token."""
+
+import base64
+
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import AbortedError, InvalidArgumentError
+from forebay.store.broker.listing import Listing
+from forebay.store.grpc import paging
+from support.store.socketless import SocketlessStore
+
+NAMES = ["b", "c", "d", "e", "f"]
+
+
+@pytest.fixture
+async def store(tmp_path):
+    async with SocketlessStore(tmp_path).running() as store:
+        for name in NAMES:
+            await create(store, name)
+        yield store
+
+
+async def create(store, name):
+    await store.call("DeclareQueue", queue={"name": name})
+    await store.call("DeclareExchange", exchange={"name": name, "type": "fanout"})
+    await store.call("Bind", binding={"exchange": name, "destination": name})
+
+
+@pytest.mark.parametrize(("field", "key"), [("queues", "name"), ("exchanges", "name"), ("bindings", "exchange")])
+async def test_entries_that_stay_are_listed_once_while_others_come_and_go(store, field, key):
+    listed = []
+    token = ""
+    while token or not listed:
+        page = await store.call(f"List{field.title()}", page_size=1, page_token=token)
+        [name] = [getattr(each, key) for each in getattr(page, field)]
+        listed.append(name)
+        token = page.next_page_token
+        if name == "c":
+            await store.call("DeleteQueue", queue="c")
+            await store.call("DeleteExchange", exchange="c")
+        elif name == "e":
+            await create(store, "a")
+    assert [name for name in listed if len(name) == 1] == NAMES
+
+
+async def test_client_without_tokens_gets_all_queues_and_pages_the_rest_by_offset(store, monkeypatch):
+    monkeypatch.setattr(paging, "MAX_PAGE_SIZE", 3)
+    assert set(NAMES) <= {each.name for each in (await store.call("ListQueues")).queues}
+    first = await store.call("ListBindings")
+    second = await store.call("ListBindings", offset=first.next_offset)
+    assert [each.exchange for each in (*first.bindings, *second.bindings)] == NAMES
+    assert (second.next_offset, second.next_page_token) == (0, "")
+
+
+@pytest.mark.parametrize(
+    "content", [b"", b"\xff", b"7", b'["ListBindingsRequest", ""]', b'["ListQueuesRequest", "", 1]']
+)
+async def test_foreign_token_is_refused(store, content):
+    with pytest.raises(InvalidArgumentError, match="page_token"):
+        await store.call("ListQueues", page_token=base64.urlsafe_b64encode(content).decode() or "?")
+
+
+def test_token_of_a_listing_by_age_expires_with_its_process(monkeypatch):
+    listing = Listing([2, 1], lambda age: (age,), lambda age: pb.SessionStatus(pending=age), portable=False)
+    request = pb.ListSessionsRequest(page_size=1)
+    request.page_token = paging.cut_page(listing, request).next_token
+    assert paging.cut_page(listing, request) == paging.Page([pb.SessionStatus(pending=2)])
+    monkeypatch.setattr(paging, "_THIS_PROCESS", "another")
+    with pytest.raises(AbortedError, match="first page"):
+        paging.cut_page(listing, request)
+
+
+def test_page_that_is_cut_by_size_continues_after_its_last_entry():
+    listing = Listing("abc", lambda name: (name,), lambda name: pb.Exchange(name=name, arguments="x" * (1 << 20)))
+    first = paging.cut_page(listing, pb.ListExchangesRequest())
+    second = paging.cut_page(listing, pb.ListExchangesRequest(page_token=first.next_token))
+    assert [[each.name for each in page.entries] for page in (first, second)] == [["a", "b"], ["c"]]
