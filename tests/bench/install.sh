@@ -51,7 +51,7 @@ for benchmark in "$@"; do
       install_perftest
       debian_unless_found cc gcc libc6-dev
       build_go_program jetstreamload
-      build_go_program amqpload
+      build_go_program goload
       ;;
     *) fail "unknown benchmark $benchmark: use announcer, operator, outfeed or store" ;;
   esac

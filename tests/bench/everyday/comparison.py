@@ -27,9 +27,9 @@ from bench.programs import REPORT_TIMEOUT, executable
 from support.common.environment import CACHE
 from support.peers.rabbitmq import CONDA_FORGE
 
-AMQP_LOAD = CACHE / "amqpload"
+GO_LOAD = CACHE / "goload"
 GENERATORS = {
-    "amqp": [AMQP_LOAD],
+    "amqp": [GO_LOAD],
     "grpc": [sys.executable, "-m", "bench.everyday.grpc_load"],
     "celery": [sys.executable, "-m", "bench.everyday.celery_load"],
 }
@@ -79,7 +79,7 @@ def verdict(name: str, row: Row, ours: Result, rival: Result) -> str:
 
 def lacking() -> str:
     """Return why the rows cannot be run, or an empty string."""
-    return CONDA_FORGE.lacking() if AMQP_LOAD.exists() else "needs amqpload: tests/bench/install.sh store"
+    return CONDA_FORGE.lacking() if GO_LOAD.exists() else "needs goload: tests/bench/install.sh store"
 
 
 class Comparison:

@@ -7,7 +7,7 @@ from bench.programs import percentile, report
 from support.common.eventually import eventually
 
 MAX_BACKLOG = 3000
-"""Publishers pause at this many undelivered messages, as those of amqpload do."""
+"""Publishers pause at this many undelivered messages, as those of goload do."""
 
 
 class Meter:

@@ -1,4 +1,4 @@
-// Command amqpload runs one workload of tests/bench/everyday on queues that exist.
+// Command goload runs one workload of tests/bench/everyday on queues that exist.
 // Its argument and its reports are described in comparison.py.
 package main
 

@@ -1,4 +1,4 @@
-module amqpload
+module goload
 
 go 1.26.0
 
