@@ -16,21 +16,15 @@ func main() {
 	defer conn.Close()
 	store, ctx := pb.NewStoreServiceClient(conn), context.Background()
 
-	publish := must(store.Publish(ctx))
 	message := &pb.Message{Address: "orders.eu.new", Body: []byte("hello from Go")}
-	check(publish.Send(&pb.PublishRequest{First: 1, Messages: []*pb.Message{message}}))
-	var confirms []*pb.Confirm
-	for len(confirms) == 0 {
-		confirms = must(publish.Recv()).Confirms
-	}
-	if confirms[0].Outcome != pb.Outcome_OUTCOME_CONFIRMED {
-		log.Fatal("not stored: ", confirms[0])
+	result := must(store.Send(ctx, &pb.SendRequest{Messages: []*pb.Message{message}})).Results[0]
+	if result.Outcome != pb.Outcome_OUTCOME_CONFIRMED {
+		log.Fatal("not stored: ", result)
 	}
 
-	// Each delivery uses one credit. Without credit, nothing is delivered.
 	consume := must(store.Consume(ctx))
-	check(consume.Send(&pb.ConsumeRequest{Start: &pb.ConsumeStart{Queue: "orders", Prefetch: 1, Credit: 1}}))
-	for settled := false; !settled; {
+	check(consume.Send(&pb.ConsumeRequest{Start: &pb.ConsumeStart{Queue: "orders"}}))
+	for settled := false; !settled; { // A worker would loop forever.
 		response := must(consume.Recv())
 		for _, delivery := range response.Deliveries {
 			fmt.Println(string(delivery.Message.Body))
