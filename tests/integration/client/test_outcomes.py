@@ -247,3 +247,17 @@ async def test_duplicate_of_a_resent_message_is_trusted_once_the_numbers_are_its
             await publisher.publish(job("first"))
         [outcome] = await asyncio.gather(publisher.publish(job("resent")), return_exceptions=True)
     assert outcome == pb.OUTCOME_DUPLICATE if has_stored_one else outcome.may_arrive
+
+
+def test_confirm_is_judged_apart_for_resent_and_new_messages():
+    publisher = Store.connect("127.0.0.1:1").publisher("billing")
+    publisher._name.note_resumed()
+    window = publisher._window
+    window.add([job("resent")])
+    window.take()
+    window.rewind()
+    window.add([job("new")])
+    while window.ready:
+        window.take()
+    publisher._settle(pb.Confirm(first=1, count=2, outcome=pb.OUTCOME_DUPLICATE))
+    assert publisher.counts == PublishCounts(duplicate=1, refused=1)
