@@ -112,6 +112,14 @@ async def test_listing_follows_all_pages(store, monkeypatch):
     assert [each.name async for each in store.exchanges()] == ["0", "1", "2"]
 
 
+async def test_listing_follows_page_tokens(store, monkeypatch):
+    names = ["page-a", "page-b", "page-c"]
+    for name in names:
+        await store.declare_queue(name)
+    monkeypatch.setattr("forebay.client.store.client.QUEUES_PAGE_SIZE", 2)
+    assert [each.name for each in await store.queues() if each.name in names] == names
+
+
 async def test_listings_of_an_earlier_release_ask_for_an_upgrade(store, address, monkeypatch):
     monkeypatch.setattr(Store, "_call", AsyncMock(side_effect=UnimplementedError("Method not found")))
     with pytest.raises(IncompleteError, match="does not support this command"):

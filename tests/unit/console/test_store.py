@@ -45,6 +45,11 @@ def test_a_growing_backlog_without_progress_is_a_problem_with_a_remedy(problems,
     assert remedy in problem.remedy
 
 
+def test_stall_that_the_store_reports_is_the_state_of_its_queue_and_is_not_repeated(problems):
+    assert queue_item(STORE, pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, stall="no credit")).state == "stalled"
+    assert not problems(lambda time: {"ready": time, "stall": "no credit"})
+
+
 def test_a_stall_stays_reported_after_the_publishers_have_stopped(problems):
     assert problems(lambda time: {"ready": min(time, 100)}, seconds=900)
 

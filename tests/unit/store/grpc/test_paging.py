@@ -8,7 +8,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import AbortedError, InvalidArgumentError
 from forebay.store.broker.listing import Listing
 from forebay.store.grpc import paging
-from support.store.socketless import SocketlessStore
+from support.store.socketless import EVERYTHING, SocketlessStore
+from unit.store.permissions.clients import Mqtt
 
 NAMES = ["b", "c", "d", "e", "f"]
 
@@ -42,6 +43,21 @@ async def test_entries_that_stay_are_listed_once_while_others_come_and_go(store,
         elif name == "e":
             await create(store, "a")
     assert [name for name in listed if len(name) == 1] == NAMES
+
+
+@pytest.mark.parametrize("field", ["connections", "sessions"])
+async def test_clients_are_paged_by_age(store, field):
+    users = ["second", "first", "third"]
+    for user in users:
+        store.user(user, EVERYTHING)
+    await store.apply()
+    for user in users:
+        await Mqtt(store).login(user)
+    first = await store.call(f"List{field.title()}", page_size=2)
+    await store.call("DeleteSession", client_id="second-device")
+    await store.flush()
+    second = await store.call(f"List{field.title()}", page_token=first.next_page_token)
+    assert [each.user for page in (first, second) for each in getattr(page, field)] == users
 
 
 async def test_client_without_tokens_gets_all_queues_and_pages_the_rest_by_offset(store, monkeypatch):
