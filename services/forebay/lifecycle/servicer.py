@@ -46,9 +46,18 @@ class LifecycleServicer(LifecycleServiceServicer):
 
     async def ListDetached(self, request: pb.ListDetachedRequest, context: Context) -> pb.ListDetachedResponse:
         """List detached data."""
+        if request.page_size or request.page_token:
+            return self._page_by_id(request.page_token, min(request.page_size or PAGE_SIZE, PAGE_SIZE))
         found, end = self._active().list_detached(), request.offset + PAGE_SIZE
         page = map(self._message, found[request.offset : end])
         return pb.ListDetachedResponse(detached=page, next_offset=end if end < len(found) else 0)
+
+    def _page_by_id(self, after: str, size: int) -> pb.ListDetachedResponse:
+        """An entry's age changes between pages, but its ID does not."""
+        following = (data for data in self._active().list_detached() if data.entry.id > after)
+        found = sorted(following, key=lambda data: data.entry.id)
+        token = found[size - 1].entry.id if len(found) > size else ""
+        return pb.ListDetachedResponse(detached=map(self._message, found[:size]), next_page_token=token)
 
     async def Reattach(self, request: pb.ReattachRequest, context: Context) -> pb.ReattachResponse:
         """Attach detached data to a queue or peer."""

@@ -17,7 +17,7 @@ from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$forebay/lifecycle/v1/lifecycle.proto\x12\x14\x66orebay.lifecycle.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9d\x01\n\x0c\x44\x65tachedData\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04kind\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12\x31\n\x0eretention_left\x18\x05 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x11\n\tadoptable\x18\x06 \x01(\x08\x12\r\n\x05\x65rror\x18\x07 \x01(\t\"%\n\x13ListDetachedRequest\x12\x0e\n\x06offset\x18\x01 \x01(\r\"a\n\x14ListDetachedResponse\x12\x34\n\x08\x64\x65tached\x18\x01 \x03(\x0b\x32\".forebay.lifecycle.v1.DetachedData\x12\x13\n\x0bnext_offset\x18\x02 \x01(\r\"?\n\x0fReattachRequest\x12\x0e\n\x06source\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\x12\x0c\n\x04swap\x18\x03 \x01(\x08\"V\n\x10ReattachResponse\x12\x30\n\x04\x64\x61ta\x18\x01 \x01(\x0b\x32\".forebay.lifecycle.v1.DetachedData\x12\x10\n\x08\x61ttached\x18\x02 \x01(\x08\"&\n\x14PurgeDetachedRequest\x12\x0e\n\x06source\x18\x01 \x01(\t\"I\n\x15PurgeDetachedResponse\x12\x30\n\x04\x64\x61ta\x18\x01 \x01(\x0b\x32\".forebay.lifecycle.v1.DetachedData\"\x7f\n\x04Loss\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0c\n\x04kind\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12\x0f\n\x07records\x18\x05 \x01(\x04\x12(\n\x04time\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x13\n\x11ListLossesRequest\"@\n\x12ListLossesResponse\x12*\n\x06losses\x18\x01 \x03(\x0b\x32\x1a.forebay.lifecycle.v1.Loss\"\x14\n\x12\x43learLossesRequest\"A\n\x13\x43learLossesResponse\x12*\n\x06losses\x18\x01 \x03(\x0b\x32\x1a.forebay.lifecycle.v1.Loss2\x83\x04\n\x10LifecycleService\x12\x65\n\x0cListDetached\x12).forebay.lifecycle.v1.ListDetachedRequest\x1a*.forebay.lifecycle.v1.ListDetachedResponse\x12Y\n\x08Reattach\x12%.forebay.lifecycle.v1.ReattachRequest\x1a&.forebay.lifecycle.v1.ReattachResponse\x12h\n\rPurgeDetached\x12*.forebay.lifecycle.v1.PurgeDetachedRequest\x1a+.forebay.lifecycle.v1.PurgeDetachedResponse\x12_\n\nListLosses\x12\'.forebay.lifecycle.v1.ListLossesRequest\x1a(.forebay.lifecycle.v1.ListLossesResponse\x12\x62\n\x0b\x43learLosses\x12(.forebay.lifecycle.v1.ClearLossesRequest\x1a).forebay.lifecycle.v1.ClearLossesResponseBU\n\x14\x66orebay.lifecycle.v1B\tLifecycleZ2forebay.dev/proto/forebay/lifecycle/v1;lifecyclev1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$forebay/lifecycle/v1/lifecycle.proto\x12\x14\x66orebay.lifecycle.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9d\x01\n\x0c\x44\x65tachedData\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04kind\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12\x31\n\x0eretention_left\x18\x05 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x11\n\tadoptable\x18\x06 \x01(\x08\x12\r\n\x05\x65rror\x18\x07 \x01(\t\"L\n\x13ListDetachedRequest\x12\x0e\n\x06offset\x18\x01 \x01(\r\x12\x11\n\tpage_size\x18\x02 \x01(\r\x12\x12\n\npage_token\x18\x03 \x01(\t\"z\n\x14ListDetachedResponse\x12\x34\n\x08\x64\x65tached\x18\x01 \x03(\x0b\x32\".forebay.lifecycle.v1.DetachedData\x12\x13\n\x0bnext_offset\x18\x02 \x01(\r\x12\x17\n\x0fnext_page_token\x18\x03 \x01(\t\"?\n\x0fReattachRequest\x12\x0e\n\x06source\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\x12\x0c\n\x04swap\x18\x03 \x01(\x08\"V\n\x10ReattachResponse\x12\x30\n\x04\x64\x61ta\x18\x01 \x01(\x0b\x32\".forebay.lifecycle.v1.DetachedData\x12\x10\n\x08\x61ttached\x18\x02 \x01(\x08\"&\n\x14PurgeDetachedRequest\x12\x0e\n\x06source\x18\x01 \x01(\t\"I\n\x15PurgeDetachedResponse\x12\x30\n\x04\x64\x61ta\x18\x01 \x01(\x0b\x32\".forebay.lifecycle.v1.DetachedData\"\x7f\n\x04Loss\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0c\n\x04kind\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12\x0f\n\x07records\x18\x05 \x01(\x04\x12(\n\x04time\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x13\n\x11ListLossesRequest\"@\n\x12ListLossesResponse\x12*\n\x06losses\x18\x01 \x03(\x0b\x32\x1a.forebay.lifecycle.v1.Loss\"\x14\n\x12\x43learLossesRequest\"A\n\x13\x43learLossesResponse\x12*\n\x06losses\x18\x01 \x03(\x0b\x32\x1a.forebay.lifecycle.v1.Loss2\x83\x04\n\x10LifecycleService\x12\x65\n\x0cListDetached\x12).forebay.lifecycle.v1.ListDetachedRequest\x1a*.forebay.lifecycle.v1.ListDetachedResponse\x12Y\n\x08Reattach\x12%.forebay.lifecycle.v1.ReattachRequest\x1a&.forebay.lifecycle.v1.ReattachResponse\x12h\n\rPurgeDetached\x12*.forebay.lifecycle.v1.PurgeDetachedRequest\x1a+.forebay.lifecycle.v1.PurgeDetachedResponse\x12_\n\nListLosses\x12\'.forebay.lifecycle.v1.ListLossesRequest\x1a(.forebay.lifecycle.v1.ListLossesResponse\x12\x62\n\x0b\x43learLosses\x12(.forebay.lifecycle.v1.ClearLossesRequest\x1a).forebay.lifecycle.v1.ClearLossesResponseBU\n\x14\x66orebay.lifecycle.v1B\tLifecycleZ2forebay.dev/proto/forebay/lifecycle/v1;lifecyclev1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -28,27 +28,27 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_DETACHEDDATA']._serialized_start=128
   _globals['_DETACHEDDATA']._serialized_end=285
   _globals['_LISTDETACHEDREQUEST']._serialized_start=287
-  _globals['_LISTDETACHEDREQUEST']._serialized_end=324
-  _globals['_LISTDETACHEDRESPONSE']._serialized_start=326
-  _globals['_LISTDETACHEDRESPONSE']._serialized_end=423
-  _globals['_REATTACHREQUEST']._serialized_start=425
-  _globals['_REATTACHREQUEST']._serialized_end=488
-  _globals['_REATTACHRESPONSE']._serialized_start=490
-  _globals['_REATTACHRESPONSE']._serialized_end=576
-  _globals['_PURGEDETACHEDREQUEST']._serialized_start=578
-  _globals['_PURGEDETACHEDREQUEST']._serialized_end=616
-  _globals['_PURGEDETACHEDRESPONSE']._serialized_start=618
-  _globals['_PURGEDETACHEDRESPONSE']._serialized_end=691
-  _globals['_LOSS']._serialized_start=693
-  _globals['_LOSS']._serialized_end=820
-  _globals['_LISTLOSSESREQUEST']._serialized_start=822
-  _globals['_LISTLOSSESREQUEST']._serialized_end=841
-  _globals['_LISTLOSSESRESPONSE']._serialized_start=843
-  _globals['_LISTLOSSESRESPONSE']._serialized_end=907
-  _globals['_CLEARLOSSESREQUEST']._serialized_start=909
-  _globals['_CLEARLOSSESREQUEST']._serialized_end=929
-  _globals['_CLEARLOSSESRESPONSE']._serialized_start=931
-  _globals['_CLEARLOSSESRESPONSE']._serialized_end=996
-  _globals['_LIFECYCLESERVICE']._serialized_start=999
-  _globals['_LIFECYCLESERVICE']._serialized_end=1514
+  _globals['_LISTDETACHEDREQUEST']._serialized_end=363
+  _globals['_LISTDETACHEDRESPONSE']._serialized_start=365
+  _globals['_LISTDETACHEDRESPONSE']._serialized_end=487
+  _globals['_REATTACHREQUEST']._serialized_start=489
+  _globals['_REATTACHREQUEST']._serialized_end=552
+  _globals['_REATTACHRESPONSE']._serialized_start=554
+  _globals['_REATTACHRESPONSE']._serialized_end=640
+  _globals['_PURGEDETACHEDREQUEST']._serialized_start=642
+  _globals['_PURGEDETACHEDREQUEST']._serialized_end=680
+  _globals['_PURGEDETACHEDRESPONSE']._serialized_start=682
+  _globals['_PURGEDETACHEDRESPONSE']._serialized_end=755
+  _globals['_LOSS']._serialized_start=757
+  _globals['_LOSS']._serialized_end=884
+  _globals['_LISTLOSSESREQUEST']._serialized_start=886
+  _globals['_LISTLOSSESREQUEST']._serialized_end=905
+  _globals['_LISTLOSSESRESPONSE']._serialized_start=907
+  _globals['_LISTLOSSESRESPONSE']._serialized_end=971
+  _globals['_CLEARLOSSESREQUEST']._serialized_start=973
+  _globals['_CLEARLOSSESREQUEST']._serialized_end=993
+  _globals['_CLEARLOSSESRESPONSE']._serialized_start=995
+  _globals['_CLEARLOSSESRESPONSE']._serialized_end=1060
+  _globals['_LIFECYCLESERVICE']._serialized_start=1063
+  _globals['_LIFECYCLESERVICE']._serialized_end=1578
 # @@protoc_insertion_point(module_scope)

@@ -29,18 +29,24 @@ class DetachedData(_message.Message):
     def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., name: _Optional[str] = ..., messages: _Optional[int] = ..., retention_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., adoptable: _Optional[bool] = ..., error: _Optional[str] = ...) -> None: ...
 
 class ListDetachedRequest(_message.Message):
-    __slots__ = ("offset",)
+    __slots__ = ("offset", "page_size", "page_token")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     offset: int
-    def __init__(self, offset: _Optional[int] = ...) -> None: ...
+    page_size: int
+    page_token: str
+    def __init__(self, offset: _Optional[int] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListDetachedResponse(_message.Message):
-    __slots__ = ("detached", "next_offset")
+    __slots__ = ("detached", "next_offset", "next_page_token")
     DETACHED_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     detached: _containers.RepeatedCompositeFieldContainer[DetachedData]
     next_offset: int
-    def __init__(self, detached: _Optional[_Iterable[_Union[DetachedData, _Mapping]]] = ..., next_offset: _Optional[int] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, detached: _Optional[_Iterable[_Union[DetachedData, _Mapping]]] = ..., next_offset: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class ReattachRequest(_message.Message):
     __slots__ = ("source", "target", "swap")
