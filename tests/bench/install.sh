@@ -27,6 +27,7 @@ build_go_program() { # directory
     go=$CACHE/go/bin/go
     [[ -x $go ]] || conda_create "$CACHE/go" 'go-nocgo>=1.26'
   fi
+  CGO_ENABLED=0 PATH=$PWD/../.venv/bin:$PATH "$go" -C "bench/$1" generate
   CGO_ENABLED=0 "$go" -C "bench/$1" build -buildvcs=false -o "$CACHE/$1" .
 }
 

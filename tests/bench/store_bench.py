@@ -9,7 +9,7 @@ recover, and five million to hold.
 
 The rows from `same` to `celery` are the workloads of everyday/workloads.py, against RabbitMQ 4.2. Before such a name,
 `cloud-` emulates a network volume, `mirrored-` compares two mirrors with three nodes, and `mirrored-cloud-` does both.
-`everyday` selects all workloads, and the usual ones with these prefixes.
+`everyday` selects all workloads, and the usual ones with these prefixes. `grpc` selects the workloads that use gRPC.
 
 The other rows send identical messages, and share their rounds if they differ only in their rival. In those named
 `amqp`, PerfTest drives the Store too, and those named `mqtt` have clients of their own; the rest use gRPC.
@@ -211,11 +211,16 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--no-rival", action="store_true", help="measure only the Store in the everyday rows")
     parser.add_argument("--directory", type=Path, help="a directory on a disk (default: TMPDIR)")
     parser.add_argument("--devices", type=int, default=10_000, help="MQTT sessions; a tenth as many publish")
+    parser.add_argument("--check", action="store_true", help="fail if an everyday row misses its target")
     options = parser.parse_args()
-    if unknown := set(options.rows) - {*names, *workloads.ROWS}:
+    if options.check and options.no_rival:
+        parser.error("--check needs the rival, because the targets are ratios")
+    if unknown := set(options.rows) - {"grpc", *names, *workloads.ROWS}:
         parser.error(f"unknown rows: {', '.join(sorted(unknown))}; --help lists them")
     if "everyday" in options.rows:
         options.rows += workloads.DEFAULT_ROWS
+    if "grpc" in options.rows:
+        options.rows += workloads.GRPC_WORKLOADS
     return options
 
 
@@ -224,6 +229,7 @@ async def main() -> None:
     _, limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     rows = {name: ROWS[name] for name in options.rows if name in ROWS}
+    missed: list[str] = []
     with scratch_directory(options.directory) as directory, ExitStack() as brokers:
         bench = Bench(
             store_brokers.sides(directory, brokers), directory, options.rounds, options.seconds, options.devices
@@ -235,14 +241,18 @@ async def main() -> None:
         if everyday := {name: workloads.ROWS[name] for name in options.rows if name in workloads.ROWS}:
             if reason := comparison.lacking():
                 sys.exit(reason)
-            await comparison.Comparison(
+            compared = comparison.Comparison(
                 directory, options.rounds, options.seconds, with_rival=not options.no_rival
-            ).run(everyday)
+            )
+            await compared.run(everyday)
+            missed = compared.missed
         for group in group_by_load(rows):
             await bench.compare(group)
         for name in options.rows:
             if name in OTHER_ROWS:
                 await OTHER_ROWS[name](bench)
+    if options.check and missed:
+        sys.exit(f"below the target: {', '.join(missed)}")
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ import statistics
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, nullcontext
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -29,8 +29,8 @@ from support.peers.rabbitmq import CONDA_FORGE
 
 GO_LOAD = CACHE / "goload"
 GENERATORS = {
-    "amqp": [GO_LOAD],
-    "grpc": [sys.executable, "-m", "bench.everyday.grpc_load"],
+    "go": [GO_LOAD],
+    "python": [sys.executable, "-m", "bench.everyday.python_load"],
     "celery": [sys.executable, "-m", "bench.everyday.celery_load"],
 }
 WARM_UP = 0.7
@@ -66,14 +66,18 @@ def median_result(rounds: Sequence[Result]) -> Result:
     return Result(*map(statistics.median, zip(*rounds, strict=True)))
 
 
+def ratio_of(row: Row, ours: Result, rival: Result) -> float:
+    """Return a ratio that is above 1 if the Store is ahead."""
+    return rival.delivery_p50 / ours.delivery_p50 if row.workload.rate else ours.rate / rival.rate
+
+
 def verdict(name: str, row: Row, ours: Result, rival: Result) -> str:
-    """Format a row's result. A ratio above 1 means that the Store is ahead."""
+    """Format a row's result."""
     if row.workload.rate:
         figures = f"ours={ours.delivery_p50:.2f}ms rival={rival.delivery_p50:.2f}ms"
-        ratio = rival.delivery_p50 / ours.delivery_p50
     else:
         figures = f"ours={ours.rate:.0f} rival={rival.rate:.0f}"
-        ratio = ours.rate / rival.rate
+    ratio = ratio_of(row, ours, rival)
     return f"{name} {figures} ratio={ratio:.2f} target={row.target:g} {'met' if ratio >= row.target else 'MISSED'}"
 
 
@@ -86,6 +90,8 @@ class Comparison:
     """One run of the benchmark."""
 
     def __init__(self, directory: Path, rounds: int, seconds: float, *, with_rival: bool) -> None:
+        self.missed: list[str] = []
+        """The rows so far that are below their target."""
         self._directory = directory
         self._rounds = rounds
         self._seconds = seconds
@@ -125,11 +131,14 @@ class Comparison:
             print(f"  {side}: {result}", flush=True)
         if "RabbitMQ" in medians:
             print(verdict(name, row, medians["Store"], medians["RabbitMQ"]), flush=True)
+            if ratio_of(row, medians["Store"], medians["RabbitMQ"]) < row.target:
+                self.missed.append(name)
 
     async def _round(self, side: Broker, row: Row, queues: Sequence[str]) -> Result:
         workload = row.workload
         if workload.backlog:
-            await self._generate(side, FILL, queues, REPORT_TIMEOUT, workload.backlog)
+            fill = replace(FILL, properties=workload.properties) if workload.client == "python" else FILL
+            await self._generate(side, fill, queues, REPORT_TIMEOUT, workload.backlog)
         # Write-back left by an earlier round would stall this one's syncs.
         await asyncio.to_thread(os.sync)
         with self._disk.slowed() if row.cloud_disk else nullcontext():
@@ -144,9 +153,10 @@ class Comparison:
         self, side: Broker, workload: Workload, queues: Sequence[str], seconds: float, messages: int
     ) -> Result:
         """Run a load generator for `seconds`, or until it has handled `messages` if that is not 0."""
-        client = "amqp" if workload.client == "grpc" and not side.is_store else workload.client
+        protocol = workload.protocol if side.is_store else "amqp"
         settings = asdict(workload) | {
-            "url": side.grpc_address if client == "grpc" else side.url(tls=workload.tls),
+            "protocol": protocol,
+            "url": side.grpc_address if protocol == "grpc" else side.url(tls=workload.tls),
             "authority": str(self._tls / "ca.crt"),
             "queues": queues,
             "arguments": side.queue_arguments(workload),
@@ -154,7 +164,7 @@ class Comparison:
             "seconds": seconds,
             "messages": messages,
         }
-        async with executable(*GENERATORS[client], json.dumps(settings)) as generator:
+        async with executable(*GENERATORS[workload.client], json.dumps(settings)) as generator:
             await generator.read_report()
             cpu_before = side.cpu_seconds()
             syncs_before = self._disk.syncs

@@ -12,8 +12,9 @@ from support.common.environment import SCALE
 class Workload:
     """What the clients do. Each publisher and each worker has its own connection."""
 
-    client: Literal["amqp", "grpc", "celery"] = "amqp"
-    """RabbitMQ gets the AMQP client in place of the gRPC client."""
+    client: Literal["go", "python", "celery"] = "go"
+    protocol: Literal["amqp", "grpc"] = "amqp"
+    """That of the Store. RabbitMQ always gets an AMQP client in the same language."""
     tls: bool = False
 
     queues: int = 1
@@ -32,8 +33,11 @@ class Workload:
     transient: bool = False
 
     publishers: int = 1
-    pattern: Literal["confirm", "unconfirmed", "reconnect", "rpc"] = "confirm"
-    """With `reconnect`, each message has a new connection. With `rpc`, a publisher waits for a worker's reply."""
+    pattern: Literal["confirm", "unconfirmed", "reconnect", "call", "rpc"] = "confirm"
+    """With `reconnect`, each message has a new connection, and with `call` a gRPC call of its own.
+
+    With `rpc`, a publisher waits for a worker's reply.
+    """
     window: int = 1
     """Unconfirmed messages per publisher."""
     rate: int = 0
@@ -42,6 +46,8 @@ class Workload:
     workers: int = 1
     prefetch: int = 10
     ack_every: int = 1
+    run_worker: bool = False
+    """Whether Forebay's Python client consumes with `run_worker`, instead of a loop."""
 
     target: float = 1.0
     """The ratio to RabbitMQ that the Store aims for."""
@@ -54,7 +60,17 @@ FIXED_RATE = Workload(rate=1000, publishers=10, window=1000, workers=10, propert
 RPC = Workload(pattern="rpc", transient=True)
 FILL = Workload(window=1000, workers=0, properties="same", target=1.5)
 DRAIN = Workload(backlog=100_000 * SCALE, publishers=0, workers=20, target=1.5)
+PYTHON_DRAIN = Workload(client="python", protocol="grpc", backlog=30_000 * SCALE, publishers=0, prefetch=100)
 
+GRPC_WORKLOADS = {
+    "grpc-worker": replace(PYTHON_DRAIN, run_worker=True, target=3),
+    "grpc-consume": replace(PYTHON_DRAIN, target=4),
+    "grpc-threads-16": Workload(client="python", protocol="grpc", publishers=16, workers=0, target=1.5),
+    "grpc-lone": Workload(protocol="grpc"),
+    "grpc-queues-100": replace(MANY_QUEUES, protocol="grpc"),
+    "grpc-rate-100": replace(FIXED_RATE, protocol="grpc", queues=100, properties="id", target=0.7),
+    "grpc-calls": Workload(protocol="grpc", pattern="call", publishers=50, workers=10, target=0.4),
+}
 WORKLOADS = {
     "same": replace(PIPELINED, properties="same", target=2),
     "ids": PIPELINED,
@@ -81,8 +97,7 @@ WORKLOADS = {
     "drain": replace(DRAIN, workers=2, prefetch=250),
     "rate": FIXED_RATE,
     "rate-100": replace(FIXED_RATE, queues=100),
-    "grpc-lone": Workload(client="grpc", target=0.7),
-    "grpc-queues-100": replace(MANY_QUEUES, client="grpc"),
+    **GRPC_WORKLOADS,
     "celery": Workload(client="celery", queues=2, workers=2, prefetch=4),
 }
 

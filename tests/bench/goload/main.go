@@ -19,6 +19,7 @@ const drainTimeout = 2 * time.Minute
 
 // settings has the fields of a Workload, and those of one run.
 type settings struct {
+	Protocol   string
 	URL        string
 	TLS        bool
 	Authority  string
@@ -40,19 +41,29 @@ type settings struct {
 	Messages   int64
 }
 
+// subscriber is a worker of either protocol.
+type subscriber interface {
+	subscribe()
+	close()
+}
+
 func main() {
 	var s settings
 	exitOn(json.Unmarshal([]byte(os.Args[1]), &s))
 	debug.SetGCPercent(800) // The broker needs the cores more than this program needs memory.
 	m := newMeter(&s)
 
-	var workers []*worker
+	openWorker, openPublisher := newWorker, newPublisher
+	if s.Protocol == "grpc" {
+		openWorker, openPublisher = newGrpcWorker, newGrpcPublisher
+	}
+	var workers []subscriber
 	for number := range s.Workers {
-		workers = append(workers, newWorker(&s, m, number))
+		workers = append(workers, openWorker(&s, m, number))
 	}
 	var publishers []*publisher
 	for range s.Publishers {
-		publishers = append(publishers, newPublisher(&s, m))
+		publishers = append(publishers, openPublisher(&s, m))
 	}
 	var subscribing, publishing sync.WaitGroup
 	for _, each := range workers {
@@ -71,9 +82,11 @@ func main() {
 	if !waitUntil(m.isSettled, drainTimeout) {
 		log.Fatalf("sent %d messages, but %d were confirmed and %d received", m.sent.Load(), m.confirms.count.Load(), m.handled())
 	}
+	var closing sync.WaitGroup
 	for _, each := range workers {
-		disconnect(each.connection)
+		closing.Go(each.close)
 	}
+	closing.Wait()
 }
 
 func connect(s *settings) (*amqp.Connection, *amqp.Channel) {

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/binary"
+	"log"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -61,6 +63,14 @@ func newMeter(s *settings) *meter {
 		return &meter{settings: s, copies: int64(len(s.Queues))}
 	}
 	return &meter{settings: s, copies: 1}
+}
+
+// receive checks and records a delivery.
+func (m *meter) receive(body []byte) {
+	if len(body) != m.settings.Size {
+		log.Fatalf("received %d bytes instead of %d", len(body), m.settings.Size)
+	}
+	m.deliveries.record(time.Duration(binary.LittleEndian.Uint64(body)))
 }
 
 // handled returns the number of messages that were received, or confirmed if nothing consumes.

@@ -1,10 +1,6 @@
 package main
 
 import (
-	"encoding/binary"
-	"log"
-	"time"
-
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
@@ -17,30 +13,38 @@ type worker struct {
 	channel    *amqp.Channel
 }
 
-func newWorker(s *settings, m *meter, number int) *worker {
+func newWorker(s *settings, m *meter, number int) subscriber {
 	connection, channel := connect(s)
 	exitOn(channel.Qos(s.Prefetch, 0, false))
 	return &worker{s, m, number, connection, channel}
 }
 
-// subscribe starts consumers so that every queue has a worker, and every worker a queue.
-func (w *worker) subscribe() {
-	shares := min(w.settings.Workers, len(w.settings.Queues))
-	for index, queue := range w.settings.Queues {
-		if index%shares == w.number%shares {
-			deliveries, err := w.channel.Consume(queue, "", false, false, false, false, nil)
-			exitOn(err)
-			go w.consume(deliveries)
+// queuesOf returns a worker's share, such that every queue has a worker, and every worker a queue.
+func queuesOf(s *settings, worker int) (queues []string) {
+	shares := min(s.Workers, len(s.Queues))
+	for index, queue := range s.Queues {
+		if index%shares == worker%shares {
+			queues = append(queues, queue)
 		}
 	}
+	return queues
+}
+
+func (w *worker) subscribe() {
+	for _, queue := range queuesOf(w.settings, w.number) {
+		deliveries, err := w.channel.Consume(queue, "", false, false, false, false, nil)
+		exitOn(err)
+		go w.consume(deliveries)
+	}
+}
+
+func (w *worker) close() {
+	disconnect(w.connection)
 }
 
 func (w *worker) consume(deliveries <-chan amqp.Delivery) {
 	for delivery := range deliveries {
-		if len(delivery.Body) != w.settings.Size {
-			log.Fatalf("received %d bytes instead of %d", len(delivery.Body), w.settings.Size)
-		}
-		w.meter.deliveries.record(time.Duration(binary.LittleEndian.Uint64(delivery.Body)))
+		w.meter.receive(delivery.Body)
 		if err := w.settle(&delivery); !w.meter.isOver.Load() { // Afterwards, the connection may be closing.
 			exitOn(err)
 		}
