@@ -1,6 +1,7 @@
 """Trimming the write-ahead log of many queues: its syncs, its pace, and failures at each of its steps."""
 
 import asyncio
+import errno
 import random
 from contextlib import suppress
 from itertools import count
@@ -109,6 +110,29 @@ async def test_group_needs_no_room_for_all_checkpoints_at_once():
         disk.limit = disk.used() + (20 << 10)
         await queues.storage.trimmer.trim()
         assert not disk.exists(log_name(1))
+
+
+@pytest.mark.parametrize("problem", [errno.ENOSPC, errno.EMFILE], ids=errno.errorcode.get)
+async def test_checkpoint_makes_up_for_the_syncs_of_one_that_ended_early_in_a_group(monkeypatch, problem):
+    disk = PowerLossDisk()
+    create = disk.create
+
+    def create_only_the_first_segment(name):
+        if name.endswith("1.segment"):
+            raise OSError(problem, name)
+        return create(name)
+
+    async with opened(disk) as queues:
+        fill(queues, 12)
+        with monkeypatch.context() as patch:
+            patch.setattr(checkpoint_group, "MIN_MEMBERS", 1)
+            patch.setattr(disk, "create", create_only_the_first_segment)
+            await queues.storage.trimmer.trim()
+        assert disk.exists(log_name(1))
+        await queues.storage.trimmer.trim()
+        assert not disk.exists(log_name(1))
+        survivor = durable_copy(disk)
+    await check_recovery(survivor, [queues.expected])
 
 
 async def interrupted_runs(seed, interrupt):

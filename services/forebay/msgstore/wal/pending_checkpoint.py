@@ -27,7 +27,7 @@ class PendingCheckpoint:
         self._writing = writing
         self._on_end = on_end
         self._unsynced: set[str] = set()
-        """What the last step has written."""
+        """What the last step has written, even if it then ran out of space."""
 
     def advance(self) -> bool:
         """See `SteppedCheckpoint`."""
@@ -36,9 +36,10 @@ class PendingCheckpoint:
             with self._health.deferring(self._unsynced):
                 while self.running and not self._unsynced:
                     self._step()
-        if not self._unsynced:
+            needs_sync = bool(self._unsynced)
+        if not needs_sync:
             self._on_end()
-        return bool(self._unsynced)
+        return needs_sync
 
     def _step(self) -> None:
         self.running = False
@@ -57,14 +58,16 @@ class PendingCheckpoint:
             self._steps.throw(error)
 
     def finish(self) -> None:
-        """Take the remaining steps at once, with their own syncs. The caller holds the disk lock."""
-        if not self.running:
-            return
+        """Take the remaining steps at once, with their own syncs. The caller holds the disk lock.
+
+        A checkpoint that has left its group for lack of space is synced too: no later one writes its segments again.
+        """
         try:
             self._sync()
         except StoreFailedError as error:
             self._abort(error)
             raise
+        self._unsynced.clear()
         self.running = False
         run_steps(self._steps)
 
@@ -77,4 +80,5 @@ class PendingCheckpoint:
     def cancel(self) -> None:
         """Leave the files as a crash would. The caller holds the disk lock."""
         self.running = False
+        self._unsynced.clear()
         self._steps.close()
