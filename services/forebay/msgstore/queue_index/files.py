@@ -85,12 +85,6 @@ class IndexDirectory:
             raise
         return file
 
-    def erase(self) -> None:
-        """Delete all files and the directory."""
-        for name in self.disk.names(self.directory):
-            self.disk.unlink(f"{self.directory}/{name}")
-        self.disk.remove_folder(self.directory)
-
     def recover(self, file: IndexFile, report: RecoveryReport) -> Iterator[tuple[Scanner, list[ScannedRecord]]]:
         """Yield a file's valid records in blocks, each with the scanner that holds their bodies.
 

@@ -21,7 +21,7 @@ from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault, DiskHealth
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
-from forebay.msgstore.queue_index import summary
+from forebay.msgstore.queue_index import erasure, summary
 from forebay.msgstore.queue_index.checkpoint import Checkpoint, Steps, run_steps
 from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
 from forebay.msgstore.queue_index.damage import IndexDamage
@@ -732,7 +732,7 @@ class QueueIndex:
         """Delete the queue's files. The index cannot be used afterwards."""
         self._close_journal()
         with self._disk_lock:
-            self._files.erase()
+            erasure.erase(self._files.disk, self._files.directory)
             self._usage.forget(self._files.directory)
 
     # Released names

@@ -9,6 +9,7 @@ from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, MessageStoreError
+from forebay.msgstore.queue_index import erasure
 from forebay.msgstore.queue_index.checkpoint_group import forms_group
 from forebay.msgstore.queue_index.open_journals import OpenJournals
 from forebay.msgstore.queue_index.usage import IndexUsage
@@ -64,6 +65,7 @@ class LoggedIndexes:
 
     def recover(self) -> dict[str, LoggedIndex]:
         """Replay the log, and return the indexes that this has opened, by directory. Blocks."""
+        erasure.finish_interrupted(self._disk)
         seen: set[str] = set()
         with collection_paused():
             for bodies, sections in self._wal.recover():
