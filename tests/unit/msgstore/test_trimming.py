@@ -12,6 +12,7 @@ from forebay.msgstore import MessageStoreError, RealDisk, StoreFailedError
 from forebay.msgstore.queue_index import checkpoint_group
 from forebay.msgstore.wal import pacing
 from forebay.msgstore.wal.files import log_name
+from forebay.store.backing import queue_directory
 from support.common.power_loss import PowerLossDisk
 from support.store.logged_queues import NAMES, check_recovery, opened, run_workload, use_small_parts
 
@@ -133,6 +134,19 @@ async def test_checkpoint_makes_up_for_the_syncs_of_one_that_ended_early_in_a_gr
         assert not disk.exists(log_name(1))
         survivor = durable_copy(disk)
     await check_recovery(survivor, [queues.expected])
+
+
+async def test_deleted_directory_of_an_index_that_closed_on_a_full_disk_is_no_disk_error():
+    disk = PowerLossDisk()
+    async with opened(disk) as queues:
+        fill(queues, 2)
+        disk.limit = disk.used()
+        queues.indexes.pop(NAMES[0]).close()
+        queue_directory.erase(disk, NAMES[0])
+        disk.limit *= 100
+        await queues.storage.trimmer.trim()
+        assert not queues.storage.fault.error
+        assert not disk.exists(log_name(1))
 
 
 async def interrupted_runs(seed, interrupt):

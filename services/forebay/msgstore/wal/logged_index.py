@@ -328,6 +328,7 @@ class LoggedIndex(QueueIndex):
 
     def reclaim(self, group: CheckpointGroup | None = None) -> None:
         """See `QueueIndex`."""
+        self._abandon_if_deleted()
         if not self._is_saving:
             self._move_young()
             super().reclaim(group)
@@ -343,12 +344,18 @@ class LoggedIndex(QueueIndex):
 
         Safe at any time. Blocks, and raises like `checkpoint`.
         """
+        self._abandon_if_deleted()
         if group and self._may_join_group:
             self._save_in(group, self._logged_steps())
             return
         if not self._save_horizon():
             self._save(everything=False, busy=self.in_use)
         self._close_if_saved()
+
+    def _abandon_if_deleted(self) -> None:
+        """Give up a checkpoint that `close` has left undone, if its owner has deleted the directory since."""
+        if not self.in_use and not self._files.disk.exists(self.directory):
+            self.abandon()
 
     @property
     def _may_join_group(self) -> bool:
