@@ -24,6 +24,7 @@ from support.store.moves import PlugInQueue, RecordingDisk
 EMBEDDED, LOGGED, STORED = b"e" * 100, b"l" * 5000, b"s" * 70_000
 """Bodies that are in the indexes, in the log, and in the message store from the start."""
 BEFORE, AFTER = ("source",), ("first", "second")
+FORWARDS_OVERFLOW = "reject-publish-dead-letter"
 UIDS = {name: f"uid-{name}" for name in (*BEFORE, *AFTER)}
 
 
@@ -183,6 +184,25 @@ async def test_move_takes_one_record_and_one_sync_and_releases_the_old_body(core
         await core.hub.queue(name).purge()
     await core.reopen()
     assert core.hub.storage.persistent.stats.messages == 0
+
+
+async def test_letters_stay_in_their_source_if_a_full_target_can_pass_on_only_some_of_them(core):
+    await core.open(
+        queue("source", dead_letter_address="relay"),
+        queue("relay", max_length=1, overflow=FORWARDS_OVERFLOW, dead_letter_address="last"),
+        queue("last", max_length=1, overflow="reject-publish"),
+    )
+    await core.publish("source", b"1", b"2", b"3")
+    consumer = RecordingConsumer(core.hub, "source")
+    await consumer.deliveries(3)
+    consumer.settle(1, 3, REJECT)
+    await until(core, lambda: core.hub.queue("last").ready_messages)
+    await core.hub.flush()
+    assert [await core.contents(name) for name in ("relay", "last")] == [[b"1"], [b"2"]]
+    assert core.status("source").dead_letters_pending == 1
+    await core.hub.queue("last").purge()
+    await until(core, lambda: core.hub.queue("last").ready_messages, step=1)
+    assert await core.contents("last") == [b"3"]
 
 
 # Checkpoints

@@ -149,8 +149,11 @@ class DeadLetterPublisher:
         if rejection:
             core.wait(rejection)
 
-    def forward_refused(self, contents: Sequence[bytes], done: Callable[[Set[int]], None]) -> None:
-        """Dead-letter messages that never entered the queue. `done` gets the positions of those that failed."""
+    def forward_refused(self, contents: Sequence[bytes], done: Callable[[Set[int]], None]) -> Set[int]:
+        """Dead-letter messages that never entered the queue, and return the positions of those that no target took.
+
+        `done` gets the positions of all that failed, once the others are committed.
+        """
 
         def forwarded(outcome: Forwarded) -> None:
             self._count(outcome)
@@ -158,8 +161,11 @@ class DeadLetterPublisher:
 
         spec = self._core.spec
         letters = self._letters(contents, dead_letters.MAXLEN) if spec.has_dead_letter_target else []
-        if not (letters and self._forward(spec, letters, forwarded).letters):
-            done(set(range(len(contents))))
+        accepted = self._forward(spec, letters, forwarded) if letters else Accepted(0, "")
+        untaken = {*accepted.refused, *accepted.unrouted, *range(accepted.letters, len(contents))}
+        if not accepted.letters:
+            done(untaken)
+        return untaken
 
     @property
     def busy(self) -> bool:

@@ -339,12 +339,17 @@ class LiveQueue:
     def _dead_letter_refused(self, incoming: IncomingBatch, positions: Sequence[int], confirm: PendingConfirm) -> None:
         """Dead-letter refused messages. If that fails, their publisher still has them."""
 
-        def done(failed: Set[int]) -> None:
+        def note_failed(failed: Set[int]) -> None:
             confirm.broken.update(positions[at] for at in failed)
+
+        def done(failed: Set[int]) -> None:
+            note_failed(failed)
             confirm.close()
 
         confirm.wait()
-        self.dead_letters.forward_refused([incoming.contents[position] for position in positions], done)
+        contents = [incoming.contents[position] for position in positions]
+        # A move must know now which of them to leave in its source.
+        note_failed(self.dead_letters.forward_refused(contents, done))
 
     # Group commit
     def take(self) -> Batch | None:
