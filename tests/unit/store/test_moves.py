@@ -113,6 +113,20 @@ def before_next_write(core, action):
     writer.write = write
 
 
+def after_next_write(core, action):
+    """Await an action between the moment at which a commit has written a move and the one at which it confirms that."""
+    writer = core.hub._committer._writer
+
+    async def write(batches, moves, **options):
+        outcome = await type(writer).write(writer, batches, moves, **options)
+        if moves:
+            del writer.write
+            await action()
+        return outcome
+
+    writer.write = write
+
+
 # Every kind of move
 @either_move
 @pytest.mark.parametrize("body", [EMBEDDED, LOGGED, STORED], ids=["embedded", "logged", "stored"])
@@ -203,6 +217,22 @@ async def test_letters_stay_in_their_source_if_a_full_target_can_pass_on_only_so
     await core.hub.queue("last").purge()
     await until(core, lambda: core.hub.queue("last").ready_messages, step=1)
     assert await core.contents("last") == [b"3"]
+
+
+async def test_transient_message_that_is_paged_out_during_its_move_leaves_no_entry(core):
+    await start(core)
+    await core.publish("source", b"transient", transient=True)
+    peer = await transaction(core)
+    await peer.call(Basic.Get(0, "source"))
+    peer.send(Basic.Ack(2))
+    source = core.hub.queue("source").live
+
+    async def page_out():
+        source.shrink()
+
+    after_next_write(core, page_out)
+    assert isinstance(await peer.call(Tx.Commit()), Tx.CommitOk)
+    assert len(source.core.backing.index) == 0
 
 
 # Checkpoints

@@ -176,6 +176,7 @@ class LoggedIndex(QueueIndex):
         """See `QueueIndex`. A checkpoint may store it before the log does, so a move uses `note_moved` instead."""
         if self.moved and seqs in self.moved:
             self.moved.remove(seqs)
+            self.note_moved(seqs)  # Transient messages may have been paged out since the record was written.
             return
         with self._buffer_lock:
             young = self._young
