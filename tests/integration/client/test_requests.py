@@ -2,6 +2,7 @@
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import AsyncMock, Mock
 
 import pika
 import pytest
@@ -16,6 +17,7 @@ from forebay.client import (
     UnimplementedError,
 )
 from forebay.client.store import replies
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.interceptor import as_status
 from forebay.testing import TemporaryStore
 from integration.client.scripted_store import ScriptedStore, serving
@@ -120,6 +122,14 @@ async def test_reply_to_a_requester_that_has_closed_is_dropped(store, shared_sto
             await asking
         assert not await store.reply(job, "answer")
         job.ack()
+
+
+@pytest.mark.quick
+async def test_reply_that_an_mqtt_subscriber_got_is_not_repeated():
+    forwarded = NotStoredError(1, pb.Confirm(first=1, count=1, outcome=pb.OUTCOME_UNROUTED, forwarded=True))
+    publisher = Mock(publish=AsyncMock(side_effect=[forwarded, None]), _connected_seconds=lambda: 0.0)
+    assert await replies.send_reply(lambda: publisher, pb.Message(address="answers.1"))
+    assert publisher.publish.await_count == 1
 
 
 async def test_request_survives_a_restart_even_if_the_worker_reconnects_first(monkeypatch):

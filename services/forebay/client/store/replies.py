@@ -115,6 +115,8 @@ async def send_reply(publisher: Callable[[], Publisher], message: pb.Message) ->
         try:
             await current.publish(message)
         except NotStoredError as error:
+            if error.forwarded:  # An MQTT requester has received it, although nothing stores it.
+                return True
             if error.confirm.outcome != pb.OUTCOME_UNROUTED:
                 raise
         else:
