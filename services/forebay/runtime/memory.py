@@ -19,6 +19,8 @@ TRIM_SECONDS, COLLECT_SECONDS = 0.05, 5.0
 MAX_REUSED_BYTES = 8 << 20
 COPIES, EXPECT_SECONDS = 3, 5.0
 """Space is kept for this many copies of the largest piece of data that was handled within this time."""
+UNLIMITED_SPARE_BYTES = 256 << 20
+"""Memory that a process without a limit is assumed to have to spare."""
 
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD = -1, -3
 _libc = ctypes.CDLL(None)
@@ -92,6 +94,14 @@ class ProcessMemory:
     def can_receive(self, size: int) -> bool:
         """Return False if the process is under pressure, and copies of `size` bytes would exceed its limit."""
         return not self.pressure() or self.resident + COPIES * size <= self.limit
+
+    def spare(self) -> int:
+        """Return how many bytes fit with their copies before the pressure rises, as of the last call of `pressure`."""
+        if not self.limit:
+            return UNLIMITED_SPARE_BYTES
+        if self._level():
+            return 0
+        return int(BASE_BYTES + headroom(self.limit) * HIGH - self.resident) // COPIES
 
     def make_room(self, size: int) -> None:
         """Return free memory to the system now, if copies of `size` bytes would bring the process near its limit."""

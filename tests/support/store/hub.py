@@ -15,6 +15,8 @@ from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.memory import ProcessMemory
 from forebay.runtime.tasks import Supervisor
+from forebay.store.broker.shared_publisher import SharedPublisher
+from forebay.store.broker.stream_publisher import StreamPublisher
 from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.losses import loss_subject
 from forebay.store.queueing import queue_process
@@ -59,13 +61,21 @@ def message(address: str, body: bytes, **fields: Any) -> pb.Message:
 class RecordingPublisher:
     """A publisher that records its confirms."""
 
-    def __init__(self, hub: QueueHub, name: str = "", first: int = 1) -> None:
+    def __init__(self, hub: QueueHub, name: str = "", first: int = 1, shared: SharedPublisher | None = None) -> None:
         self.next = first
         self.confirms: list[pb.Confirm] = []
         self.changed = asyncio.Event()
-        self.session = hub.publisher(name, self.changed.set)
+        self.shared = shared or SharedPublisher(hub, hub.loop_pass)
+        self.hub_session = hub.publisher(self.changed.set)
+        self.session = StreamPublisher(self.shared, self.hub_session)
+        self.session.open(name)
 
     def send(self, messages: Sequence[pb.Message]) -> None:
+        self.add(messages)
+        self.shared.flush()
+
+    def add(self, messages: Sequence[pb.Message]) -> None:
+        """Like `send`, but let the messages wait for those of other publishers."""
         self.session.publish(self.next, Messages.of(messages))
         self.next += len(messages)
 

@@ -1,15 +1,23 @@
 """A lone message takes few Python calls and one sync, with every protocol and queue option."""
 
+import asyncio
 import sys
 from collections import Counter
 from contextlib import contextmanager
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from pika.spec import Basic, Confirm
 
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.access.principal import UNRESTRICTED
+from forebay.store.grpc.servicer import StoreServicer
+from forebay.store.queueing.publishing.messages import read_batch
 from support.store.amqp_peer import AmqpPeer
 from support.store.broker import BrokerHarness
-from support.store.hub import RecordingConsumer, RecordingPublisher, message, queue
+from support.store.hub import ACK, RecordingConsumer, message, queue
+from unit.store.grpc.streams import Requests
 from unit.store.mqtt.peers import QOS_1, connect
 
 OPTIONS = {
@@ -52,17 +60,37 @@ async def amqp(core):
     return round_trip
 
 
+class GrpcPeer:
+    """A named publisher and a quiet consumer of one queue, on the handlers of the real streams."""
+
+    def __init__(self, servicer, name):
+        self._name = name
+        start = {"queue": name, "prefetch": 10, "credit": 10, "quiet": True}
+        self._published = Requests()
+        self._settled = Requests(pb.ConsumeRequest(start=start))
+        context = SimpleNamespace(auth_context=dict, peer=lambda: "test")
+        self._confirms = servicer.Publish(self._published, context)
+        self._deliveries = servicer.Consume(self._settled, context)
+
+    async def round_trip(self, number):
+        messages = [message(self._name, b"x", headers={"id": f"task-{number}"}, priority=3)]
+        request = pb.PublishRequest(publisher=self._name, first=number, messages=messages)
+        if number == 1:
+            await anext(self._confirms)
+            await anext(self._deliveries)
+        self._published.send(read_batch(request.SerializeToString()))
+        assert (await anext(self._confirms)).confirms[0].outcome == pb.OUTCOME_CONFIRMED
+        assert pb.ConsumeResponse.FromString(await anext(self._deliveries)).deliveries
+        self._settled.send(pb.ConsumeRequest(credit=1, settlements=[{"first": number, "count": 1, "disposition": ACK}]))
+
+
+def grpc_peers(core, names):
+    servicer = StoreServicer(lambda: core.broker, Mock(), lambda _: UNRESTRICTED, Mock(), list, list)
+    return [GrpcPeer(servicer, name) for name in names]
+
+
 async def grpc(core):
-    publisher = RecordingPublisher(core.hub, "shop")
-    consumer = RecordingConsumer(core.hub, "orders")
-
-    async def round_trip(number):
-        publisher.send([message("orders", b"x", headers={"id": f"task-{number}"}, priority=3)])
-        await publisher.outcomes(number)
-        await consumer.deliveries(number)
-        consumer.settle(number)
-
-    return round_trip
+    return grpc_peers(core, ["orders"])[0].round_trip
 
 
 async def mqtt(core):
@@ -78,7 +106,7 @@ async def mqtt(core):
 
 
 @pytest.mark.parametrize(("settings", "extra_calls"), OPTIONS.values(), ids=OPTIONS)
-@pytest.mark.parametrize(("protocol", "max_calls"), [(amqp, 250), (grpc, 280), (mqtt, 240)])
+@pytest.mark.parametrize(("protocol", "max_calls"), [(amqp, 250), (grpc, 270), (mqtt, 240)])
 async def test_lone_message_takes_few_calls_and_one_sync(protocol, max_calls, settings, extra_calls):
     core = BrokerHarness()
     core.checked = False
@@ -100,3 +128,21 @@ async def test_lone_message_takes_few_calls_and_one_sync(protocol, max_calls, se
     # Timers add work to some round trips, depending on the machine's speed.
     assert min(sync_counts) == 1
     assert 0 < min(call_counts) <= max_calls + extra_calls, calls
+
+
+async def test_grpc_messages_for_many_queues_share_a_batch():
+    names = [f"queue-{number}" for number in range(30)]
+    core = BrokerHarness()
+    core.checked = False
+    await core.open(*map(queue, names))
+    call_counts = []
+    try:
+        peers = grpc_peers(core, names)
+        for number in range(1, 7):
+            with counted_calls() as calls:
+                await asyncio.gather(*(peer.round_trip(number) for peer in peers))
+            call_counts.append(calls.total() / len(names))
+    finally:
+        await core.close()
+    assert calls["MessageRouter.publish"] == 1
+    assert min(call_counts) <= 215, calls

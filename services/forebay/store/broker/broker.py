@@ -31,6 +31,7 @@ from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
 from forebay.store.broker.shared_limits import GroupOwner, SharedLimits
 from forebay.store.broker.shared_publisher import SharedPublisher
+from forebay.store.broker.stream_publisher import StreamPublisher
 from forebay.store.broker.subscription import ConsumerFactory, Receiver, Subscription
 from forebay.store.broker.table import Table
 from forebay.store.broker.undo_copies import UndoCopies
@@ -40,7 +41,6 @@ from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.publishing.router import DELAYED
-from forebay.store.queueing.publishing.session import HubPublisher
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.util.qualified_names import DEFAULT_HOST
@@ -78,7 +78,7 @@ class Broker:
         self.hosts = {DEFAULT_HOST}
         self.loop_pass = hub.loop_pass
         self.publisher = SharedPublisher(hub, self.loop_pass)
-        """The publisher of the protocols other than gRPC."""
+        """The publisher of all protocols."""
         self.gates = defaultdict[str, PublishGate](partial(PublishGate, self.publisher, lambda: hub.blocked))
         """By virtual host."""
         self.payloads = Payloads()
@@ -198,12 +198,13 @@ class Broker:
         return self._hub.max_message_bytes
 
     # Publishing and consuming
-    def open_publisher(self, wake: Callable[[], None]) -> HubPublisher:
+    def open_publisher(self, wake: Callable[[], None]) -> StreamPublisher:
         """Return a publisher for a client that sends batches of its own."""
-        return self._hub.publisher("", wake)
+        return StreamPublisher(self.publisher, self._hub.publisher(wake))
 
     async def last_number(self, publisher: str) -> int | None:
         """Return the highest number that a queue has durably accepted from a publisher, or None."""
+        self.publisher.flush()
         return await self._hub.last_number(publisher)
 
     def has_queue(self, name: str) -> bool:

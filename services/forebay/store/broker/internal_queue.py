@@ -77,7 +77,7 @@ class RunningQueue:
         messages = Messages.of(records)
         messages.targets = [(self._core.spec.name,)] * len(records)
         batch = IncomingBatch(messages, self._core.now_ms, letters=True)
-        self._router.publish(batch, PendingConfirm(0, len(records), 0, lambda _: None), b"", 0)
+        self._router.publish(batch, PendingConfirm(0, len(records), 0, lambda _: None))
 
     async def commit(self) -> None:
         """Wait until all changes so far are durable."""

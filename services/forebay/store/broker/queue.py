@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.backing.run import Run
+from forebay.store.backing.run import Run as Run
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property, partial
@@ -10,15 +10,20 @@ from itertools import chain
 from operator import itemgetter
 from typing import NamedTuple, Protocol
 
+from google.protobuf.message import DecodeError
+
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.broker.requests import Request, merge, share_outcomes
 from forebay.store.queueing.commit.moves import Move
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.loop_pass import INPUT, LoopPass
-from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.messages import Messages, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 from forebay.store.queueing.publishing.session import HubPublisher
 
 MAX_BATCH_BYTES = 1 << 20
+MAX_MERGED_MESSAGES, MAX_MERGED_BYTES = 16, 16 << 10
+"""A larger request is worth a batch of its own."""
 
 
 class Sender(Protocol):
@@ -82,6 +87,8 @@ class SharedPublisher:
         self._pending: list[_Pending] = []
         self._pending_bytes = 0
         self._origins: list[Origin] = []
+        self._requests: dict[Hashable, Request] = {}
+        """The pending requests, by their order; see `publish_request`."""
         self._unconfirmed: dict[Sender | None, deque[_Share]] = defaultdict(deque)
         """By `_Share.order`."""
         self._finished: deque[_Share] = deque()
@@ -91,7 +98,7 @@ class SharedPublisher:
     @cached_property
     def _session(self) -> HubPublisher:
         # Opened late, because the hub checks its memory more often while it has a publisher.
-        return self._hub.publisher("", self._report)
+        return self._hub.publisher(self._report)
 
     @property
     def congested(self) -> bool:
@@ -136,6 +143,59 @@ class SharedPublisher:
         if self._pending_bytes >= MAX_BATCH_BYTES:
             self.flush()
 
+    def publish_request(self, request: Request, order: Hashable) -> None:
+        """Add messages that are not routed yet. Raises `InvalidArgumentError`, and adds none, if one is malformed.
+
+        Requests with an equal `order` reach the queues in separate batches, and in the order of the calls.
+        """
+        if order in self._requests or (self._requests and request.messages.origin):
+            self._flush_requests()
+        if not self._route_if_mergeable(request):
+            self._submit_requests([request])
+            return
+        if not self._requests:
+            self._loop_pass.add(INPUT, self.flush)
+        self._requests[order] = request
+        self._pending_bytes += request.confirm.size_bytes
+        if self._pending_bytes >= MAX_BATCH_BYTES:
+            self.flush()
+
+    def _route_if_mergeable(self, request: Request) -> bool:
+        """Return whether a request is small and waits for the disk anyway, so that sharing a batch delays nothing."""
+        messages = request.messages
+        if request.confirm.count > MAX_MERGED_MESSAGES or request.confirm.size_bytes > MAX_MERGED_BYTES:
+            return False
+        if messages.origin or messages.faults:
+            return False
+        try:
+            read = messages.read
+        except DecodeError:
+            raise malformed_messages() from None
+        router = self._hub.router
+        messages.routes = routes = list(map(router.route, read))
+        for message, names in zip(read, routes, strict=True):
+            if message.transient or not names:
+                return False
+            for name in names:
+                # The Store's own queues serve all tenants, and give one reason for all refusals of a batch.
+                if name not in router.queues or not router.queues[name].spec.durable:
+                    return False
+        return True
+
+    def _flush_requests(self) -> None:
+        requests = list(self._requests.values())
+        self._requests = {}
+        self._submit_requests(requests)
+
+    def _submit_requests(self, requests: Sequence[Request]) -> None:
+        confirms = [request.confirm for request in requests]
+        self._session.submit(merge(requests), partial(self._finish_requests, confirms))
+
+    def _finish_requests(self, confirms: Sequence[PendingConfirm], outcomes: PendingConfirm) -> None:
+        share_outcomes(confirms, outcomes)
+        if self._waiting:
+            asyncio.get_running_loop().call_soon(self.resume)
+
     @contextmanager
     def in_one_move(self) -> Iterator[Move]:
         """Store what a block publishes and acknowledges together. It must not await.
@@ -149,11 +209,13 @@ class SharedPublisher:
 
     def flush(self) -> None:
         """Pass the pending messages to their queues."""
+        self._pending_bytes = 0
+        if self._requests:
+            self._flush_requests()
         if not self._pending:
             return
         pending = self._pending
         self._pending = []
-        self._pending_bytes = 0
         if len(pending) > 1 and (quick := self._senders_without_sync(pending)):
             self._submit([each for each in pending if each[0] not in quick])
             pending = [each for each in pending if each[0] in quick]

@@ -26,15 +26,26 @@ class Intake:
 
     gRPC receives a whole request as soon as it is asked for one, and its size is not known before. So a stream reserves
     the size of its previous request. New streams have a budget of their own, so that idle ones do not delay the
-    others, and reserve the size of a large message.
+    others, and reserve the size of a large message. Most of their requests are small, so that budget grows into the
+    memory that the process is not using.
     """
 
-    def __init__(self, limit: int, largest: int, fits: Callable[[int], bool] = lambda _: True) -> None:
-        """`fits` returns whether the process has memory for receiving that many more bytes."""
+    def __init__(
+        self,
+        limit: int,
+        largest: int,
+        fits: Callable[[int], bool] = lambda _: True,
+        spare: Callable[[], int] = lambda: 0,
+    ) -> None:
+        """`fits` returns whether the process has memory for receiving that many more bytes.
+
+        `spare` returns how many it can receive, with their copies, before it would even come under pressure.
+        """
         self.exhausted = limit <= 0
         """Whether unconfirmed messages use the whole budget."""
         self._limit = limit
         self._fits = fits
+        self._spare = spare
         self._budget = TransferBudget(limit)
         self._openings = TransferBudget(limit)
         self._largest = largest
@@ -46,15 +57,22 @@ class Intake:
 
     def configure(self, limit: int, largest: int) -> None:
         """Set the budget and the size of the largest message. With a budget of 0, no stream reads."""
-        self._limit = self._budget.limit = self._openings.limit = limit
+        self._limit = self._budget.limit = limit
+        self._size_openings()
         self.exhausted = self._budget.pinned >= limit
         self._largest = largest
+
+    def _size_openings(self) -> None:
+        is_calm = self._budget.pinned < self._limit and self._recent < SMALL_BYTES
+        self._openings.limit = max(self._limit, self._spare()) if is_calm else self._limit
 
     def pin(self, size: int) -> None:
         """Count bytes that have been read and are not yet confirmed. A negative size returns them."""
         self._budget.pin(size)
         self._openings.pin(size)
-        self.exhausted = self._budget.pinned >= self._limit
+        was_exhausted, self.exhausted = self.exhausted, self._budget.pinned >= self._limit
+        if self.exhausted and not was_exhausted:
+            self._size_openings()
 
     @property
     def pinned(self) -> int:
@@ -81,6 +99,7 @@ class Intake:
         """Wait until a stream may read. `previous` is the size of its last request, and `end` ends the stream."""
         openings = self._openings
         if not previous:
+            self._size_openings()
             factor = 1.0 if self._recent >= SMALL_BYTES else OPENING_LAPSE
             openings.lapse_factor = min(factor, OPENING_WAITERS / (openings.waiters + 1))
             await openings.acquire(stream, min(max(int(self._recent), FIRST_REQUEST_BYTES), self._largest))
@@ -110,6 +129,8 @@ class Intake:
         self._budget.release(stream)
         self._openings.release(stream)
         self._recent = max(self._recent * DECAY, size)
+        if size >= SMALL_BYTES:
+            self._size_openings()
         # Streams that seemed idle can all start to send at once, faster than the periodic check would notice.
         if size < SMALL_BYTES or not self._large or self._fits(size * len(self._large)):
             return False

@@ -11,14 +11,17 @@ from forebay.runtime.errors import FieldViolation, InvalidArgumentError, Service
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.transfer_budget import TransferBudget
-from forebay.store.broker.queue import Queue
+from forebay.store.broker.queue import Queue, Run
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing.delivery.consumers import MAX_OUTSTANDING, Consumer, Settlement
+from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.spec import QueueSpec
 
 AUTO_PREFETCH = 100
 """The default prefetch of a consumer that does not manage credit."""
 AUTO_CREDIT = 1 << 62
+EARLY_BYTES = 8 << 10
+"""Size of the deliveries that a stream may hold outside the memory budget."""
 NO_CREDIT = "the consumer has no credit, so it gets nothing: set start.auto_credit, or grant credit in a request"
 NO_CREDIT_SECONDS = 10.0
 """Time after which a consumer that has never had credit is logged."""
@@ -37,13 +40,21 @@ class StreamConsumer:
         """Attach to the queue, or raise like `Queue.attach`. A batch holds `budget` until it has been sent."""
         self._budget = budget
         self._queue = queue
+        self._wake_stream = wake
+        self._must_ask = True
+        """Whether the queue may not know that the consumer is waiting for a batch."""
+        self._early: list[Run] = []
+        """Small deliveries that precede the consumer's `batch`. They leave it in line for the next ones."""
+        self._early_first = 0
+        self._early_bytes = 0
         self._credit_is_implied = _implies_auto_credit(start)
         is_automatic = start.auto_credit or self._credit_is_implied
         prefetch = start.prefetch or (AUTO_PREFETCH if is_automatic else 0)
         self._consumer = Consumer(
             start.consumer,
             peer,
-            wake=wake,
+            wake=self._wake,
+            send_now=self._send_now,
             credit=AUTO_CREDIT if is_automatic else start.credit,
             prefetch=(1 << 32) - 1 if start.exclusive and start.unlimited_prefetch else prefetch,
             exclusive=start.exclusive,
@@ -62,6 +73,25 @@ class StreamConsumer:
         if self._notice:
             self._warning = asyncio.get_running_loop().call_later(NO_CREDIT_SECONDS, self._warn_without_credit)
 
+    def _wake(self) -> None:
+        self._must_ask = True
+        self._wake_stream()
+
+    def _send_now(self, size_bytes: int) -> bool:
+        """See `Consumer.send_now`."""
+        consumer = self._consumer
+        count = consumer.outstanding.next - consumer.batch_first
+        early_bytes = self._early_bytes + size_bytes + ENVELOPE_BYTES * count
+        if early_bytes > EARLY_BYTES:
+            return False
+        if not self._early:
+            self._early_first = consumer.batch_first
+        self._early += consumer.batch
+        self._early_bytes = early_bytes
+        consumer.batch = []
+        self._wake_stream()
+        return True
+
     def _warn_without_credit(self) -> None:
         consumer = self._consumer
         if not (consumer.credit or consumer.batch_first):
@@ -74,13 +104,16 @@ class StreamConsumer:
 
     def allow(self, credit: int, credit_bytes: int = 0) -> None:
         """See `ConsumerSession`."""
+        consumer = self._consumer
+        was_limited = consumer.credit <= 0 or consumer.credit_bytes <= 0 or self._credit_is_implied
         if credit and self._credit_is_implied:
             self._credit_is_implied = False
-            self._consumer.credit -= AUTO_CREDIT
-            self._consumer.prefetch = max(self._consumer.prefetch, MAX_OUTSTANDING)
-        self._consumer.credit += credit
-        self._consumer.credit_bytes += credit_bytes
-        self._consumer.wake()
+            consumer.credit -= AUTO_CREDIT
+            consumer.prefetch = MAX_OUTSTANDING
+        consumer.credit += credit
+        consumer.credit_bytes += credit_bytes
+        if was_limited:
+            consumer.wake()
 
     def settle(self, settlements: Sequence[pb.Settlement]) -> None:
         """See `ConsumerSession`."""
@@ -120,11 +153,15 @@ class StreamConsumer:
     def take(self) -> bytes | None:
         """See `ConsumerSession`."""
         consumer = self._consumer
-        if not consumer.batch:
-            self._budget.release(consumer)
-            if not consumer.left:
-                self._queue.want(consumer)
-        delivered = self._deliver() if consumer.batch and not consumer.removing else b""
+        if self._must_ask and not (consumer.batch or self._early):
+            self._ask()
+        delivered = b""
+        if self._early:
+            delivered = self._deliver_early()
+        if not delivered and consumer.batch and not consumer.removing:
+            runs, consumer.batch = consumer.batch, []
+            self._must_ask = True
+            delivered = self._serialize(runs, consumer.batch_first)
         if len(delivered) > BATCH_BYTES // 2:
             return delivered  # Settlements could push it over the receive limit; they follow in the next response.
         is_outdated = self._reported_active is not consumer.active or self._reported_spec is not self._queue.spec
@@ -149,19 +186,36 @@ class StreamConsumer:
             response.requeue_mode = _requeue_mode(self._queue.spec)
         return response
 
-    def _deliver(self) -> bytes:
+    def _ask(self) -> None:
+        """Line up for the next batch. Later small ones are taken from within the queue's call."""
         consumer = self._consumer
-        runs = consumer.batch
-        consumer.batch = []
+        self._must_ask = False
+        self._budget.release(consumer)
+        if not consumer.left:
+            consumer.immediate = False
+            self._queue.want(consumer)
+            consumer.immediate = not consumer.no_ack  # Those wait until their removal is durable.
+
+    def _deliver_early(self) -> bytes:
+        runs, self._early = self._early, []
+        self._early_bytes = 0
+        # The queue has taken them back from a consumer that it has dismissed.
+        return b"" if self._consumer.left else self._serialize(runs, self._early_first)
+
+    def _serialize(self, runs: Sequence[Run], first: int) -> bytes:
         used = sum(run.size_bytes for run in runs) if self._reports_bytes else 0
         try:
-            return self._queue.serialize(runs, consumer.batch_first, used)
+            return self._queue.serialize(runs, first, used)
         except UnavailableError:
             return b""
 
     def leave(self, last_seen: int | None = None) -> None:
         """See `ConsumerSession`."""
         if not self._consumer.left:
+            if self._early:  # As a part of the unsent batch, they return to the queue uncounted.
+                self._consumer.batch[:0] = self._early
+                self._consumer.batch_first = self._early_first
+                self._early = []
             try:
                 self._queue.leave(self._consumer, last_seen)
             except UnavailableError:

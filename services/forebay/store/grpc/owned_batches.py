@@ -8,8 +8,8 @@ from google.protobuf.message import DecodeError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, invalid_field
 from forebay.store.broker.publisher_owners import NameHolder, PublisherOwners
+from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH
 from forebay.store.queueing.publishing.messages import PublishBatch
-from forebay.store.queueing.publishing.session import MAX_PUBLISHER_LENGTH
 
 MAX_OWNER_LENGTH = 64
 

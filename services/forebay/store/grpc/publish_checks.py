@@ -94,25 +94,32 @@ class CheckedBatches:
         """Raise `ServiceError` for a message that is not allowed. Returns whether any is delayed or retained."""
         session = self._session
         restricted = self._session.principal.restricted
-        if messages.plain_address is not None:
+        if len(messages.contents) > 1 and messages.plain_address is not None:
             if restricted:
                 session.check_publish(TOPIC_EXCHANGE, messages.plain_address)
             return False
-        routes = {(each.exchange, each.address) for each in messages.read if each.HasField("exchange")}
-        if restricted:
-            routes |= {(TOPIC_EXCHANGE, each.address) for each in messages.read if not each.HasField("exchange")}
-            routes |= {(each.exchange, key) for each in messages.read for key in copies_of(each)}
-        for exchange, address in routes:
-            session.check_publish(exchange, address)
+        allowed: set[tuple[str, str]] = set()
+        must_prepare = False
         for at, message in enumerate(messages.read):
+            has_exchange = message.HasField("exchange")
+            if has_exchange or restricted:
+                route = message.exchange if has_exchange else TOPIC_EXCHANGE, message.address
+                if route not in allowed:
+                    session.check_publish(*route)
+                    allowed.add(route)
+            for key in copies_of(message) if restricted else ():
+                session.check_publish(message.exchange, key)
             if message.amqp_properties and self._check_properties(message):
                 messages.contents[at] = message.SerializeToString()
-        if (delay_ms := max(each.delay_ms for each in messages.read)) > MAX_DELAY_MS:
-            raise invalid("messages.delay_ms", delay_ms, f"at most {MAX_DELAY_MS}")
-        for_mqtt = [each for each in messages.read if each.retain or each.HasField("mqtt")]
-        for message in for_mqtt:
-            self._check_mqtt(message)
-        return delay_ms > 0 or any(each.retain for each in for_mqtt)
+            if message.delay_ms or message.retain or message.HasField("mqtt"):
+                self._check_delay(message)
+                self._check_mqtt(message)
+                must_prepare |= message.retain or message.delay_ms > 0
+        return must_prepare
+
+    def _check_delay(self, message: pb.Message) -> None:
+        if message.delay_ms > MAX_DELAY_MS:
+            raise invalid("messages.delay_ms", message.delay_ms, f"at most {MAX_DELAY_MS}")
 
     def _check_mqtt(self, message: pb.Message) -> None:
         """Remove a sender that the caller may not state. A message with an origin is stored from its parsed form."""

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from operator import attrgetter
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
@@ -17,6 +18,9 @@ MAX_UNCONFIRMED = 65_536
 """Reading pauses while this many messages await their confirm."""
 MAX_UNCONFIRMED_BYTES = 64 * 1024 * 1024
 """Reading pauses while this many bytes are unconfirmed. A batch that crosses the limit is accepted whole."""
+
+SIZE_OF = attrgetter("size_bytes")
+_COUNT = attrgetter("count")
 
 
 class PublishStream:
@@ -75,14 +79,14 @@ class PublishStream:
         try:
             yield self._response([])
             while not reading.done() or self._written < self._submitted:
+                if not self._wakeup.is_set():
+                    await self._wakeup.wait()
                 self._wakeup.clear()
                 if (confirms := self._session.take()) or self._blocked != self._reported_blocked:
                     for part in split(self._response(confirms)):
                         yield part
-                    self._written += sum(confirm.count for confirm in confirms)
+                    self._written += sum(map(_COUNT, confirms))
                     self._has_capacity.set()
-                else:
-                    await self._wakeup.wait()
             if self._ended:
                 raise self._ended
             await reading
@@ -107,17 +111,17 @@ class PublishStream:
         while self._submitted - self._written >= MAX_UNCONFIRMED:
             self._has_capacity.clear()
             await self._has_capacity.wait()
-        request = await self._intake.read(requests, lambda batch: batch.size_bytes, previous, self._shed)
+        request = await self._intake.read(requests, SIZE_OF, previous, self._shed)
         if request is None:
             return None
         if previous is None:
             self._session.open(request.publisher)
         if not self._has_capacity_now:
             await self._wait_for_capacity(request.size_bytes)
-        if request.messages:
+        if count := len(request.messages.contents):
             self._session.publish(request.first, request.messages)
-            self._submitted += len(request.messages)
-        return request.size_bytes if request.messages else 0
+            self._submitted += count
+        return request.size_bytes if count else 0
 
     @property
     def _has_capacity_now(self) -> bool:

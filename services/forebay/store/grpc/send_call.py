@@ -9,11 +9,11 @@ from google.protobuf.message import DecodeError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, ServiceError, UnavailableError, invalid_field
 from forebay.store.broker.publisher_owners import PublisherOwners
+from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH, MAX_SEQUENCE_NUMBER
 from forebay.store.budgets.intake import Intake
-from forebay.store.grpc.publish_stream import out_of_memory, shutting_down
+from forebay.store.grpc.publish_stream import SIZE_OF, out_of_memory, shutting_down
 from forebay.store.grpc.sessions import PublisherSession
 from forebay.store.queueing.publishing.messages import PublishBatch
-from forebay.store.queueing.publishing.session import MAX_PUBLISHER_LENGTH, MAX_SEQUENCE_NUMBER
 
 MAX_MESSAGES = 1000
 """It keeps the response within gRPC's default receive limit."""
@@ -72,7 +72,7 @@ class SendCall:
         try:
             if not self._refusal:
                 async with asyncio.timeout(None) as self._reading:
-                    request = await self._intake.read(requests, lambda batch: batch.size_bytes, None, self._shed)
+                    request = await self._intake.read(requests, SIZE_OF, None, self._shed)
         except TimeoutError:
             if not self._refusal:
                 raise

@@ -193,10 +193,9 @@ class QueueHub:
         """The budget within which Publish streams read."""
         return self.memory.intake
 
-    def publisher(self, name: str, wake: Callable[[], None]) -> HubPublisher:
-        """Open a publisher session. An empty name disables deduplication."""
+    def publisher(self, wake: Callable[[], None]) -> HubPublisher:
+        """Open a publisher session."""
         session = HubPublisher(
-            name,
             wake,
             self.router.publish,
             self._parse_batch,
@@ -207,9 +206,9 @@ class QueueHub:
         self._publishers[session] = None
         return session
 
-    def _parse_batch(self, messages: Messages, publisher: str, first: int) -> IncomingBatch:
+    def _parse_batch(self, messages: Messages) -> IncomingBatch:
         try:
-            incoming = IncomingBatch(messages, self._now_ms, publisher=publisher, first=first)
+            incoming = IncomingBatch(messages, self._now_ms)
         except DecodeError:
             raise malformed_messages() from None
         self.memory.process.expect(incoming.size_bytes)

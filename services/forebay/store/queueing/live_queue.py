@@ -212,13 +212,10 @@ class LiveQueue:
         self._wakeup.set()
 
     # Publishing
-    def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
+    def admit(self, incoming: IncomingBatch, positions: Sequence[int]) -> Admission:
         """Classify messages of a batch without enqueueing any."""
         core = self.core
-        if incoming.numbers:
-            known = self.sequences.known_numbers(name, incoming.numbers, positions)
-        else:
-            known = self.sequences.known(name, first, positions) if name else frozenset()
+        known = self.sequences.duplicates(incoming, positions) if incoming.numbers or incoming.runs else frozenset()
         spec = core.spec
         if spec.max_bytes is not None and spec.declared:
             self._limiter.measure([incoming.contents[position] for position in positions])
@@ -303,23 +300,11 @@ class LiveQueue:
         self._dispatch()
         return True
 
-    def record_sequences(
-        self, name: bytes, first: int, stream_first: int, admitted: Admission, incoming: IncomingBatch
-    ) -> None:
-        """Note which messages of a named publisher were admitted, before they enter; see `PublisherSequences.take`."""
+    def record_sequences(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
+        """Note which messages of named publishers were admitted, before they enter; see `PublisherSequences.record`."""
         self._has_marks = True
         before = self.sequences.memory_bytes
-        numbers, origin = incoming.numbers, incoming.messages.origin
-        refused = [numbers[at] if numbers else first + at for at in admitted.refused]
-        untaken = sorted([*incoming.untaken, *refused]) if refused else incoming.untaken
-        taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
-        if numbers and origin:
-            taken = [numbers[at] for at in taken]
-            self.sequences.take_numbers(name, taken, stream_first, untaken, ordered=origin.ordered)
-        else:
-            self.sequences.take(name, first, taken, stream_first, untaken)
-        if refused:
-            self.sequences.refuse(name, refused[-1])
+        self.sequences.record(admitted, incoming, origin_first)
         self._grew(max(0, self.sequences.memory_bytes - before))
         self.core.request_commit()
 

@@ -254,12 +254,12 @@ class QueueProcess:
             self.live.sequences.interrupt()
 
     # Publishing
-    def admit(self, incoming: IncomingBatch, positions: Sequence[int], name: bytes, first: int) -> Admission:
+    def admit(self, incoming: IncomingBatch, positions: Sequence[int]) -> Admission:
         """See `LiveQueue.admit`."""
         live = self.live
         if live and not live.failed:
             try:
-                return live.admit(incoming, positions, name, first)
+                return live.admit(incoming, positions)
             except Exception as error:  # noqa: BLE001 - only this queue crashes
                 self._crash(live, error)
         return Admission((), refused=positions, reason=self._unavailable().message, broken=True)
@@ -276,12 +276,14 @@ class QueueProcess:
         confirm.note(lost, REFUSED, self._unavailable().message)
         return confirm.broken.update(lost)
 
-    def record_sequences(
-        self, name: bytes, first: int, stream_first: int, admitted: Admission, incoming: IncomingBatch
-    ) -> None:
-        """Note which messages of a named publisher were admitted, before they enter; see `PublisherSequences.take`."""
-        with suppress(UnavailableError), self.running() as live:
-            live.record_sequences(name, first, stream_first, admitted, incoming)
+    def record_sequences(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
+        """See `LiveQueue.record_sequences`."""
+        live = self.live
+        if live and not live.failed:
+            try:
+                live.record_sequences(admitted, incoming, origin_first)
+            except Exception as error:  # noqa: BLE001 - only this queue crashes
+                self._crash(live, error)
 
     # Consuming
     def attach(self, consumer: Consumer) -> None:

@@ -134,7 +134,7 @@ async def test_a_publisher_is_woken_before_its_message_is_dispatched(queues):
     tap = RecordingConsumer(queues.hub, "q")
     source = RecordingPublisher(queues.hub)
     delivered_at_confirm = []
-    source.session.wake = lambda: delivered_at_confirm.append(queues.status("q").counters.delivered)
+    source.hub_session.wake = lambda: delivered_at_confirm.append(queues.status("q").counters.delivered)
     source.send([message("q", b"x")])
     assert await tap.bodies(1) == [b"x"]
     assert delivered_at_confirm == [0]

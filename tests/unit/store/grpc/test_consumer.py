@@ -77,3 +77,27 @@ async def test_scattered_quiet_acknowledgements_do_not_accumulate(jobs, monkeypa
     for number in (1, 3, 5):
         consumer.settle(number)
     await consumer.until(lambda: consumer.settled == [1, 3, 5])
+
+
+@pytest.mark.parametrize("last_seen", [None, 0])
+async def test_deliveries_that_were_never_sent_return_uncounted(jobs, last_seen):
+    await jobs.hub.queue("jobs").purge()
+    consumer = RecordingConsumer(jobs.hub, "jobs")
+    for body in (b"small", b"too", bytes(20_000)):
+        await jobs.publish("jobs", body)
+    await jobs.until(lambda: jobs.status("jobs").unacked == 3)
+    consumer.session.leave(last_seen)
+    consumer.poll()
+    assert consumer.received == []
+    assert [each.deliveries for each in await RecordingConsumer(jobs.hub, "jobs").deliveries(3)] == [0, 0, 0]
+
+
+async def test_consumer_that_does_not_read_gets_a_bounded_backlog_in_order(jobs):
+    await jobs.hub.queue("jobs").purge()
+    consumer = RecordingConsumer(jobs.hub, "jobs")
+    bodies = [bytes([number]) * 3000 for number in range(6)]
+    for body in bodies:
+        await jobs.publish("jobs", body)
+    assert jobs.status("jobs").unacked == 3
+    assert await consumer.bodies(6) == bodies
+    assert [each.number for each in consumer.received] == [1, 2, 3, 4, 5, 6]

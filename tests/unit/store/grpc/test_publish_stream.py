@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import transfer_budget
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.store.budgets.intake import Intake
 from forebay.store.grpc import publish_stream
@@ -290,3 +291,24 @@ async def test_a_large_request_is_published_only_after_the_streams_that_it_displ
     assert displaced.task.exception().reason == "MEMORY_EXHAUSTED"
     assert intake.pinned == 0
     reader.task.cancel()
+
+
+@pytest.mark.parametrize(
+    ("change", "admitted"),
+    [
+        (lambda _: None, 10),
+        (lambda intake: intake.end_read("large", 100_000), 2),
+        (lambda intake: intake.pin(2 << 20), 0),
+        (lambda intake: intake.configure(0, 1 << 20), 0),
+    ],
+    ids=["calm", "large requests arrive", "budget exhausted", "under pressure"],
+)
+async def test_new_streams_read_together_as_far_as_spare_memory_holds_large_requests(change, admitted, monkeypatch):
+    monkeypatch.setattr(transfer_budget, "LAPSE_SECONDS", 1e6)
+    intake = Intake(2 << 20, 1 << 20, spare=lambda: 10 << 20)
+    change(intake)
+    openings = [asyncio.ensure_future(intake.begin_read(stream, None, lambda: None)) for stream in range(20)]
+    await settle()
+    assert sum(each.done() for each in openings) == admitted
+    for each in openings:
+        each.cancel()

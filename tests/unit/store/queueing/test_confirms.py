@@ -75,13 +75,12 @@ def test_confirms_are_emitted_in_order_with_adjacent_ranges_merged():
         batch.note(range(batch.count), CONFIRMED)
         window.add(batch)
     batches[1].close()
-    assert (window.take(), window.count, window.due) == ([], 6, False)
+    assert (window.take(), window.count) == ([], 6)
     batches[0].close()
     (run,) = window.take()
     assert (run.first, run.count, run.outcome) == (1, 5, CONFIRMED)
     assert window.count == 1
     batches[2].close()
-    assert window.due
     assert codes(window.take()) == [CONFIRMED]
     assert window.count == 0
 

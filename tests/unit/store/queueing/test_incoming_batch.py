@@ -5,12 +5,15 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.numbering import NumberedRun, Numbering
 from forebay.store.queueing.publishing.router import fanouts
 
 
 def incoming_batch(*messages, publisher="", first=0, **options):
     taken = Messages.of(messages or [pb.Message(address="a")])
-    batch = IncomingBatch(taken, 1234, publisher=publisher, first=first, **options)
+    if publisher:
+        taken.runs = [NumberedRun(Numbering(publisher, publisher.encode(), first), range(len(taken)), first)]
+    batch = IncomingBatch(taken, 1234, **options)
     batch.ids = [number.to_bytes(16, "big") for number in range(len(batch))]
     return batch
 

@@ -36,7 +36,7 @@ async def requests(count):
 
 
 def fake_process(pressure):
-    return SimpleNamespace(expect=int, pressure=lambda: pressure, can_receive=lambda _: True)
+    return SimpleNamespace(expect=int, pressure=lambda: pressure, can_receive=lambda _: True, spare=int)
 
 
 def relay_streams(stack, process, reading, count):

@@ -28,7 +28,7 @@ class MemoryControl:
         self.queues = MemoryMonitor()
         self.check_listeners: list[Callable[[], None]] = []
         """Called at each check, so that a burst cannot outrun the limits of its virtual host."""
-        self.intake = Intake(shares.intake, shares.largest_message, process.can_receive)
+        self.intake = Intake(shares.intake, shares.largest_message, process.can_receive, process.spare)
         self.deliveries = TransferBudget(shares.deliveries)
         self.shares = shares
         self.process = process

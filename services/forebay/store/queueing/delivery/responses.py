@@ -25,14 +25,18 @@ def deliveries(runs: Sequence[Run], first: int, position: Callable[[Span], int],
     """
     chunks = [pb.ConsumeResponse(credit_bytes=credit_bytes).SerializeToString()] if credit_bytes else []
     for run in runs:
-        if run.contents is not None:
+        if run.contents is not None and len(run.ids) == 1 and not run.deliveries:
+            head = pb.Delivery(number=first, position=position(run.span)).SerializeToString()
+            head += proto_wire.field_header(_FIELDS["message"], run.sizes[0])
+            chunks += proto_wire.field_header(DELIVERIES, len(head) + run.sizes[0]), head, run.contents[0]
+        elif run.contents is not None:
             heads = _heads(run, first, position(run.span))
             part = [b""] * (3 * len(heads))
             part[::3] = proto_wire.field_headers(DELIVERIES, map(add, map(len, heads), run.sizes))
             part[1::3] = heads
             part[2::3] = run.contents
             chunks += part
-        first += len(run) if first else 0
+        first += len(run.ids) if first else 0
     return b"".join(chunks)
 
 

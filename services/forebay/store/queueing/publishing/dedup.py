@@ -5,7 +5,9 @@ from collections.abc import Callable, Mapping, Sequence, Set
 
 from forebay.msgstore.queue_index.marks import FORGET, MAX_MARKS, PINNED, REMOVED
 from forebay.msgstore.queue_index.records import ranges
+from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.gaps import SequenceGaps
+from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 
 REMEMBERED_RUNS = 2048
 """Runs of consecutive numbers that stay apart for a publisher that numbers its messages itself."""
@@ -81,6 +83,36 @@ class PublisherSequences:
         """Return the number of publishers that were forgotten since the last call."""
         forgotten, self._forgotten = self._forgotten, 0
         return forgotten
+
+    def duplicates(self, incoming: IncomingBatch, positions: Sequence[int]) -> Set[int]:
+        """Return those of a batch's positions whose messages the queue has taken before."""
+        if incoming.numbers:
+            return self.known_numbers(incoming.origin_name, incoming.numbers, positions)
+        found: set[int] = set()
+        for run, own in incoming.by_run(positions).items():
+            if self._highest.get(run.numbering.key, -1) >= run.base + own[0]:
+                found |= self.known(run.numbering.key, run.base, own)
+        return found
+
+    def record(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
+        """Note what the queue takes and refuses of a batch. `origin_first` is the `stream_first` of its origin."""
+        taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
+        if (numbers := incoming.numbers) and (origin := incoming.messages.origin):
+            name = incoming.origin_name
+            refused = [numbers[at] for at in admitted.refused]
+            untaken = sorted([*incoming.untaken, *refused])
+            self.take_numbers(name, [numbers[at] for at in taken], origin_first, untaken, ordered=origin.ordered)
+            if refused:
+                self.refuse(name, refused[-1])
+            return
+        refusals = incoming.by_run(admitted.refused) if admitted.refused else {}
+        for run, own in incoming.by_run(taken).items():
+            missed = run.untaken
+            if run in refusals:
+                missed = sorted([*missed, *(run.base + at for at in refusals[run])])
+            self.take(run.numbering.key, run.base, own, run.numbering.taken_from, missed)
+        for run, own in refusals.items():
+            self.refuse(run.numbering.key, run.base + own[-1])
 
     def known(self, name: bytes, first: int, positions: Sequence[int]) -> Set[int]:
         """Return the positions of a batch's duplicates. `first` is the number of the message at position 0."""

@@ -4,6 +4,7 @@ from array import array
 from collections.abc import Sequence, Set
 from copy import copy
 from functools import lru_cache
+from itertools import groupby
 from operator import add, attrgetter, methodcaller
 
 from forebay.msgstore import embeds
@@ -13,6 +14,7 @@ from forebay.runtime.grpc import proto_wire
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.queueing import expiry
 from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.numbering import NumberedRun
 
 _TRANSIENT = attrgetter("transient")
 _HAS_TTL = methodcaller("HasField", "ttl_ms")
@@ -24,15 +26,10 @@ _cached_varint = lru_cache(maxsize=1)(proto_wire.varint)
 
 
 class IncomingBatch:
-    """One batch from one publisher. Messages are identified by their zero-based position."""
+    """One batch from any number of publishers. Messages are identified by their zero-based position."""
 
-    def __init__(
-        self, messages: Messages, taken_ms: int, *, publisher: str = "", first: int = 0, letters: bool = False
-    ) -> None:
-        """`first` is the sequence number of the first message, used only with a named publisher.
-
-        `letters` marks a batch of dead letters, which keep their `deaths` history.
-        """
+    def __init__(self, messages: Messages, taken_ms: int, *, letters: bool = False) -> None:
+        """`letters` marks a batch of dead letters, which keep their `deaths` history."""
         self.taken_ms = taken_ms
         self.messages = messages
         self.letters = letters
@@ -41,17 +38,23 @@ class IncomingBatch:
         count = len(messages.contents)
         self.positions = range(count)
         """The positions of all messages."""
-        address = None if messages.targets else messages.plain_address
+        address = None if messages.targets or messages.routes else messages.plain_address
         contents = messages.contents
         if address is None:
             contents = contents if letters or messages.targets else _without_server_fields(messages)
         origin = messages.origin
         self.numbers = list(origin.numbers) if origin else None
-        """The number of each message, if they are not consecutive from `first`."""
-        self.needs_commit = bool(origin or publisher or letters)
+        """The number of each message, if the batch has an origin."""
+        self.origin_name = origin.publisher.encode() if origin else b""
+        self.runs = messages.runs
+        self._run_at: list[NumberedRun | None] = []
+        """The run of each message, unless one has them all."""
+        self.needs_commit = bool(origin or self.runs or letters)
         """Whether even its transient messages wait for a commit."""
-        if origin or publisher:
-            fields = server_fields(taken_ms, origin.publisher if origin else publisher, first, count, self.numbers)
+        if origin:
+            fields = server_fields(taken_ms, origin.publisher, 0, count, self.numbers)
+        elif self.runs:
+            fields = self._number_runs()
         else:
             fields = [_taken_field(taken_ms) + _ANONYMOUS] * count
         self.contents = [*map(add, contents, fields)]
@@ -66,10 +69,29 @@ class IncomingBatch:
         self.ids: list[bytes] = []
         """16-byte message IDs, assigned by the exchange."""
         self.untaken: Sequence[int] = ()
-        """Ascending numbers of a named publisher's messages that no queue took, set by the exchange."""
+        """Ascending numbers of an origin's messages that no queue took, set by the router."""
 
     def __len__(self) -> int:
         return len(self.contents)
+
+    def _number_runs(self) -> list[bytes]:
+        """Return the fields that the store sets in each message, and note the runs of the messages."""
+        count = len(self.positions)
+        if len((run := self.runs[0]).positions) == count:
+            return server_fields(self.taken_ms, run.numbering.name, run.base, count)
+        fields = [_taken_field(self.taken_ms) + _ANONYMOUS] * count
+        self._run_at = [None] * count
+        for run in self.runs:
+            start, stop = run.positions.start, run.positions.stop
+            fields[start:stop] = server_fields(self.taken_ms, run.numbering.name, run.base + start, stop - start)
+            self._run_at[start:stop] = [run] * (stop - start)
+        return fields
+
+    def by_run(self, positions: Sequence[int]) -> dict[NumberedRun, Sequence[int]]:
+        """Divide ascending positions among the runs. Those of anonymous messages are left out."""
+        if not self._run_at:
+            return {self.runs[0]: positions} if positions else {}
+        return {run: list(group) for run, group in groupby(positions, self._run_at.__getitem__) if run}
 
     def with_messages(self, messages: Messages) -> "IncomingBatch":
         """Return a batch with edited copies of `contents`."""

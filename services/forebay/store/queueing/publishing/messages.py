@@ -10,6 +10,7 @@ from forebay.pb.store.v1.octets_pb2 import PublishOctets
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError
 
 if TYPE_CHECKING:
+    from forebay.store.queueing.publishing.numbering import NumberedRun
     from forebay.store.queueing.publishing.pending_confirm import Fault
 
 MAX_COMPARED_BYTES = 64 << 10
@@ -28,6 +29,10 @@ class Messages:
         self._read = read
         self.targets: list[tuple[str, ...]] | None = None
         """The queues of each message, if it has been routed already. `read` may then omit the bodies."""
+        self.routes: list[tuple[str, ...]] | None = None
+        """Like `targets`, for complete messages that still need every check of unrouted ones."""
+        self.runs: Sequence[NumberedRun] = ()
+        """The messages of named streams, in order. No name has two runs."""
         self.faults: dict[int, Fault] = {}
         """The reasons for refusing some messages, by position. Empty messages stand in for those."""
 

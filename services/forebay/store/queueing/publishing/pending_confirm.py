@@ -1,7 +1,7 @@
 """Collects the outcomes of published batches from their target queues, and releases them in publish order."""
 
 from collections import deque
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from typing import NamedTuple
@@ -85,6 +85,15 @@ class PendingConfirm:
             if self._codes[position] == CONFIRMED:
                 self._codes[position] = FORWARDED if position in forwarded else UNROUTED
 
+    def adopt(self, start: int, batch: "PendingConfirm") -> None:
+        """Take the outcomes from a finished batch that has these messages from position `start` on, and finish."""
+        self._codes = batch._codes[start : start + self.count]
+        self._highest = max(self._codes)
+        if reasons := batch._reasons:
+            self._reasons = {at: reasons[start + at] for at in range(self.count) if start + at in reasons}
+        self._waiting = 0
+        self._done(self)
+
     def wait(self) -> None:
         """Add a pending operation, to be completed with `close`."""
         self._waiting += 1
@@ -108,17 +117,18 @@ class PendingConfirm:
         reason = self._reasons.get(position, "")
         return TooLarge(reason) if self._codes[position] == TOO_LARGE else reason
 
-    def outcomes(self) -> Iterator[OutcomeRange]:
-        """Yield all outcomes, in order."""
+    def outcomes(self) -> list[OutcomeRange]:
+        """Return all outcomes, in order."""
         codes = self._codes
         if codes.count(codes[0]) == self.count and not self._reasons:
-            yield OutcomeRange(self.first, self.count, codes[0])
-            return
+            return [OutcomeRange(self.first, self.count, codes[0])]
+        runs = []
         number = self.first
         for (code, reason), group in groupby(range(self.count), lambda at: (codes[at], self._reasons.get(at, ""))):
             count = sum(1 for _ in group)
-            yield OutcomeRange(number, count, code, reason)
+            runs.append(OutcomeRange(number, count, code, reason))
             number += count
+        return runs
 
 
 @dataclass(slots=True)
@@ -152,15 +162,10 @@ class ConfirmWindow:
         self._confirms.append(confirm)
         self.count += confirm.count
 
-    @property
-    def due(self) -> bool:
-        """Whether `take` would return anything."""
-        return bool(self._confirms) and self._confirms[0].finished
-
     def take(self) -> list[OutcomeRange]:
         """Remove the leading finished batches and return their outcomes, merging equal adjacent ranges."""
         runs: list[OutcomeRange] = []
-        while self.due:
+        while self._confirms and self._confirms[0].finished:
             confirm = self._confirms.popleft()
             self.count -= confirm.count
             for run in confirm.outcomes():

@@ -66,17 +66,14 @@ class MessageRouter:
         self._origins: dict[bytes, int] = {}
         """For each recent origin with a message that was refused or unrouted: the number after the highest one."""
 
-    def publish(self, incoming: IncomingBatch, confirm: PendingConfirm, name: bytes, stream_first: int) -> int:
-        """Route a batch and record its outcomes in `confirm`. `name` is the publisher's, or empty.
-
-        Returns `stream_first` for the next batch: the number from which a queue has taken each message.
-        """
+    def publish(self, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
+        """Route a batch and record its outcomes in `confirm`."""
         incoming.ids = self._new_ids(len(incoming.contents))
         shares = self._shares(incoming)
         if incoming.oversized or incoming.messages.faults:
             shares = _without_refused(shares, incoming.oversized, TOO_LARGE, confirm)
             shares = _without_refused(shares, incoming.messages.faults, REFUSED, confirm)
-        admitted = [(queue, queue.admit(incoming, positions, name, confirm.first)) for queue, positions in shares]
+        admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares]
         for rule in self.rules:
             if rule.active:
                 rule.review(incoming, admitted)
@@ -88,25 +85,30 @@ class MessageRouter:
         if has_refusals and incoming.messages.targets:
             withdraw_refused(incoming.messages.targets, admitted, confirm)
         targets = fanouts(shares, len(incoming.contents))
-        if name:
-            if 0 in (takers := _takers(targets, admitted, passing)):
-                # A queue may be bound to that address later, and must not take the message for a duplicate then.
-                numbers = incoming.numbers or range(confirm.first, confirm.first + len(incoming.contents))
-                incoming.untaken = [number for number, count in zip(numbers, takers, strict=True) if not count]
-            taken_from = (
-                self._origin_first(name, incoming.numbers, incoming.untaken, admitted)
-                if incoming.numbers
-                else stream_first
-            )
-            for queue, admission in admitted:
-                taken = _without_passing(admission) if admission.passing else admission
-                queue.record_sequences(name, confirm.first, taken_from, taken, incoming)
+        if incoming.numbers or incoming.runs:
+            self._record_numbers(incoming, admitted, _takers(targets, admitted, passing))
         self._enter(incoming, confirm, admitted, targets)
         if passing:
             forwarded = {at for _, admission in admitted for at in admission.forwarded}
             confirm.note_unrouted((at for at in passing if targets[at] == 1), forwarded)
         confirm.close()
-        return incoming.untaken[-1] + 1 if incoming.untaken and not incoming.numbers else stream_first
+
+    def _record_numbers(self, incoming: IncomingBatch, admitted: Admitted, takers: Sequence[int]) -> None:
+        """Tell the queues which numbers they are about to store. `takers` is as from `_takers`."""
+        # A queue may be bound to an address later, and must not take a message that nobody took for a duplicate then.
+        runs_with_untaken = incoming.runs if 0 in takers else ()
+        for run in runs_with_untaken:
+            run.untaken = [run.base + at for at in run.positions if not takers[at]]
+        origin_first = 0
+        if incoming.numbers:
+            incoming.untaken = [number for number, count in zip(incoming.numbers, takers, strict=True) if not count]
+            origin_first = self._origin_first(incoming.origin_name, incoming.numbers, incoming.untaken, admitted)
+        for queue, admission in admitted:
+            taken = _without_passing(admission) if admission.passing else admission
+            queue.record_sequences(taken, incoming, origin_first)
+        for run in runs_with_untaken:
+            if run.untaken:
+                run.numbering.taken_from = run.untaken[-1] + 1
 
     def _origin_first(self, name: bytes, numbers: Sequence[int], untaken: Sequence[int], admitted: Admitted) -> int:
         """Return the `stream_first` of an origin, whose batches may come in any streams, and note it for the next."""
@@ -132,7 +134,7 @@ class MessageRouter:
         incoming = IncomingBatch(Messages.of(letters), taken_ms, letters=True)
         allowed = ((queue, _without_cycles(queue, incoming, incoming.positions)) for queue in targets)
         shares = [(queue, positions) for queue, positions in allowed if positions]
-        admitted = [(queue, queue.admit(incoming, positions, b"", 0)) for queue, positions in shares]
+        admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares]
         if refusal := _first_refusal(admitted):
             if not refusal.letters:
                 return refusal
@@ -160,7 +162,7 @@ class MessageRouter:
         shares = [(queue, _without_cycles(queue, incoming, positions)) for queue, positions in shares]
         while True:
             shares = [(queue, [at for at in positions if at not in parked]) for queue, positions in shares]
-            admitted = [(queue, queue.admit(incoming, positions, b"", 0)) for queue, positions in shares if positions]
+            admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares if positions]
             if not (refusal := _first_refusal(admitted)):
                 break
             parked.update(*(admission.refused for _, admission in admitted))
@@ -190,8 +192,8 @@ class MessageRouter:
     def _shares(self, incoming: IncomingBatch) -> Shares:
         """Return each target queue with the positions of its messages, in order."""
         messages = incoming.messages
-        if messages.targets:
-            targets = messages.targets
+        if routed := messages.targets or messages.routes:
+            targets = routed
         elif messages.plain_address is not None:
             targets = [self.topology.route(None, messages.plain_address)]
         else:

@@ -26,7 +26,7 @@ class PublishRelay:
     def __init__(self, process: ProcessMemory = PROCESS) -> None:
         self.shares = MemoryShares.of(StoreSpec())
         self._process = process
-        self._intake = Intake(self.shares.intake, self.shares.largest_message, process.can_receive)
+        self._intake = Intake(self.shares.intake, self.shares.largest_message, process.can_receive, process.spare)
         self._streams = 0
         self._pinned: dict[Any, int] = {}
         """The size of each call's request that waits for the primary, while it counts against the budget."""

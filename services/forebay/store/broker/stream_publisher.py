@@ -1,0 +1,131 @@
+"""A gRPC call's part of the shared publisher: validates sequence numbers, and returns confirms in order."""
+
+from operator import lt
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError, invalid_field
+from forebay.store.broker.requests import Request
+from forebay.store.broker.shared_publisher import SharedPublisher
+from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.numbering import Numbering
+from forebay.store.queueing.publishing.pending_confirm import (
+    CONFIRMED,
+    DUPLICATE,
+    FORWARDED,
+    REFUSED,
+    TOO_LARGE,
+    UNROUTED,
+    ConfirmWindow,
+    Fault,
+    OutcomeRange,
+    PendingConfirm,
+)
+from forebay.store.queueing.publishing.session import HubPublisher
+
+MAX_SEQUENCE_NUMBER = (1 << 64) - 1
+MAX_PUBLISHER_LENGTH = 255
+
+_OUTCOMES = {
+    UNROUTED: pb.OUTCOME_UNROUTED,
+    FORWARDED: pb.OUTCOME_UNROUTED,
+    DUPLICATE: pb.OUTCOME_DUPLICATE,
+    CONFIRMED: pb.OUTCOME_CONFIRMED,
+    REFUSED: pb.OUTCOME_REFUSED,
+    TOO_LARGE: pb.OUTCOME_REFUSED,
+}
+
+
+class StreamPublisher:
+    """A `PublisherSession`."""
+
+    def __init__(self, shared: SharedPublisher, session: HubPublisher) -> None:
+        """The session's `wake` is also called when `take` has outcomes or `unconfirmed_bytes` decreases."""
+        self.unconfirmed_bytes = 0
+        self._shared = shared
+        self._session = session
+        self._name = ""
+        self._numbering: Numbering | None = None
+        self._window = ConfirmWindow()
+        self._next: int | None = None
+
+    @property
+    def unconfirmed(self) -> int:
+        """Number of messages whose outcome has not been taken yet."""
+        return self._window.count
+
+    def open(self, name: str) -> None:
+        """See `PublisherSession`."""
+        if len(name) > MAX_PUBLISHER_LENGTH:
+            problem = f"has {len(name)} characters: use at most {MAX_PUBLISHER_LENGTH}"
+            raise InvalidArgumentError(f"publisher {problem}", violations=[FieldViolation("publisher", problem)])
+        self._name = name
+
+    def publish(self, first: int, messages: Messages) -> None:
+        """See `PublisherSession`."""
+        count = len(messages.contents)
+        if first != self._next or first + count > MAX_SEQUENCE_NUMBER:
+            self._check(first, count)
+        if messages.origin:
+            _check_origin(messages.origin, count)
+        if self._name and self._next is None:
+            self._numbering = Numbering(self._name, self._name.encode(), first)
+        confirm = PendingConfirm(first, count, sum(map(len, messages.contents)), self._done)
+        request = Request(messages, confirm, None if messages.origin else self._numbering)
+        # A reconnect must not share a batch with the stream that it replaces, or their duplicates would be stored.
+        self._shared.publish_request(request, self._name or self)
+        self._next = first + count
+        self.unconfirmed_bytes += confirm.size_bytes
+        self._window.add(confirm)
+
+    def _check(self, first: int, count: int) -> None:
+        if self._next is not None and first != self._next:
+            raise invalid_field(
+                "first",
+                f"{first} is not the next number: expected {self._next}, as a stream's numbers must be consecutive",
+            )
+        if first + count - 1 > MAX_SEQUENCE_NUMBER:
+            raise invalid_field(
+                "first", f"{first} is too high: the last number of a batch must not exceed {MAX_SEQUENCE_NUMBER}"
+            )
+
+    def _done(self, confirm: PendingConfirm) -> None:
+        self.unconfirmed_bytes -= confirm.size_bytes
+        self._session.unconfirmed += confirm.count
+        self._session.wake()
+
+    def take(self) -> list[pb.Confirm]:
+        """See `PublisherSession`. Outcomes are held back while too few replicas are in sync."""
+        if self._session.may_confirm:
+            before = self._window.count
+            runs = self._window.take()
+            self._session.unconfirmed -= before - self._window.count
+            return list(map(_confirm, runs))
+        if self._session.has_ended:
+            raise UnavailableError("the store is shutting down: republish the unconfirmed messages", retry_after=0.1)
+        return []
+
+    def close(self) -> None:
+        """See `PublisherSession`."""
+        self._session.close()
+
+
+def _confirm(run: OutcomeRange) -> pb.Confirm:
+    confirm = pb.Confirm(first=run.first, count=run.count, outcome=_OUTCOMES[run.outcome])
+    if run.outcome != CONFIRMED:
+        confirm.reason = run.reason
+        confirm.too_large = run.outcome == TOO_LARGE
+        confirm.code = run.reason.code if isinstance(run.reason, Fault) else 0
+        confirm.forwarded = run.outcome == FORWARDED
+    return confirm
+
+
+def _check_origin(origin: pb.Origin, count: int) -> None:
+    if not 0 < len(origin.publisher) <= MAX_PUBLISHER_LENGTH:
+        raise invalid_field(
+            "origin.publisher", f"has {len(origin.publisher)} characters: use 1 to {MAX_PUBLISHER_LENGTH}"
+        )
+    numbers = list(origin.numbers)
+    if len(numbers) != count:
+        raise invalid_field("origin.numbers", f"has {len(numbers)} numbers for {count} messages: send one for each")
+    if not all(map(lt, numbers, numbers[1:])):
+        raise invalid_field("origin.numbers", "is not strictly ascending: start a new request where the numbers fall")
