@@ -1,14 +1,13 @@
 """Collects the damage that is found in a data directory, on any thread, until its owner has dealt with it."""
 
 import asyncio
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from threading import Lock
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from forebay.msgstore import recorded_places
 from forebay.msgstore.disk import Disk
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 MARKER = "damaged"
 """An empty file that exists while damage is pending. A record is discarded only once, so a crash must leave a trace."""
@@ -29,6 +28,8 @@ class Findings(NamedTuple):
     by_owner: dict[str, Finding]
     reports: int
     """The number of reports so far."""
+    places: Collection[str] = ()
+    """Those that were counted for the first time."""
 
 
 class DamageLog:
@@ -41,26 +42,64 @@ class DamageLog:
         self._disk = disk
         self._lock = Lock()
         self._found = {"": Finding(records=1)} if self.pending else {}
+        self._marked = self.pending
+        self._recorded = dict.fromkeys(recorded_places.read(disk) if disk else ())
+        self._counted = set(self._recorded)
+        """The places that are recorded, or about to be."""
+        self._new_places: list[str] = []
         self._reports = 0
         self._wake: Callable[[], object] | None = None
 
-    def add(self, owner: str = "", *, messages: int = 0, records: int = 0) -> None:
+    def add(self, owner: str = "", *, messages: int = 0, records: int = 0, places: Collection[str] = ()) -> None:
         """Report damage. `owner` is, for example, the directory of an index; it is empty for shared files.
 
-        The first report blocks for one sync.
+        `add_places` will not count the `places` again. The first report blocks for one sync.
         """
         with self._lock:
-            first = not self.pending
-            self.pending = True
-            if self._disk and first:
-                with suppress(OSError):
-                    self._disk.create(MARKER).close()
-                    self._disk.sync_folder()
-            self._reports += 1
-            known = self._found.get(owner, Finding())
-            self._found[owner] = Finding(known.messages + messages, known.records + records)
-            if self._wake:
-                self._wake()
+            self._count_places(places)
+            self._report(owner, Finding(messages, records), mark=True)
+
+    def add_places(self, owner: str, places: Collection[str]) -> None:
+        """Report damaged records that stay on disk, if there are any. A place begins with its file, if it has one.
+
+        Each is counted once. It is pending whenever it is found, so that another replica can still repair it.
+        """
+        if places:
+            with self._lock:
+                new = self._count_places(places)
+                self._report(owner, Finding(records=new), mark=bool(new))
+
+    def _count_places(self, places: Collection[str]) -> int:
+        new = [place for place in places if place not in self._counted]
+        self._counted.update(new)
+        self._new_places += new
+        return len(new)
+
+    def _report(self, owner: str, finding: Finding, *, mark: bool) -> None:
+        self.pending = True
+        if self._disk and mark and not self._marked:
+            with suppress(OSError):
+                self._disk.create(MARKER).close()
+                self._marked = True
+                self._disk.sync_folder()
+        self._reports += 1
+        known = self._found.get(owner, Finding())
+        self._found[owner] = Finding(known.messages + finding.messages, known.records + finding.records)
+        if self._wake:
+            self._wake()
+
+    def forget(self, prefix: str) -> None:
+        """Forget the places in files that are about to be replaced, where damage would be new. Blocks."""
+        with self._lock:
+            gone = {place for place in self._counted if place.startswith(prefix)}
+            if gone:
+                self._counted -= gone
+                self._save_places([place for place in self._recorded if place not in gone])
+
+    def _save_places(self, places: Collection[str]) -> None:
+        self._recorded = dict.fromkeys(places)
+        if self._disk:
+            recorded_places.write(self._disk, self._recorded)
 
     async def wait(self) -> None:
         """Return when damage is pending. Only one task may wait."""
@@ -80,14 +119,18 @@ class DamageLog:
         """Return what has been found since the last call. It stays pending until `settle`."""
         with self._lock:
             found, self._found = self._found, {}
-            return Findings(found, self._reports)
+            places, self._new_places = self._new_places, []
+            return Findings(found, self._reports, places)
 
     def settle(self, findings: Findings, *, durable: bool) -> None:
         """Note that findings have been recorded. Unless that record is `durable`, the next start reports damage too."""
         with self._lock:
+            if durable and findings.places:
+                self._save_places([*self._recorded, *filter(self._counted.__contains__, findings.places)])
             if findings.reports < self._reports:
                 return
             self.pending = False
             if self._disk and durable:
+                self._marked = False
                 with suppress(OSError):
                     self._disk.unlink(MARKER)

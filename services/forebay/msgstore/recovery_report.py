@@ -37,6 +37,10 @@ class RecoveryReport:
     if TYPE_CHECKING:  # the former name
         octets: int = field(default=0, kw_only=True)
 
+    def places(self) -> list[str]:
+        """Return the places of the listed ranges, except for incomplete writes."""
+        return [damage.place for damage in self.damages if not damage.torn]
+
     def add(self, damages: Sequence[Damage]) -> None:
         """Count, list and log a file's damaged ranges."""
         torn = sum(damage.torn for damage in damages)

@@ -51,6 +51,11 @@ class Damage(NamedTuple):
     torn: bool
     """The range is at the end of the file, so it is probably an unconfirmed write that a crash interrupted."""
 
+    @property
+    def place(self) -> str:
+        """Identifies it for `DamageLog.add_places`."""
+        return f"{self.file} {self.offset} {self.size}"
+
     def describe(self) -> str:
         """Return a line for a report."""
         return f"{self.file}: {self.size} bytes at offset {self.offset} are damaged"

@@ -245,10 +245,10 @@ class Storage:
         """Whether references must be recounted before publishing, as after an unclean shutdown."""
         return not self.bodies.complete
 
-    async def recount(self, queues: Sequence[BackingQueue | QueueIndex], detached: Sequence[str]) -> list[int]:
+    async def recount(self, queues: Sequence[BackingQueue | QueueIndex], detached: Sequence[str]) -> list[list[bytes]]:
         """Count the references of the open queues and of the others, which are given by uid.
 
-        Returns the number of missing bodies for each open queue.
+        Returns the IDs of the missing bodies for each open queue.
         Raises `MessageStoreError` or `OSError` if a queue cannot be read.
         """
         others = await in_thread(
@@ -260,8 +260,8 @@ class Storage:
         self.bodies.counted, self.bodies.complete = True, not missing
         log.info("message references recounted", queues=len(queues), missing=len(missing))
         if not missing:
-            return [0] * len(queues)
-        return await in_thread(lambda: [sum(id in missing for id, _ in queue.references()) for queue in queues])
+            return [[] for _ in queues]
+        return await in_thread(lambda: [[id for id, _ in queue.references() if id in missing] for queue in queues])
 
     def _preload(self, directory: str) -> QueueIndex:
         """Open an index, and keep it open for its queue, because recovery reports damage only once. Blocks."""

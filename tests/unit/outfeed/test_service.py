@@ -471,7 +471,6 @@ async def test_losses_are_reported_after_a_restart_until_they_are_cleared(env, f
             feed = fake_connections.last.feed
             feed.settle(Outcome.MISSING, feed.take(1), "")
         await eventually(lambda: reasons(service) == lost, within=30)
-    path.unlink(missing_ok=True)  # so that the next start cannot find the damage again
     async with running() as service:
         assert [reason for reason in reasons(service) if reason in lost] == lost
         await service._lifecycle.clear_losses()

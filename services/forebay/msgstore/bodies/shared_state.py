@@ -218,9 +218,9 @@ class SharedState:
             size = self.index.delete_object(id, location)
             if size is None:
                 return
-            self._damage.add(records=1)
-            self.stats.damaged += 1
             name = self.files[location >> OFFSET_BITS].name
+            self._damage.add(records=1, places=[f"{name} {location % (1 << OFFSET_BITS)}", id.hex()])
+            self.stats.damaged += 1
             self._drop([(location, size)])
         log.error("discarded a damaged message", id=id.hex(), file=name, reason=reason)
 
@@ -387,8 +387,7 @@ class SharedState:
                 counted = self.index.count(needed)
             missing += [id for exists, (id, _) in zip(counted, needed, strict=True) if not exists]
         self.stats.missing = len(missing)
-        if missing:
-            self._damage.add(records=len(missing))
+        self._damage.add_places("", [id.hex() for id in missing])
         for page in self._each(self.index.unowned()):
             for unowned in _chunks(page):
                 with self.lock:

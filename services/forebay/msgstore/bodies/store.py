@@ -77,8 +77,9 @@ class MessageStore:
             raise
         self.report = recovery.report
         """The result of recovery."""
-        if self.report.damaged:
-            self.damage.add(records=self.report.damaged)
+        # Without the size, as for a read. If a range grows, the recount reports the bodies that it has taken.
+        places = [f"{each.file} {each.offset}" for each in self.report.damages if not each.torn]
+        self._report_damage(self.report.damaged, places)
         self._codec = recovered.codec
         factory = MessageFileFactory(disk, self._directory, recovered.codec, self._shared)
         sync = not transient
@@ -180,11 +181,15 @@ class MessageStore:
         self.report.clean = False
         self.hold(UNCOUNTED)
 
-    def count_damage(self, records: int) -> None:
+    def count_damage(self, records: int, places: Sequence[str] = ()) -> None:
         """Include damage that the owner has found where it keeps the deferred bodies."""
         self._shared.stats.damaged += records
-        if records:
-            self.damage.add(records=records)
+        self._report_damage(records, places)
+
+    def _report_damage(self, records: int, places: Sequence[str]) -> None:
+        self.damage.add_places("", places)
+        if unlisted := records - len(places):
+            self.damage.add(records=unlisted)
 
     def remove(self, ids: Sequence[bytes]) -> None:
         """Remove one reference from each ID. Unknown IDs are ignored.

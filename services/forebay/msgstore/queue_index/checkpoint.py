@@ -119,6 +119,7 @@ class Checkpoint:
     def _delete(self, segment: Segment) -> None:
         if segment.has_file:
             name = self._files.name(Kind.SEGMENT, segment.number)
+            self._damage.forget(name)
             if self._files.disk.exists(name):
                 self._files.disk.unlink(name)
             segment.has_file = False
@@ -157,6 +158,7 @@ class Checkpoint:
     def _replace(self, segment: Segment, copy: SegmentCopy) -> None:
         with self._deleted_on_error(copy):
             name = self._files.name(Kind.SEGMENT, segment.number)
+            self._damage.forget(name)
             self._reserve.retry(lambda: self._files.disk.rename(copy.name, name))
         self._files.resize(segment.number, copy.size)
         with self._memory:

@@ -26,6 +26,19 @@ class IndexDamage:
         self._counted |= new
         self._log.add(self._directory, messages=len(new))
 
+    def add_places(self, places: Collection[str]) -> None:
+        """See `DamageLog`."""
+        self._log.add_places(self._directory, places)
+
+    def note_places(self, places: Collection[str]) -> None:
+        """Tell where the messages that were just reported are, so that no scan counts them again."""
+        if places:
+            self._log.add(self._directory, places=places)
+
+    def forget(self, prefix: str) -> None:
+        """See `DamageLog`."""
+        self._log.forget(prefix)
+
     def add_records(self, count: int) -> None:
         """Report damaged or missing records and files, if there are any."""
         if count:

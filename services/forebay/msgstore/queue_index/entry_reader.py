@@ -48,8 +48,10 @@ class EntryReader:
         memory: Lock,
         disk: Lock,
         on_unreadable: Callable[[Collection[int]], None],
+        locate: Callable[[Segment, list[int]], None],
     ) -> None:
         self._on_unreadable = on_unreadable
+        self._locate = locate
         self._files = files
         self._table = table
         self._stats = stats
@@ -108,7 +110,10 @@ class EntryReader:
             batches.append(batch)
         with self._memory:
             self._discard_damaged(segment, missing)
-            return [batch._replace(deliveries=segment.deliveries(batch.seqs)) for batch in batches]
+            batches = [batch._replace(deliveries=segment.deliveries(batch.seqs)) for batch in batches]
+        if missing and not self.closed:
+            self._locate(segment, [offset for seq, offset in saved if seq in missing])
+        return batches
 
     def _read_saved(self, segment: Segment, saved: list[tuple[int, int]]) -> list[EntryBatch]:
         file = self._open(segment) if saved else None

@@ -179,7 +179,13 @@ class QueueIndex:
             self._verifier,
         )
         self._reader = EntryReader(
-            self._files, self._table, self.stats, self._buffer_lock, self._disk_lock, self.report_unreadable
+            self._files,
+            self._table,
+            self.stats,
+            self._buffer_lock,
+            self._disk_lock,
+            self.report_unreadable,
+            self._verifier.locate,
         )
         self.next_seq = recovery.next_seq()
         """One past the highest sequence number ever published. It never decreases."""
@@ -201,7 +207,9 @@ class QueueIndex:
     def _report_recovered_damage(self) -> None:
         if self.incomplete:
             log.error("an index file is missing or truncated: its messages are lost", directory=self._files.directory)
-        self._damage.add_records(self.report.damaged + self.incomplete)
+        places = self.report.places()
+        self._damage.add_places(places)
+        self._damage.add_records(self.report.damaged - len(places) + self.incomplete)
 
     def _finish_recovery(self, recovery: IndexRecovery) -> None:
         with suppress(DiskFullError):
@@ -635,10 +643,10 @@ class QueueIndex:
         if self.replicated or not self._closed:  # Otherwise another index may have changed or deleted the files.
             self._damage.add_messages(seqs)
 
-    def report_gap(self) -> None:
-        """Report that changes are missing from the write-ahead log."""
+    def report_gap(self, first: int, last: int) -> None:
+        """Report that the sections with these numbers are missing from the write-ahead log."""
         self.report.damaged += 1
-        self._damage.add_records(1)
+        self._damage.add_places([f"{self._files.directory}/sections {first} {last}"])
 
     def holding(self, seqs: range) -> list[range]:
         """Return the unacknowledged sequence numbers in a range."""
@@ -732,6 +740,7 @@ class QueueIndex:
         """Delete the queue's files. The index cannot be used afterwards."""
         self._close_journal()
         with self._disk_lock:
+            self._damage.forget(f"{self._files.directory}/")
             erasure.erase(self._files.disk, self._files.directory)
             self._usage.forget(self._files.directory)
 

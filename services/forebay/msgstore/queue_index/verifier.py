@@ -1,7 +1,7 @@
 """Makes up for the scan that a summary has spared a segment at the start, so that damage does not stay unnoticed."""
 
-from collections.abc import Sequence
-from contextlib import closing
+from collections.abc import Collection, Sequence
+from contextlib import closing, suppress
 
 from forebay.msgstore.bodies.garbage_collector import yield_gil
 from forebay.msgstore.queue_index.damage import IndexDamage
@@ -39,10 +39,18 @@ class SegmentVerifier:
         size = self._files.segment_sizes.get(segment.number, 0)
         if size and (damages := self._scan(self._files.name(Kind.SEGMENT, segment.number), size)):
             segment.flawed = True
-            self._damage.add_records(len(damages))
+            self._damage.add_places([damage.place for damage in damages])
             self._report.add(damages)
         segment.unverified = False
         return size
+
+    def locate(self, segment: Segment, offsets: Collection[int]) -> None:
+        """Note the damaged ranges around entries that the reader has reported."""
+        name = self._files.name(Kind.SEGMENT, segment.number)
+        with suppress(OSError):
+            damages = self._scan(name, self._files.segment_sizes.get(segment.number, 0))
+            met = [each for each in damages if any(0 <= offset - each.offset < each.size for offset in offsets)]
+            self._damage.note_places([damage.place for damage in met])
 
     def _scan(self, name: str, size: int) -> list[Damage]:
         try:

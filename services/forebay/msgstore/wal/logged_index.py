@@ -116,7 +116,7 @@ class LoggedIndex(QueueIndex):
             return
         if section.number > self.section + 1:
             log.error("changes of a queue are missing from the write-ahead log", directory=self.directory)
-            self.report_gap()
+            self.report_gap(self.section + 1, section.number - 1)
             self._has_gap = True
         changes = section.changes
         # A mark behind a gap would hide the lost messages. With priorities, the gap may be in another level.

@@ -79,7 +79,7 @@ class LoggedIndexes:
                         self._open[section.directory] = self._replay(index, section)
         for index in self._open.values():
             index.finish_replay()
-        self._bodies.count_damage(self._wal.report.damaged)
+        self._bodies.count_damage(self._wal.report.damaged, self._wal.report.places())
         with suppress(DiskFullError):  # The first commit tries again.
             self._wal.rotate()
         return dict(self._open)
@@ -116,7 +116,7 @@ class LoggedIndexes:
             last = self._wal.last_section(directory)
             if last > index.section:
                 if existed:
-                    index.report_gap()
+                    index.report_gap(index.section + 1, last)
                 index.section = last
                 index.save_logged()
             index.finish_replay()

@@ -78,7 +78,7 @@ class LogFiles:
         """Record corrupt regions found in the part of a file that starts at `offset`."""
         for region in (gap.describe(name, offset) for gap in gaps):
             if region not in self.damage:
-                self._damage_log.add(records=1)
+                self._damage_log.add_places("", [region])
                 self.damage[region] = None
 
     def compact(self, number: int, slots: Container[int]) -> None:
@@ -95,6 +95,7 @@ class LogFiles:
         write_fresh(self._disk, f"{name}.new", [b"".join(pieces)])
         index = SegmentIndex()
         index.add(kept, starts, 0, at)
+        self._damage_log.forget(name)
         with self._swap:
             self._disk.rename(f"{name}.new", name)
             self.indexes[number] = index

@@ -172,10 +172,10 @@ class QueueHub:
         except (MessageStoreError, OSError) as error:
             log.error("a queue cannot be read: no disk space is reclaimed until the next start", problem=str(error))
         else:
-            for process, count in zip(processes, missing, strict=True):
-                process.missing = count
-                if count:
-                    self._storage.damage.add(queue_path(process.spec.uid), records=count)
+            for process, ids in zip(processes, missing, strict=True):
+                process.missing = len(ids)
+                path = queue_path(process.spec.uid)
+                self._storage.damage.add_places(path, [f"{path}/{id.hex()}" for id in ids])
 
     # Publishing
     @property
