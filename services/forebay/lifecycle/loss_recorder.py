@@ -1,6 +1,7 @@
 """Turns the damage that a service finds into entries of its record of losses."""
 
 from collections.abc import Callable
+from functools import partial
 
 from forebay.lifecycle.losses import DAMAGE, MESSAGES_LOST, Loss
 from forebay.lifecycle.manager import LifecycleManager
@@ -28,7 +29,8 @@ class LossRecorder:
     async def record(self) -> None:
         """Record the damage that is pending."""
         findings = self._damage.take()
-        durable = await self._lifecycle.record_losses(to_losses(findings, self._subject))
+        settle_later = partial(self._damage.settle, findings, durable=True)
+        durable = await self._lifecycle.record_losses(to_losses(findings, self._subject), settle_later)
         self._damage.settle(findings, durable=durable)
 
 

@@ -127,6 +127,7 @@ class LifecycleManager:
         self._backend = backend
         self._clock = clock
         self._changed = changed
+        self._on_saved: list[Callable[[], None]] = []
         self._lock = asyncio.Lock()
         self._catalog = Catalog(*service)
         self._desired: DesiredState | None = None
@@ -216,13 +217,15 @@ class LifecycleManager:
             found = filter(None, map(self.report.detached.get, data_ids))
             await self._erase([data for data in found if data.entry.is_undo_copy], "disk-pressure")
 
-    async def record_losses(self, losses: Sequence[Loss]) -> bool:
-        """Add to the record of losses, and return whether it is durable."""
+    async def record_losses(self, losses: Sequence[Loss], on_saved: Callable[[], None] = lambda: None) -> bool:
+        """Add to the record of losses, and return whether it is durable. If not, a later save calls `on_saved`."""
         async with self._lock:
             if not self.active:
                 return False
             self.report.unrecorded += losses
             await self._save()
+            if self.report.save_error:
+                self._on_saved.append(on_saved)
             return not self.report.save_error
 
     async def clear_losses(self) -> Sequence[Loss]:
@@ -279,6 +282,7 @@ class LifecycleManager:
                 self._age()
                 await self._save(replicate=False)
             self._desired, self.report.detached, self.report.save_error = None, {}, ""
+            self._on_saved.clear()
 
     async def _load(self) -> None:
         self._catalog = await asyncio.to_thread(catalog_file.read, self._directory, self._service)
@@ -399,6 +403,8 @@ class LifecycleManager:
         if replicate:
             await self._backend.replicate(content)
         self._saved = content
+        while self._on_saved and not self.report.save_error:
+            self._on_saved.pop(0)()
 
     def _require_active(self) -> DesiredState:
         if self._desired is None:

@@ -8,7 +8,10 @@ import pytest
 
 from forebay.lifecycle import catalog_file
 from forebay.lifecycle.catalog import ChildResource
+from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.lifecycle.manager import DesiredState, LifecycleManager
+from forebay.msgstore import RealDisk
+from forebay.msgstore.damage_log import DamageLog
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
 from forebay.runtime.tasks import Supervisor
 from support.common.eventually import eventually
@@ -95,6 +98,18 @@ async def test_a_full_disk_blocks_no_change_and_the_catalog_is_saved_later(rig, 
         assert (rig.counts, rig.reasons()) == ({}, ["CatalogUnsaved"])
     await rig.until([])
     assert catalog_file.read(rig.directory, ("Store", "n", "s")).entries == {}
+
+
+async def test_damage_leaves_no_marker_once_its_loss_has_been_saved_late(rig, monkeypatch):
+    disk = RealDisk(rig.directory)
+    damage = DamageLog(disk)
+    damage.add(records=1)
+    with monkeypatch.context() as patch:
+        patch.setattr(catalog_file, "write", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
+        await LossRecorder(damage, rig.manager, lambda owner: (owner, "")).record()
+    assert DamageLog(disk).pending
+    await rig.manager.clear_losses()
+    assert not DamageLog(disk).pending
 
 
 @pytest.mark.parametrize("step", ["fdatasync", "fsync"], ids=["content", "rename"])
