@@ -295,8 +295,18 @@ class Storage:
                 await in_thread(queue.erase)
         except MessageStoreError as error:
             log.warning("deleting an unreadable queue", uid=uid, problem=str(error))
-        await in_thread(lambda: queue_directory.erase(self.disk, queue_directory.queue_path(uid)))
+        await in_thread(lambda: self._erase_remains(queue_directory.queue_path(uid)))
         log.info("detached queue erased", uid=uid)
+
+    def _erase_remains(self, path: str) -> None:
+        """Delete a queue's directory. A level that stayed open would take its missing files for a disk error."""
+        for directory in queue_directory.index_directories(self.disk, path):
+            self.preloaded.pop(directory, None)
+            if (index := self.logged.find(directory)) is not None:
+                index.abandon()
+            self.indexes.forget(directory)
+            self.damage.forget(f"{directory}/")
+        queue_directory.erase(self.disk, path)
 
     def stored(self) -> list[str]:
         """Return the uids of the queues that have a directory."""

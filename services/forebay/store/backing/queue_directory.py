@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from forebay.msgstore import Disk
+from forebay.msgstore.queue_index import erasure
 
 DATA = "data"
 """Subdirectory of the store's directory that holds messages and queues."""
@@ -52,10 +53,6 @@ def erase(disk: Disk, directory: str) -> None:
     """Delete a queue's directory, including its levels. Blocks."""
     if not disk.exists(directory):
         return
-    for name in disk.names(directory):
-        path = f"{directory}/{name}"
-        if LEVEL.fullmatch(name):
-            erase(disk, path)
-        else:
-            disk.unlink(path)
-    disk.remove_folder(directory)
+    for name in level_names(disk, directory):
+        erase(disk, f"{directory}/{name}")
+    erasure.erase(disk, directory)
