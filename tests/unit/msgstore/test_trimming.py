@@ -5,10 +5,11 @@ import errno
 import random
 from contextlib import suppress
 from itertools import count
+from unittest.mock import Mock
 
 import pytest
 
-from forebay.msgstore import MessageStoreError, RealDisk, StoreFailedError
+from forebay.msgstore import MessageStoreError, QueueEntry, RealDisk, StoreFailedError
 from forebay.msgstore.queue_index import checkpoint_group
 from forebay.msgstore.wal import pacing
 from forebay.msgstore.wal.files import log_name
@@ -134,6 +135,29 @@ async def test_checkpoint_makes_up_for_the_syncs_of_one_that_ended_early_in_a_gr
         assert not disk.exists(log_name(1))
         survivor = durable_copy(disk)
     await check_recovery(survivor, [queues.expected])
+
+
+async def test_new_segment_is_made_durable_although_the_journal_of_its_checkpoint_did_not_fit(monkeypatch):
+    disk = PowerLossDisk()
+    create = disk.create
+
+    def create_no_journal(name):
+        if name.endswith(".journal"):
+            raise OSError(errno.ENOSPC, name)
+        return create(name)
+
+    async with opened(disk) as queues:
+        queues.indexes[NAMES[0]].publish([QueueEntry(0, bytes(16), 4, body=b"body")])
+        queues.commit()
+        with monkeypatch.context() as patch:
+            patch.setattr(disk, "create", create_no_journal)
+            await queues.storage.trimmer.trim()
+        assert disk.exists(log_name(1))
+        # This disk syncs all directories at once, so a power loss would not show the omission.
+        monkeypatch.setattr(disk, "sync_folder", sync_folder := Mock(wraps=disk.sync_folder))
+        await queues.storage.trimmer.trim()
+        assert not disk.exists(log_name(1))
+        sync_folder.assert_any_call(NAMES[0])
 
 
 async def test_deleted_directory_of_an_index_that_closed_on_a_full_disk_is_no_disk_error():

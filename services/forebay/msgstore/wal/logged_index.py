@@ -408,6 +408,9 @@ class LoggedIndex(QueueIndex):
             return False
         self._wal.sync_through(self._last_record)
         try:
+            if self._checkpoint.unfinished:  # It may have created or replaced segment files.
+                self._health.sync_directory()
+                yield
             self._checkpoint.append_horizon(next_seq, self._files.segment_bytes, self._section_record(section))
         except OSError as error:
             raise self._health.translate_error(error) from error
