@@ -53,6 +53,10 @@ class LifecycleBackend(Protocol):
         """Serve exactly these entries, and delete nothing. Returns the violations by name."""
         ...
 
+    def held_up(self) -> Collection[str]:
+        """Return the IDs of served data that cannot be detached, because its changes wait for disk space."""
+        return ()
+
     async def count(self, data_id: str) -> int:
         """Return the number of messages, which is 0 for an unknown ID."""
         ...
@@ -295,6 +299,7 @@ class LifecycleManager:
         self.report.aged_at = self._clock.monotonic()
 
     async def _reconcile(self, desired: DesiredState, catalog: Catalog) -> dict[str, FieldViolation]:
+        self._check_can_detach(desired, catalog)
         before, self._catalog = self._catalog.entries, catalog
         self._age()
         self._conflicts = catalog.assign(
@@ -322,6 +327,18 @@ class LifecycleManager:
         if await self._review_detached() and self._conflicts:  # the conflicting data may have been empty
             return await self._reconcile(desired, catalog.copy())
         return {**violations, **self._conflicts}
+
+    def _check_can_detach(self, desired: DesiredState, catalog: Catalog) -> None:
+        """Refuse a change that would wait for disk space after taking away the name that a purge needs."""
+        if not self.active or not (held_up := self._backend.held_up()):
+            return
+        after = catalog.copy()
+        after.assign(desired.uid, desired.children, deleting=desired.from_kubernetes)
+        kept = {entry.id for entry in after.attached()}
+        for entry in self._catalog.attached():
+            if entry.id in held_up and entry.id not in kept:
+                problem = f"the disk is full, and {self._backend.kind} {entry.name} has changes that wait for space"
+                raise FailedPreconditionError(f"{problem}: purge it first", reason="DISK_FULL")
 
     async def _review_detached(self) -> bool:
         """Report newly detached data, and remove what is empty. Returns whether anything was removed."""

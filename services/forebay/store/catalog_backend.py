@@ -168,6 +168,10 @@ class QueueBackend(LifecycleBackend):
                 served[queue.name] = queue
         return list(served.values()), violations
 
+    def held_up(self) -> Collection[str]:
+        """See `LifecycleBackend`."""
+        return self._hub.held_up()
+
     def unmanaged(self) -> Collection[str]:
         """See `LifecycleBackend`."""
         return self._hub.unmanaged | self._undo_copies.ids()

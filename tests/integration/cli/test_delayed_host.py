@@ -1,9 +1,11 @@
 import asyncio
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from forebay.cli.hosting.service_group import DelayedHost
 from forebay.runtime import ConfigDocument, HostSettings
+from forebay.runtime.errors import FailedPreconditionError
 from integration.runtime.echo import EchoService
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
@@ -59,3 +61,10 @@ async def test_delayed_host_sets_its_started_event(host):
     task = asyncio.ensure_future(host.start())
     await eventually(host.started.is_set)
     await task
+
+
+async def test_refused_reload_does_not_end_the_host():
+    host = Mock(configuration=AsyncMock())
+    host.configuration.apply.side_effect = FailedPreconditionError("the disk is full")
+    await DelayedHost.reconfigure(host, document := Mock())
+    host.configuration.apply.assert_awaited_once_with(document)

@@ -25,6 +25,7 @@ class LifecycleHarness:
         self.directory, self.clock = directory, FakeClock()
         self.counts = {"1": 5}
         self.backend = AsyncMock(kind="StoreQueue", unmanaged=tuple, handovers=tuple, undo_copies=tuple)
+        self.backend.held_up = tuple
         self.backend.restore.return_value = False
         self.backend.stored.side_effect = lambda: {key: {} for key in self.counts}
         self.backend.serve.return_value = {}
@@ -98,6 +99,19 @@ async def test_a_full_disk_blocks_no_change_and_the_catalog_is_saved_later(rig, 
         assert (rig.counts, rig.reasons()) == ({}, ["CatalogUnsaved"])
     await rig.until([])
     assert catalog_file.read(rig.directory, ("Store", "n", "s")).entries == {}
+
+
+async def test_data_that_waits_for_disk_space_is_not_detached(rig):
+    await rig.apply(a="1", b="2")
+    rig.backend.held_up = lambda: {"1"}
+    await rig.apply(a="1")
+    rig.backend.serve.reset_mock()
+    with pytest.raises(FailedPreconditionError, match="purge it first"):
+        await rig.apply()
+    assert not rig.backend.serve.called
+    rig.backend.held_up = tuple
+    await rig.apply()
+    assert rig.manager.report.detached.keys() == {"1"}
 
 
 async def test_damage_leaves_no_marker_once_its_loss_has_been_saved_late(rig, monkeypatch):

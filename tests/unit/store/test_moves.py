@@ -416,6 +416,18 @@ async def test_transaction_that_only_acknowledges_commits_while_a_publish_does_n
     assert await core.disk.outcomes(EMBEDDED, **UIDS) == {()}
 
 
+async def test_queues_whose_changes_or_moves_wait_for_space_are_held_up(core):
+    await start(core)
+    move = await commit(core)
+    await postpone_publish(core, "second")
+    assert core.hub.held_up() == {UIDS["second"]}
+    move()
+    await until(core, lambda: core.hub.moves.pending)
+    assert core.hub.held_up() == set(UIDS.values())
+    core.disk.limit += 50 << 20
+    await until(core, lambda: not core.hub.held_up(), step=RETRY_SECONDS)
+
+
 async def test_transaction_that_only_acknowledges_is_retried_if_nothing_fits(core):
     await start(core)
     peer = await transaction(core, publishes=False)

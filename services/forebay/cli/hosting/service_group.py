@@ -29,6 +29,7 @@ from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
 from forebay.runtime.base_service import BaseService
 from forebay.runtime.config.changes import Identity
+from forebay.runtime.errors import FailedPreconditionError
 
 ServiceSelector = Callable[[Manifests], Sequence[ServiceResource]]
 """Selects the services to run from the manifests. Raises `InputError` if that is not possible."""
@@ -80,7 +81,10 @@ class DelayedHost(Host):
         """Apply a newer configuration now or, if the host has not started, when it starts."""
         self._newest = document
         if self.started.is_set():
-            await self.configuration.apply(document)
+            try:
+                await self.configuration.apply(document)
+            except FailedPreconditionError as error:
+                log.error("the configuration was refused; reload it again afterwards", problem=str(error))
 
 
 class ServiceGroup:

@@ -188,6 +188,13 @@ class QueueHub:
         """Whether messages of durable queues are waiting for disk space."""
         return bool(self._full[False])
 
+    def held_up(self) -> set[str]:
+        """Return the uids of the queues that could not be detached until the disk has space."""
+        if not self.disk_full:
+            return set()
+        running = ((uid, process.live) for uid, process in self._queues.items() if process.live)
+        return {uid for uid, live in running if live.core.uncommitted or self._committer.is_held_up(live)}
+
     @property
     def intake(self) -> Intake:
         """The budget within which Publish streams read."""

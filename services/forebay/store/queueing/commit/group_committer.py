@@ -106,6 +106,11 @@ class GroupCommitter:
         self._contents.add(puts, persistent=persistent, letters=letters)
         self._schedule.request()
 
+    def is_held_up(self, participant: CommitParticipant) -> bool:
+        """Return whether a queue has postponed changes, or a part in a move that is not committed."""
+        moving = any(participant in move.targets or participant in move.sources for move in self.moves.pending)
+        return moving or self._full_disk.must_wait(participant)
+
     async def barrier(self) -> None:
         """Wait until all earlier changes are committed, except those that a full disk postpones."""
         future = asyncio.get_running_loop().create_future()
