@@ -59,14 +59,18 @@ class DetachedDataReport:
         """The catalog's record, as it was last saved."""
         self.unrecorded: list[Loss] = []
         """Losses for the next save of the catalog."""
+        self.missing_ids: set[str] = set()
+        """The data that has been reported as missing since the start."""
         self._clock = clock
         self._purged = Counter(command=0, retention=0)
         self._expiries: list[tuple[float, DetachedData]] = []
 
-    def missing(self, entry: CatalogEntry) -> None:
-        """Record that the data of an entry was not on disk at the start."""
-        self.unrecorded.append(Loss(DATA_MISSING, entry.name, self.kind))
-        log.error("stored data is missing", kind=self.kind, name=entry.name, id=entry.id)
+    def missing(self, entry: CatalogEntry, kind: str | None = None) -> None:
+        """Record that the data of an entry was not on disk at the start. An empty `kind` means it has no resource."""
+        kind = self.kind if kind is None else kind
+        self.missing_ids.add(entry.id)
+        self.unrecorded.append(Loss(DATA_MISSING, entry.name, kind))
+        log.error("stored data is missing", kind=kind, name=entry.name, id=entry.id)
 
     def add(self, data: DetachedData) -> None:
         """Record newly detached data."""

@@ -1,6 +1,8 @@
 """Attributes damage to the queue that has suffered it."""
 
-from forebay.store.backing.queue_directory import uid_of
+from forebay.lifecycle.catalog import CatalogEntry
+from forebay.lifecycle.report import DetachedDataReport
+from forebay.store.backing.queue_directory import queue_path, uid_of
 from forebay.store.queueing.hub import QueueHub
 
 
@@ -12,3 +14,12 @@ def loss_subject(hub: QueueHub, directory: str) -> tuple[str, str]:
     if uid in hub.unmanaged:
         return spec.name, ""
     return spec.resource_name or spec.name, "StoreQueue"
+
+
+def report_vanished_queues(hub: QueueHub, report: DetachedDataReport) -> None:
+    """Report the durable queues that have vanished, unless the catalog or their definition has revealed it."""
+    for uid in sorted(hub.storage.vanished - report.missing_ids):
+        spec = hub.spec_of(uid)
+        if spec is None or spec.durable:
+            name, kind = loss_subject(hub, queue_path(uid))
+            report.missing(CatalogEntry(uid, name), kind)

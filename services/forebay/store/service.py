@@ -50,7 +50,7 @@ from forebay.store.listeners.connections import Connections
 from forebay.store.listeners.grpc_connections import GrpcConnections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
-from forebay.store.losses import loss_subject
+from forebay.store.losses import loss_subject, report_vanished_queues
 from forebay.store.queueing.delivery.stall import SAMPLE_SECONDS
 from forebay.store.queueing.hub import QueueHub, open_hub
 from forebay.store.queueing.spec import QueueSpec
@@ -247,6 +247,7 @@ class StoreService(BaseService[Store, Selection]):
     def _start_recording_losses(self, hub: QueueHub) -> None:
         if self._recorder:
             return
+        report_vanished_queues(hub, self._lifecycle.report)
         self._recorder = LossRecorder(hub.storage.damage, self._lifecycle, partial(loss_subject, hub))
         if self._pod and self._pod.primary:
             self._pod.primary.record_losses_with(self._recorder)

@@ -45,7 +45,8 @@ from forebay.store.backing.incarnation import OWNER_MARK, renew_after_restore
 from forebay.store.backing.protocol import BackingQueue, get_damage
 from forebay.store.backing.queue_directory import DATA
 from forebay.store.backing.registry import BUILT_IN, QueueEnvironment, open_queue
-from forebay.store.backing.scratch_disk import SCRATCH, ScratchDisk
+from forebay.store.backing.scratch_disk import ScratchDisk
+from forebay.store.backing.witnessed_disk import WitnessedDisk
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -119,6 +120,8 @@ class Storage:
     scrubber: Scrubber
     writer: Worker = field(default_factory=lambda: Worker("store-commit"))
     """Appends to the log."""
+    vanished: set[str] = field(default_factory=set)
+    """UIDs of the queues whose directories `open` has found missing."""
 
     @classmethod
     async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> "Storage":
@@ -127,15 +130,17 @@ class Storage:
         path = directory / DATA
         reserve = await in_thread(lambda: Reserve.in_directory(directory))
         await in_thread(lambda: reserve.retry(lambda: path.mkdir(parents=True, exist_ok=True)))
-        await in_thread(lambda: shutil.rmtree(path / SCRATCH, ignore_errors=True))
+        disk = WitnessedDisk(path)
+        await in_thread(disk.clear_scratch)
         if index_location is IndexStorage.DISK:
             storage = await cls.open_on(
-                RealDisk(path), clock, index=lambda name: DiskIndex(path / INDEXES / name, reserve), reserve=reserve
+                disk, clock, index=lambda name: DiskIndex(path / INDEXES / name, reserve), reserve=reserve
             )
         else:
             await in_thread(lambda: shutil.rmtree(path / INDEXES, ignore_errors=True))
-            storage = await cls.open_on(RealDisk(path), clock, reserve=reserve)
+            storage = await cls.open_on(disk, clock, reserve=reserve)
         async with closed_on_error(storage):
+            storage.vanished.update(await in_thread(lambda: disk.report_vanished(storage.damage)))
             await in_thread(lambda: storage._finish_restore(RealDisk(directory)))
         return storage
 

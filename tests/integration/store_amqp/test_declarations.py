@@ -79,7 +79,7 @@ async def test_temporary_queue_pages_out_and_returns_every_message(server, conne
     bodies = [b"%3000d" % number for number in range(7000)]
     for body in bodies:
         publish(channel, "deep", body)
-    await eventually(lambda: list((server.data / "data").glob("scratch/*")))
+    await eventually(lambda: any(path.is_file() for path in (server.data / "data").glob("scratch/*")))
     deliveries = channel.consume("deep", auto_ack=True, inactivity_timeout=60)
     assert [next(deliveries)[2] for _ in bodies] == bodies
 

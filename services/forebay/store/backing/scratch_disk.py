@@ -9,7 +9,7 @@ from uuid import uuid4
 from forebay.msgstore.disk import Buffer, Disk, File
 
 SCRATCH = "scratch"
-"""Subdirectory of `DATA` for the files that have outgrown memory. Startup empties it."""
+"""Subdirectory of `DATA` for the files that have outgrown memory. Startup deletes them."""
 MAX_MEMORY_BYTES = 2048
 
 

@@ -123,7 +123,7 @@ class DeclaredQueues:
             elif declaration:
                 found.append((declaration, self._spec(declaration, record["id"])))
                 if not self._hub.is_stored(record["id"]):
-                    self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name))
+                    self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name), kind="")
         processes = await self._hub.add([spec for _, spec in found])
         for (declaration, spec), process in zip(found, processes, strict=True):
             self._charge(spec, 1)
