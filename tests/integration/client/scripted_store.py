@@ -23,6 +23,8 @@ class ScriptedStore(StoreServiceServicer):
         """Per Publish stream: the publisher, and the first sequence number and size of each batch."""
         self.faults = []
         """Per Publish stream: the batches before it fails, whether the failing batch is stored, and the error."""
+        self.window = 0
+        """The client's window, to fail a stream only once that is full. The client has then read every confirm."""
         self.open = asyncio.Event()
         """Clear to withhold confirms."""
         self.open.set()
@@ -61,11 +63,17 @@ class ScriptedStore(StoreServiceServicer):
             if fault and len(stream[1]) > fault[0]:
                 if fault[1]:
                     self.store_batch(stream[0], request)
+                await self.fill_window(request, requests)
                 await context.abort_with_status(as_status(fault[2], "1"))
             if any(message.exchange == "missing" for message in request.messages):  # like releases up to 0.4.0
                 await context.abort_with_status(as_status(NotFoundError("no exchange 'missing'"), "1"))
             await self.open.wait()
             yield pb.PublishResponse(confirms=self.store_batch(stream[0], request))
+
+    async def fill_window(self, request, requests):
+        end = request.first + self.window
+        while request.first + len(request.messages) < end:
+            request = await anext(aiter(requests))
 
     def store_batch(self, publisher, request):
         confirms = []

@@ -123,6 +123,7 @@ async def test_send_blocks_while_the_publish_window_is_full(store, scripted):
 @pytest.mark.quick
 async def test_unconfirmed_messages_are_resent_with_the_same_name_and_numbers(store, scripted):
     scripted.faults = [(2, False, UnavailableError("gone")), (3, True, UnavailableError("gone again"))]
+    scripted.window = QUICK.window_messages
     async with store.publisher(settings=QUICK) as publisher:
         await publisher.send(messages(100))
     assert scripted.stored == bodies(100)
