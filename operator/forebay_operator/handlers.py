@@ -27,6 +27,9 @@ OPTIONAL = (SPARK_APPLICATION,)
 """Kinds that are watched only if their CRD is installed."""
 DOMAIN = "forebay.dev"
 HEARTBEAT_SECONDS = 10.0
+STOP_SECONDS = 8.0
+"""Time that kopf gets to stop by itself. It waits 5 s before it cancels its remaining tasks."""
+CANCEL_SECONDS = 0.5
 
 EventCallback = Callable[[Kind, dict[str, Any], bool], None]
 """Receives an object's kind and body, and whether it was deleted."""
@@ -112,7 +115,14 @@ async def run_kopf(
     namespaces: Sequence[str] | None, registry: kopf.OperatorRegistry, beat: Callable[[], object], stop: threading.Event
 ) -> None:
     """Run kopf on the current loop until `stop` is set."""
+
+    async def note_stop(**_: Any) -> None:
+        stop.set()
+
+    kopf.on.cleanup(registry=registry)(note_stop)
+    # kopf leaves tasks alone that are older than its own.
     heartbeat = asyncio.create_task(send_heartbeats(beat))
+    enforcer = asyncio.create_task(enforce_stop(stop, asyncio.all_tasks()))
     try:
         await kopf.operator(
             registry=registry,
@@ -126,8 +136,23 @@ async def run_kopf(
         )
     finally:
         heartbeat.cancel()
+        enforcer.cancel()
         # kopf waits for it in a thread, which has to end before the loop can.
         stop.set()
+
+
+async def enforce_stop(stop: threading.Event, spared: "set[asyncio.Task[Any]]") -> None:
+    """Cancel kopf's tasks repeatedly if it does not end after `stop`.
+
+    A watcher that is opening its request swallows kopf's only cancellation, and kopf would wait for it forever.
+    """
+    while not stop.is_set():  # noqa: ASYNC110 - another thread sets it
+        await asyncio.sleep(CANCEL_SECONDS)
+    await asyncio.sleep(STOP_SECONDS)
+    while True:
+        for task in asyncio.all_tasks() - spared - {asyncio.current_task()}:
+            task.cancel()
+        await asyncio.sleep(CANCEL_SECONDS)
 
 
 async def send_heartbeats(beat: Callable[[], object]) -> None:
