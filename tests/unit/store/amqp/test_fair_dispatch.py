@@ -5,11 +5,15 @@ from random import Random
 import pytest
 from pika.spec import Basic, Confirm, Queue
 
+from forebay.store.grpc.consumer import EARLY_BYTES
 from forebay.store.queueing.delivery.consumers import SENDING_SECONDS
 from support.common.fake_clock import FakeClock
 from support.store.amqp_peer import AmqpPeer, encode_method
 from support.store.broker import BrokerHarness
 from support.store.hub import CONFIRMED, RecordingConsumer, queue
+
+UNSENT = bytes(EARLY_BYTES + 1)
+"""Too large to be sent at once, so that it stays in its consumer's batch until that is read."""
 
 
 @pytest.fixture
@@ -97,7 +101,7 @@ async def test_priorities_hold_within_the_prefetch_of_a_channel(core, peer, pref
 async def test_stalled_consumer_loses_its_priority(core):
     RecordingConsumer(core.hub, "orders", priority=5)
     low = RecordingConsumer(core.hub, "orders")
-    for body in (b"never read", b"next"):
+    for body in (UNSENT, b"next"):
         await core.publish("orders", body)
     assert core.status("orders").ready == 1
     await core.pass_time(2 * SENDING_SECONDS)
@@ -107,7 +111,7 @@ async def test_stalled_consumer_loses_its_priority(core):
 async def test_stalled_consumer_does_not_lift_a_limit(core):
     await core.apply(queue("orders", max_length=1))
     RecordingConsumer(core.hub, "orders")
-    await core.publish("orders", b"never read")
+    await core.publish("orders", UNSENT)
     await core.publish("orders", *numbers(5))
     assert core.status("orders").ready == 5
     await core.pass_time(2 * SENDING_SECONDS)
@@ -116,10 +120,10 @@ async def test_stalled_consumer_does_not_lift_a_limit(core):
 
 async def test_get_overtakes_no_consumer(core, peer):
     consumer = RecordingConsumer(core.hub, "orders")
-    await core.publish("orders", b"being sent")
+    await core.publish("orders", UNSENT)
     peer.publish(b"next")
     assert await peer.bodies() == []
-    assert await consumer.bodies(2) == [b"being sent", b"next"]
+    assert await consumer.bodies(2) == [UNSENT, b"next"]
 
 
 @pytest.mark.parametrize(
