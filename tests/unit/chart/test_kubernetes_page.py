@@ -8,6 +8,7 @@ import yaml
 from forebay.announcer import tracker
 from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.conduit import peer_problems
+from forebay.lifecycle import losses
 from forebay.router import switch
 from forebay.runtime.grpc.refusals import DEGRADATIONS
 from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
@@ -25,6 +26,7 @@ REASON_PATTERN = re.compile(
     r'(?:ConditionState\(\s*\w+,|ResourceIssue\(|Degradation\(|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'
 )
 KUBERNETES_OWN = {"Unschedulable"}
+LOSSES = {losses.DAMAGE, losses.DATA_MISSING, losses.MESSAGES_LOST}
 ALARMS = {f"{kind.capitalize()}Alarm" for kind in (*KINDS, minimum_replicas.KIND)}
 
 NEVER_BLOCKING = {FailureCause.NAME_SERVER_AWAY, FailureCause.FAILURE_REASON, FailureCause.INTERNAL}
@@ -48,7 +50,7 @@ def test_every_condition_reason_is_documented():
         reason for each in (DEGRADATIONS, switch.DEGRADATIONS, tracker.DEGRADATIONS) for reason in each.values()
     }
     refusals |= set(LISTENER_REASONS.values())
-    assert set(documented) == reasons_in_code() | conduit | refusals | KUBERNETES_OWN | ALARMS | CAUSES
+    assert set(documented) == reasons_in_code() | conduit | refusals | KUBERNETES_OWN | LOSSES | ALARMS | CAUSES
 
 
 def test_every_alert_is_documented():
