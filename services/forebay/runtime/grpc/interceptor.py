@@ -104,17 +104,21 @@ class CallGuard:
             self.metrics.call(method, context),
             self.tracing.call(method, context),
         ):
+            started = False
             try:
                 if not method.startswith(HEALTH):
                     self.admit()
                 with self._accepted(call, streaming):
                     async with self._interruptible(call) if streaming else self._within_deadline(context):
+                        started = True
                         yield call
             except AbortError:
                 raise
             except Exception as error:  # noqa: BLE001 unexpected errors must not reach the client
                 with suppress(grpc.aio.InternalError):  # the connection has closed, so there is no recipient
                     await context.abort_with_status(as_status(to_service_error(error), request_id))
+                if not started:  # The handler must not run, and gRPC logs no error for a cancelled call.
+                    raise asyncio.CancelledError from None
 
     def current_call(self) -> OpenCall:
         """Return the call that the current task serves."""
