@@ -315,24 +315,22 @@ def test_pause_grows_with_the_lag_and_the_size_of_the_commit():
     assert pacing.pause_seconds(0.5, 0.02) == 2 * pacing.pause_seconds(0.5, 0.01)
 
 
-async def test_commit_waits_for_a_stalled_trim_only_at_twice_the_memory_budget(monkeypatch):
-    monkeypatch.setattr(pacing, "MAX_PAUSE_SECONDS", 0.01)
+async def test_stalled_trim_pauses_publishers_first_and_commits_only_at_three_times_the_memory_budget():
     async with opened(PowerLossDisk()) as queues:
         storage = queues.storage
         storage.indexes.memory_budget = 100_000
         storage.trimmer.update_limit()
-        pauses = 0
+        pauses = []
         async with storage.trimmer.lock:  # The trim makes no progress.
-            while True:
+            while not storage.trimmer.overloaded:
                 queues.publish(NAMES[0], body=bytes(4000))
                 queues.commit()
-                if pause := storage.trimmer.check():
-                    if storage.indexes.total.memory >= 2 * storage.indexes.memory_budget:
-                        break
-                    await pause
-                    pauses += 1
-            await asyncio.wait([pause], timeout=0.05)
-            assert not pause.done()
-        await pause
-        assert pauses > 10
-        assert storage.indexes.total.memory < 2 * storage.indexes.memory_budget
+                pauses.append(storage.trimmer.check())
+            assert storage.indexes.total.memory >= 3 * storage.indexes.memory_budget
+            waiting = asyncio.ensure_future(storage.trimmer.wait_for_memory())
+            await asyncio.wait([waiting], timeout=0.05)
+            assert not waiting.done()
+        await waiting
+        assert pauses[0] == 0
+        assert pauses[-10:] == [pacing.MAX_PAUSE_SECONDS] * 10
+        assert not storage.trimmer.overloaded

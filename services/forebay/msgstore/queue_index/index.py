@@ -118,7 +118,7 @@ class QueueIndex:
     share `usage` are counted together. `reserve` provides the space for acknowledgements on a full disk.
     `postponed` returns the IDs of the bodies that wait for disk space; an entry that refers to one is not written.
     After a disk error, no index with the same `fault` writes any more.
-    `damage` is told of everything that is missing or damaged.
+    `damage` records everything that is missing or damaged.
     """
 
     replicated = False

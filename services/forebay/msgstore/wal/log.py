@@ -94,6 +94,7 @@ class WriteAheadLog:
         self._health = DiskHealth(disk, DIRECTORY, self.stats, fault)
         self._file: File | None = None
         self._synced_size: SyncedSizeWriter | None = None
+        self._changed: dict[str, None] = {}
         self._closed = False
         self._append_lock = Lock()
         self._directory_lock = Lock()
@@ -187,6 +188,12 @@ class WriteAheadLog:
             for index, (directory, number, _) in content.items():
                 self.current.sections[directory] = number
                 index.note_logged(sections[index][2] if index in sections else [])
+                self._changed[directory] = None
+
+    def take_changed(self) -> list[str]:
+        """Return the directories that have got sections since the last call. It does not block."""
+        # One at a time, because another thread may be adding some.
+        return [self._changed.popitem()[0] for _ in range(len(self._changed))]
 
     def _write(self, bodies: Sequence[Put], sections: list[tuple[str, int, list[Change]]], *, urgent: bool) -> None:
         if (file := self._file) is None:

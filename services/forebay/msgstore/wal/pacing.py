@@ -1,8 +1,10 @@
-"""How long commits pause while the trimming of the log falls behind. No I/O."""
+"""How long publishers pause while the trimming of the log falls behind. No I/O."""
 
 MAX_PAUSE_SECONDS = 0.25
 SECONDS_PER_FILE = 4.0
 """The total pause during one file's worth of commits, at a lag of one half."""
+MAX_BUDGETS = 3
+"""At this multiple of the memory budget, commits wait too: pausing the publishers has not sufficed."""
 
 
 def lag(used: int, allowed: int) -> float:

@@ -35,6 +35,7 @@ MAX_COMMIT_BODY_BYTES = 1 << 20
 MEASUREMENTS_PER_FILE = 8
 """How often the memory of the indexes is added up during one file's worth of commits, while a trim runs."""
 MIN_PAUSE_SECONDS = 0.001
+MEMORY_POLL_SECONDS = 0.025
 
 log = LibraryLogger(__name__)
 
@@ -71,8 +72,6 @@ class LogTrimmer:
         """`stop` waits for a trim, which therefore starts no further checkpoint."""
         self._idle_rounds = 0
         self._last_record = 0
-        self._reported: dict[str, int] = {}
-        """The section at which the usage of each index was last reported."""
         self._problems: dict[str, str] = {}
         self._paced_weight = self._measured_weight = 0
         """The log's weight at the last pause, and when the memory was last added up."""
@@ -95,37 +94,39 @@ class LogTrimmer:
             and self._bodies.can_defer(sum(sizes))
         )
 
-    def check(self) -> "asyncio.Task[None] | None":
-        """Call it after each commit. Starts a trim if one is due, and returns a pause to wait for if that lags."""
+    def check(self) -> float:
+        """Call it after each commit. Starts a trim if one is due, and returns the publishers' pause in seconds."""
         if self._wal.current.weight >= self._limit:
             self._start(rotate=True)
-        elif self._task is None:
-            return None
-        return self._pace()
+        if self._task is None:
+            return 0.0
+        if self._task.done():
+            self._task = None  # Later commits then return at once.
+            return 0.0
+        return self._pause_seconds()
 
-    def _pace(self) -> "asyncio.Task[None] | None":
+    def _pause_seconds(self) -> float:
         weight = self._wal.weight
-        if self._task is None or self._task.done():
-            self._task = None
-            return None
         if weight - self._measured_weight > self._limit // MEASUREMENTS_PER_FILE:
             self.report_usage()
-        lag = max(self._memory_lag, pacing.lag(self._wal.current.weight, OVERDUE_FACTOR * self._limit))
+        memory_lag = pacing.lag(self._usage.total.memory, self._usage.memory_budget)
+        file_lag = pacing.lag(self._wal.current.weight, OVERDUE_FACTOR * self._limit)
+        lag = max(memory_lag, file_lag)
         seconds = pacing.pause_seconds(lag, (weight - self._paced_weight) / self._limit)
         if lag and seconds < MIN_PAUSE_SECONDS:
-            return None  # These commits count towards the next pause.
+            return 0.0  # These commits count towards the next pause.
         self._paced_weight = weight
-        return asyncio.ensure_future(self._pause(self._task, seconds)) if lag else None
+        return seconds
 
     @property
-    def _memory_lag(self) -> float:
-        return pacing.lag(self._usage.total.memory, self._usage.memory_budget)
+    def overloaded(self) -> bool:
+        """Whether the indexes hold so much memory that the next commit must wait for the running trim."""
+        return self._running and self._usage.total.memory >= pacing.MAX_BUDGETS * self._usage.memory_budget
 
-    async def _pause(self, trim: "asyncio.Task[None]", seconds: float) -> None:
-        """Wait for some time, and for as long as the indexes hold twice their budget of memory."""
-        await asyncio.wait([trim], timeout=seconds)
-        while self._memory_lag >= 1 and not trim.done():
-            await asyncio.wait([trim], timeout=pacing.MAX_PAUSE_SECONDS / 10)
+    async def wait_for_memory(self) -> None:
+        """Wait while it is `overloaded`."""
+        while self._task and self.overloaded:
+            await asyncio.wait([self._task], timeout=MEMORY_POLL_SECONDS)
 
     def run_round(self, low_space: bool) -> None:
         """Trim if the log is idle or space is low, and retry what has failed. Call it at regular intervals."""
@@ -143,13 +144,9 @@ class LogTrimmer:
 
     def report_usage(self) -> None:
         """Include the latest commits in the totals of all indexes."""
-        sections: dict[str, int] = {}
-        for file in self._wal.files:
-            sections |= file.sections
-        for directory, _ in sections.items() - self._reported.items():
+        for directory in self._wal.take_changed():
             if (index := self._indexes.find(directory)) is not None:
                 index.report_usage()
-        self._reported = sections
         self._measured_weight = self._wal.weight
         size = max(0, sum(file.size for file in self._wal.files) - self._bodies.deferred.size_bytes)
         self._usage.update(DIRECTORY, Usage(size, max(0, size - self._usage.total.memory)), None)

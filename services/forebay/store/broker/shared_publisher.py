@@ -94,6 +94,7 @@ class SharedPublisher:
         self._finished: deque[_Share] = deque()
         self._reporting = False
         self._waiting: dict[Callable[[], None], None] = {}
+        self._intake.resume_listeners.append(self.resume)
 
     @cached_property
     def _session(self) -> HubPublisher:
@@ -102,7 +103,7 @@ class SharedPublisher:
 
     @property
     def congested(self) -> bool:
-        """Whether senders must wait, because of an alarm or because too much is unconfirmed."""
+        """Whether senders must wait, because of an alarm, a pause, or too much that is unconfirmed."""
         return bool(self._hub.blocked) or self._intake.exhausted
 
     def wait(self, resume: Callable[[], None]) -> None:

@@ -42,8 +42,11 @@ class Intake:
         `spare` returns how many it can receive, with their copies, before it would even come under pressure.
         """
         self.exhausted = limit <= 0
-        """Whether unconfirmed messages use the whole budget."""
-        self._limit = limit
+        """Whether unconfirmed messages use the whole budget, or it is paused."""
+        self.resume_listeners: list[Callable[[], None]] = []
+        """Called at the end of each pause."""
+        self._configured_limit = self._limit = limit
+        self._paused = False
         self._fits = fits
         self._spare = spare
         self._budget = TransferBudget(limit)
@@ -57,10 +60,27 @@ class Intake:
 
     def configure(self, limit: int, largest: int) -> None:
         """Set the budget and the size of the largest message. With a budget of 0, no stream reads."""
-        self._limit = self._budget.limit = limit
-        self._size_openings()
-        self.exhausted = self._budget.pinned >= limit
+        self._configured_limit = limit
         self._largest = largest
+        self._apply_limit()
+
+    def pause(self, seconds: float) -> None:
+        """Let nothing in for some time. A pause is never extended, so that everybody gets a turn between two."""
+        if not self._paused:
+            self._paused = True
+            self._apply_limit()
+            asyncio.get_running_loop().call_later(seconds, self._end_pause)
+
+    def _end_pause(self) -> None:
+        self._paused = False
+        self._apply_limit()
+        for listener in self.resume_listeners:
+            listener()
+
+    def _apply_limit(self) -> None:
+        self._limit = self._budget.limit = 0 if self._paused else self._configured_limit
+        self._size_openings()
+        self.exhausted = self._budget.pinned >= self._limit
 
     def _size_openings(self) -> None:
         is_calm = self._budget.pinned < self._limit and self._recent < SMALL_BYTES

@@ -87,6 +87,7 @@ class QueueHub:
         self._full = {False: "", True: ""}
         """The disk error of the other queues' commits, and of the temporary queues'."""
         self._blocked = ""
+        self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
         self._committer = GroupCommitter(
             storage,
             clock,
@@ -94,10 +95,10 @@ class QueueHub:
             followers,
             on_full=partial(self._on_disk_full, False),
             write_output=self.loop_pass.write_now,
+            pause_publishers=self.memory.intake.pause,
         )
         self.moves = self._committer.moves
         self._followers = followers
-        self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
         self._temporary_committer: GroupCommitter | None = None
         self.router = MessageRouter(self._committer_of)
         memory = self.memory

@@ -1,5 +1,7 @@
 """The requests of gRPC publishers that share a batch keep their own numbers and outcomes."""
 
+import asyncio
+
 import pytest
 
 from support.store.broker import BrokerHarness
@@ -77,3 +79,14 @@ async def test_large_request_does_not_overtake_a_pending_one(core, name):
 async def test_last_number_includes_a_pending_request(core):
     publisher(core, "till", 5).add(to("a"))
     assert await core.broker.last_number("till") == 5
+
+
+async def test_waiting_sender_continues_after_a_pause_that_cannot_be_extended(core):
+    resumed = asyncio.Event()
+    core.hub.intake.pause(0.001)
+    core.hub.intake.pause(3600)
+    core.hub.memory.check_process()
+    assert core.broker.publisher.congested
+    core.broker.publisher.wait(resumed.set)
+    await resumed.wait()
+    assert not core.broker.publisher.congested

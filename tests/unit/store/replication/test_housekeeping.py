@@ -20,8 +20,10 @@ def has_changed(world):
 @pytest.mark.parametrize("seconds", [LONG, STUCK])
 @scenario
 async def test_mirror_that_waits_for_its_trim_stays_in_sync(world, seconds):
-    pauses = [asyncio.ensure_future(asyncio.sleep(seconds))]
-    world.mirrors()[0].process.pod.volume.replica.storage.trimmer.check = lambda: pauses and pauses.pop()
+    trimmer = world.mirrors()[0].process.pod.volume.replica.storage.trimmer
+    pauses = [0.25]
+    trimmer.check = lambda: pauses.pop() if pauses else 0.0
+    trimmer.wait_for_memory = lambda: asyncio.sleep(seconds)
     for _ in range(2):
         assert await world.publish("plain")
     assert has_changed(world) == (seconds == STUCK)
@@ -69,4 +71,25 @@ async def test_mirror_creates_many_queues_side_by_side_and_stays_in_sync(world, 
     world.configure()
     await world.until(lambda: all(len(node.process.pod.volume.replica.queues) > 34 for node in world.mirrors()))
     assert world.loop.now - began < 15
+    assert not has_changed(world)
+
+
+@pytest.mark.parametrize("role", ["primary", "mirror"])
+@scenario
+async def test_lagging_trim_pauses_publishers_and_no_consumer(world, role):
+    assert await world.publish("plain")
+    node = world.primary.node if role == "primary" else world.mirrors()[0]
+    node.process.pod.volume.replica.storage.trimmer.check = lambda: LONG
+    hub = world.primary.hub
+    for _ in range(2):  # A mirror asks with its next answer.
+        assert await world.publish("plain")
+    assert hub.intake.exhausted
+
+    began = world.loop.now
+    while not world.settled:
+        await world.consume(world.primary, "plain", 3)
+    assert world.loop.now - began < 1
+
+    node.process.pod.volume.replica.storage.trimmer.check = lambda: 0.0
+    await world.until(lambda: not hub.intake.exhausted)
     assert not has_changed(world)

@@ -45,7 +45,7 @@ class FollowBegin(_message.Message):
     def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
-    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves")
+    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "pause_seconds")
     STEP_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     FULL_COPY_FIELD_NUMBER: _ClassVar[int]
@@ -53,6 +53,7 @@ class FollowResponse(_message.Message):
     ACCEPTS_PIECES_FIELD_NUMBER: _ClassVar[int]
     SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_MOVES_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_SECONDS_FIELD_NUMBER: _ClassVar[int]
     step: int
     queues: _containers.RepeatedCompositeFieldContainer[QueueInventory]
     full_copy: bool
@@ -60,7 +61,8 @@ class FollowResponse(_message.Message):
     accepts_pieces: bool
     sync_seconds: float
     accepts_moves: bool
-    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ...) -> None: ...
+    pause_seconds: float
+    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ..., pause_seconds: _Optional[float] = ...) -> None: ...
 
 class QueueInventory(_message.Message):
     __slots__ = ("uid", "levels")

@@ -43,6 +43,10 @@ class Followers(Protocol):
         """Return when they have stored what was sent."""
         ...
 
+    def take_pause(self) -> float:
+        """Return the seconds for which they have asked the publishers to pause since the last call."""
+        ...
+
     def leads(self, resume: Callable[[], None]) -> bool:
         """Return whether this is certainly still their primary. If not, call `resume` once it is."""
         ...
@@ -61,7 +65,7 @@ class GroupCommitter:
     """Runs the commits of a store.
 
     `on_full` receives the error while the disk is full, and "" afterwards. `write_output` sends what the connections
-    have gathered.
+    have gathered. `pause_publishers` receives the seconds for which no more messages should come in.
     """
 
     def __init__(
@@ -73,12 +77,14 @@ class GroupCommitter:
         *,
         on_full: Callable[[str], None],
         write_output: Callable[[], None] = lambda: None,
+        pause_publishers: Callable[[float], None] = lambda _: None,
         uses_log: bool = True,
     ) -> None:
         self.policy = policy
         self.followers = followers
         self._clock = clock
         self._write_output = write_output
+        self._pause_publishers = pause_publishers
         self._uses_log = uses_log
         self._wal = storage.wal
         self._trimmer = storage.trimmer
@@ -171,9 +177,12 @@ class GroupCommitter:
         # Confirm last: no crash or failover can now take back a message that is confirmed or delivered.
         self._confirm(outcome, moves)
         self._finish(batches, outcome, barriers)
-        # Trimming runs in the background. If it lags, a pause between commits slows the publishers down.
-        if self._uses_log and (pause := self._trimmer.check()):
-            await asyncio.wait([pause])
+        # Trimming runs in the background. If it lags on any replica, publishers slow down, and consumers go on.
+        if self.followers and (seconds := self.followers.take_pause()):
+            self._pause_publishers(seconds)
+        if self._uses_log and (seconds := self._trimmer.check()):
+            self._pause_publishers(seconds)
+            await self._trimmer.wait_for_memory()
 
     def _take(self, moves: Sequence[Move]) -> Batches:
         """Take the changes and contents of a commit, and send them to the mirrors."""

@@ -24,15 +24,17 @@ class StepAnswers:
         self._replica = replica
         self._disk = disk
         self._respond = respond
-        self._last = pb.FollowResponse()
+        self._last_step = 0
+        self._pause_seconds = 0.0
 
     async def answer(self, step: int, storing: Awaitable[None]) -> None:
-        """Store a step and answer it. Then wait for as long as the replica's trimming asks for."""
+        """Store a step and answer it. If the replica's trimming lags, the next answer asks for a pause."""
         await self._finish(storing)
-        self._last = pb.FollowResponse(step=step)
-        await self._respond(self._last)
-        if pause := self._replica.start_housekeeping():
-            await self._finish(pause)
+        self._last_step = step
+        await self._respond(pb.FollowResponse(step=step, pause_seconds=self._pause_seconds))
+        self._pause_seconds = self._replica.start_housekeeping()
+        if self._pause_seconds:
+            await self._finish(self._replica.wait_for_memory())
 
     async def _finish(self, work: Awaitable[None]) -> None:
         """Run work to its end, even if the caller is cancelled. Repeat the last answer while the delay is explained."""
@@ -44,6 +46,6 @@ class StepAnswers:
                 chore = self._replica.chore
                 allowed = CHORE_SECONDS if chore else self._disk.excused_seconds()
                 if waited <= allowed and self._disk.worst_seconds * STEP_SYNCS <= STALL_SECONDS:
-                    await self._respond(self._last)
+                    await self._respond(pb.FollowResponse(step=self._last_step))
         finally:
             await finished(task)

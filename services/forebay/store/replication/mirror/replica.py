@@ -295,14 +295,17 @@ class Replica:
         released, self._released = self._released, []
         self.storage.persistent.remove(released)
 
-    def start_housekeeping(self) -> Awaitable[None] | None:
-        """Start the checkpoints and the trim that are due after a step. Returns a pause to wait for, if that lags."""
+    def start_housekeeping(self) -> float:
+        """Start the checkpoints and the trim that are due after a step. Returns the publishers' pause in seconds."""
         changed, self._changed = self._changed, {}
         for index in changed:
             if index.checkpoint_due:
                 self.checkpoints.add(index)
-        pause = self.storage.trimmer.check()
-        return self._as_chore(pause) if pause else None
+        return self.storage.trimmer.check()
+
+    async def wait_for_memory(self) -> None:
+        """Wait while the trim lags too far for another step."""
+        await self._as_chore(self.storage.trimmer.wait_for_memory())
 
 
 def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:

@@ -174,8 +174,8 @@ class Mirror:
                     await finished(volume.commit_incoming(state, retain=bool(volume.state.cluster)))
                     self._complete, self._in_sync_at = True, self._clock.monotonic()
                 await respond(pb.FollowResponse(step=step.last.step))
-                if pause := copy.start_housekeeping():
-                    await pause
+                if copy.start_housekeeping():
+                    await copy.wait_for_memory()
 
     def _inventory(self, replica: Replica) -> pb.FollowResponse:
         return pb.FollowResponse(

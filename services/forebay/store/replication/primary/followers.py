@@ -71,6 +71,15 @@ class Followers:
         self._writing, self.local_write = (), None
         await self.in_sync.commit()
 
+    def take_pause(self) -> float:
+        """Return the longest pause of the publishers that an in-sync mirror has asked for since the last call."""
+        longest = 0.0
+        for link in self.in_sync.links.values():
+            if link.pause_seconds > longest and link.in_sync:
+                longest = link.pause_seconds
+            link.pause_seconds = 0.0
+        return longest
+
     @property
     def store_moves(self) -> bool:
         """Whether every mirror stores the removals of a move with it. One that is catching up may miss them."""

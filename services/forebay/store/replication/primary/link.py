@@ -63,6 +63,8 @@ class Link:
         """The step with which the mirror has everything; 0 while it is catching up."""
         self.unanswered_bytes = 0
         self.last_step_bytes = 0
+        self.pause_seconds = 0.0
+        """The pause of the publishers that the mirror has asked for."""
         self._call = call
         self._clock = clock
         self._disk = disk
@@ -120,6 +122,7 @@ class Link:
     async def _read(self) -> None:
         while isinstance(response := await self._call.read(), pb.FollowResponse):
             self.answered = response.step
+            self.pause_seconds = response.pause_seconds or self.pause_seconds
             self._waiting_since = self._clock.monotonic()
             while self._unanswered and self._unanswered[0][0] <= response.step:
                 self.unanswered_bytes -= self._unanswered.popleft()[1]
