@@ -10,6 +10,8 @@ SMALL_BYTES = 64 << 10
 """Requests below this size fit in gRPC's receive window, so reading them needs no reservation."""
 FIRST_REQUEST_BYTES = 16 << 20
 """Size assumed for the first messages of a stream, unless the largest message is smaller."""
+USUAL_LARGE_BYTES = 1 << 20
+"""Under pressure, each stream that may be receiving a large request needs room for at least this size."""
 OPENING_LAPSE, OPENING_WAITERS = 0.2, 8
 """New streams are often idle. So their reservations lapse sooner, by this factor unless large requests are arriving,
 and in proportion when more than this many wait."""
@@ -151,8 +153,11 @@ class Intake:
         self._recent = max(self._recent * DECAY, size)
         if size >= SMALL_BYTES:
             self._size_openings()
+        return size >= SMALL_BYTES and self._end_large_unless_they_fit(size)
+
+    def _end_large_unless_they_fit(self, size: int) -> bool:
         # Streams that seemed idle can all start to send at once, faster than the periodic check would notice.
-        if size < SMALL_BYTES or not self._large or self._fits(size * len(self._large)):
+        if not self._large or self._fits(size * len(self._large)):
             return False
         while self._large:
             if end := self._reading.pop(self._large.pop(), None):
@@ -179,7 +184,10 @@ class Intake:
         self._parked.pop(stream, None)
 
     def shed(self, *, reading: bool) -> None:
-        """End the streams that hold a large waiting request and, if `reading`, those that may be receiving one."""
+        """End the streams that hold a large waiting request, and those that wait for one that might not fit.
+
+        With `reading`, end all streams that may be receiving a request.
+        """
         ends, self._parked = list(self._parked.values()), {}
         if reading and self._reading:
             ends += self._reading.values()
@@ -187,3 +195,4 @@ class Intake:
             self._recent = self._largest
         for end in ends:
             end()
+        self._end_large_unless_they_fit(USUAL_LARGE_BYTES)

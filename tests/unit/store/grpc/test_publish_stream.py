@@ -278,6 +278,16 @@ async def test_a_large_request_ends_the_other_large_reads_if_they_cannot_fit(fit
     assert ended == (set() if fits else {"new", "large"})
 
 
+@pytest.mark.parametrize(("streams", "expected"), [(4, 0), (5, 5)])
+async def test_memory_pressure_ends_new_streams_whose_first_requests_might_not_fit(streams, expected):
+    intake, ended = Intake(1 << 30, 1 << 20, lambda size: size <= 4 << 20), []
+    await intake.begin_read("small", 100, lambda: ended.append("small"))
+    for stream in range(streams):
+        await intake.begin_read(stream, None, lambda stream=stream: ended.append(stream))
+    intake.shed(reading=False)
+    assert sorted(ended) == list(range(expected))
+
+
 async def test_a_large_request_is_published_only_after_the_streams_that_it_displaces_have_ended(session, requests):
     intake = Intake(1 << 30, 1 << 20, lambda _: False)
     displaced = Reader(PublishStream(FakePublisherSession().connect, "", intake).run(Requests()))
