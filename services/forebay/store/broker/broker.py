@@ -237,14 +237,15 @@ class Broker:
         if declared := self.queues.by_name.get(status.name):
             status.declaration.CopyFrom(declared.declaration)
         elif (process := self._hub.router.queues.get(status.name)) and process.spec.inherits:
-            status.settings.extend(self.policies.describe_queue(process.spec))
+            status.settings.extend(self.policies.describe_queue(process.spec, claimed=bool(status.claimed_by)))
         return status
 
     def describe_queue(self, queue: Queue) -> pb.GetQueueResponse:
         """Return the details of a queue."""
         response = queue.describe()
         if not self.with_declaration(response.status).settings:
-            response.status.settings.extend(self.policies.describe_queue(queue.spec))
+            status = response.status
+            status.settings.extend(self.policies.describe_queue(queue.spec, claimed=bool(status.claimed_by)))
         return response
 
     def list_queues(self, principal: Principal) -> "Listing[QueueProcess, pb.QueueStatus]":

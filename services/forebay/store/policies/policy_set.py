@@ -9,6 +9,7 @@ from forebay.api.queue_settings import POLICY_SETTINGS, Settings, complete, to_d
 from forebay.api.v1alpha1 import PolicyTarget, StoreSpec
 from forebay.api.v1alpha1.store import QueueDefaults, QueueType
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.policies.claimed import claimed_settings
 from forebay.store.policies.matching import Policy, PolicyMatcher
 from forebay.store.policies.precedence import Source, is_unlimited, resolve
 from forebay.store.queueing.publishing.topology import ExchangeSpec
@@ -18,6 +19,7 @@ from forebay.util.qualified_names import qualify, split
 ARGUMENT = "argument"
 RESOURCE = "resource"
 DEFAULT = "Store default"
+CLAIM = "claim"
 _UNSET = {each.attribute: getattr(QueueSpec, each.attribute) for each in POLICY_SETTINGS}
 
 
@@ -56,15 +58,19 @@ class PolicySet:
             settings["dead_letter_exchange"] = qualify(split(queue.name)[0], exchange)
         if queue.declared:
             settings["delete_after_ms"] = settings.pop("expires_ms")
+        operator_settings = next((each.settings for each in policies if each.spec.operator), {})
+        settings["while_claimed"] = claimed_settings(settings, queue.stated, operator_settings)
         names = {each.spec.operator: each.name for each in policies}
         inherits = bool(policies or self._defaults[_is_quorum(queue)].settings)
         return replace(
             queue, policy=names.get(False, ""), operator_policy=names.get(True, ""), inherits=inherits, **settings
         )
 
-    def describe_queue(self, queue: QueueSpec) -> list[pb.EffectiveSetting]:
+    def describe_queue(self, queue: QueueSpec, *, claimed: bool = False) -> list[pb.EffectiveSetting]:
         """Return the effective settings of a queue, with their sources."""
         sources = self._resolve(queue, self.of_queue(queue))
+        if claimed:
+            sources |= dict.fromkeys(queue.while_claimed, Source(CLAIM, queue.while_claimed))
         values = _values(sources)
         found = []
         for setting in POLICY_SETTINGS:

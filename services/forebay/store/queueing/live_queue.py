@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from math import inf
 from typing import NamedTuple
@@ -147,7 +147,8 @@ class LiveQueue:
         )
         indexes = [level.index for level in self._built_in_levels if isinstance(level.index, LoggedIndex)]
         self._moves = QueueMoves(self, self.core, indexes, links.moves, committer.followers)
-        self.claim = QueueClaim(self.core)
+        self._unclaimed_spec = spec
+        self.claim = QueueClaim(self.core, on_change=self._claim_changed)
         self.dead_letters = DeadLetterPublisher(
             self.core, links.forward, self._moves, links.topology, self._guarded, on_expired=self.claim.note_expired
         )
@@ -168,6 +169,7 @@ class LiveQueue:
         """Restore the deduplication state and the claim from disk."""
         backing = self.core.backing
         self.claim.restore()
+        self._set_spec(self._unclaimed_spec)
         self.sequences.restore(backing.marks(), await self._unmarked_origins())
         self._has_marks = True
         self._limiter.largest = backing.octets
@@ -205,11 +207,22 @@ class LiveQueue:
         """Apply new settings. Existing messages keep their expiry."""
         if (spec.bindings, spec.exchange_bindings) != (self.core.spec.bindings, self.core.spec.exchange_bindings):
             self.sequences.interrupt()
-        self.core.spec = spec
+        self._set_spec(spec)
         self.dispatcher.consumers.set_single(spec.single_active_consumer)
         self._limiter.trim()
         self.dispatcher.serve()
         self._wakeup.set()
+
+    def _claim_changed(self) -> None:
+        self._set_spec(self._unclaimed_spec)
+        self._wakeup.set()
+
+    def _set_spec(self, spec: QueueSpec) -> None:
+        self._unclaimed_spec = spec
+        changes = spec.while_claimed if self.claim.owner else {}
+        self.core.spec = replace(spec, **changes) if changes else spec
+        # A stored expiry does not tell which TTL it came from.
+        self.core.defers_expiry = "ttl_ms" in changes and self.claim.has_earlier_messages
 
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int]) -> Admission:
@@ -593,7 +606,7 @@ class LiveQueue:
         core = self.core
         self.dispatcher.expire()
         now = core.now_ms
-        if 0 < core.backing.next_expiry() <= now and not self.dead_letters.busy:
+        if 0 < core.backing.next_expiry() <= now and not (self.dead_letters.busy or core.defers_expiry):
             runs = await core.backing.expire_deep(now)
             core.counters.expired += total(runs)
             self.dead_letters.discard(runs, dead_letters.EXPIRED)
@@ -636,7 +649,7 @@ class LiveQueue:
     def _arm(self) -> None:
         """Set the timer for the next deadline."""
         core = self.core
-        if (next_expiry := core.backing.next_expiry()) and not self.dead_letters.busy:
+        if (next_expiry := core.backing.next_expiry()) and not (self.dead_letters.busy or core.defers_expiry):
             self._timer.set((next_expiry + 1) / 1000 - core.clock.wall())
         for seconds in (self.dead_letters.retry_in(), self.dispatcher.due_in()):
             if seconds is not None:

@@ -65,6 +65,8 @@ class QueueCore:
         self.uncommitted_bytes = 0
         self.may_expire = len(backing) > 0 or spec.implementation != BUILT_IN
         """False for as long as no message can have an expiry."""
+        self.defers_expiry = False
+        """True while a claim protects messages that may have got their expiry from a policy."""
 
     @property
     def now_ms(self) -> int:

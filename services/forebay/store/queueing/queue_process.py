@@ -569,7 +569,8 @@ class QueueProcess:
 
     def describe(self) -> pb.GetQueueResponse:
         """Return the status, consumers and internal state."""
-        response = pb.GetQueueResponse(status=self.status(), ttl_ms=self.spec.ttl_ms)
+        spec = self.live.core.spec if self.live else self.spec
+        response = pb.GetQueueResponse(status=self.status(), ttl_ms=spec.ttl_ms)
         if live := self.live:
             response.now_ms = live.core.now_ms
             response.insides.extend(map(queue_status.level_stats_to_proto, live.core.backing.insides()))

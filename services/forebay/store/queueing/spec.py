@@ -67,6 +67,8 @@ class QueueSpec:
     operator_policy: str = ""
     inherits: bool = False
     """Whether a policy or a default of the Store applies to it."""
+    while_claimed: dict[str, Any] = field(default_factory=dict, hash=False)
+    """The attributes that differ while it is claimed, because a policy's value would remove messages."""
     high_priority: int = 0
     """If not 0, the queue has two levels, and this is the lowest message priority of the upper one."""
 

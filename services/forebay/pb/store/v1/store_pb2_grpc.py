@@ -265,8 +265,8 @@ class StoreServiceServicer:
 
     def ClaimQueue(self, request, context):
         """Claims a durable queue for a reader that reads by position. Until the claim is released, Consume, Get, Purge and
-        other owners fail with FAILED_PRECONDITION (`CLAIMED`). The claim survives restarts and failovers. The queue's TTL
-        and length limits still apply.
+        other owners fail with FAILED_PRECONDITION (`CLAIMED`). The claim survives restarts and failovers. The queue's own
+        TTL and length limits still apply, but no policy removes a message.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,7 +1,7 @@
 """Serves a reader that addresses a queue by position: its exclusive claim, position ranges, reads and commits."""
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import pairwise
 from secrets import randbits
 from typing import NamedTuple
@@ -49,8 +49,10 @@ class Offer(NamedTuple):
 class QueueClaim:
     """The claim on one queue. It is stored as marks, so a change is durable and replicated with the next commit."""
 
-    def __init__(self, core: QueueCore) -> None:
+    def __init__(self, core: QueueCore, on_change: Callable[[], None]) -> None:
+        """`on_change` is called when `owner` or `has_earlier_messages` may have changed, except by `restore`."""
         self._core = core
+        self._on_change = on_change
         self._levels = get_levels(core.backing)
         self._reserved = [0] * len(self._levels)
         self._observed = [0] * len(self._levels)
@@ -61,6 +63,8 @@ class QueueClaim:
         self._records_expiries = False
         self._has_had_transients = False
         self._token = 0
+        self._earlier: list[range] = []
+        """The positions that were assigned before the claim or, if that is later, before the queue started."""
         self.owner = ""
         """Empty if the queue is not claimed."""
         self.user: str | None = None
@@ -92,6 +96,15 @@ class QueueClaim:
             # A restart forgets the numbers of transient messages, and a new message must not pass for an expired one.
             for priority, level in enumerate(self._levels):
                 level.skip_to(self._expired.end_of_level(base := self._base(priority)) - base)
+        self._earlier = self._assigned() if self.owner else []
+
+    def _assigned(self) -> list[range]:
+        return [range(base := self._base(at), base + level.next_seq) for at, level in enumerate(self._levels)]
+
+    @property
+    def has_earlier_messages(self) -> bool:
+        """Whether the claimed queue has messages that may have arrived without the claim's protection."""
+        return any(map(self._occupied, self._earlier))
 
     def note_overflow(self, runs: Sequence[Run]) -> None:
         """Keep a restart from taking these messages for transient ones, which would hide their loss."""
@@ -126,9 +139,12 @@ class QueueClaim:
         if self._has_had_transients and not self.owner:
             levels = (self._describe(priority, level.next_seq, 0) for priority, level in enumerate(self._levels))
             self._backlog.replace(range(level.first, level.next) for level in levels)
+        if not self.owner:
+            self._earlier = self._assigned()
         self.owner, self._token = owner, randbits(63)
         self._core.backing.mark(OWNER_MARK + owner.encode(), self._token)
         self._set_user(user)
+        self._on_change()
         log.info("queue claimed", queue=spec.name, owner=owner)
         return self._token
 
@@ -139,6 +155,8 @@ class QueueClaim:
             self._backlog.replace(())
             self._core.backing.mark(OWNER_MARK + owner.encode(), REMOVED)
             self._set_user(None)
+            self._earlier = []
+            self._on_change()
             log.info("queue released", queue=self._core.spec.name, owner=owner)
         return owner
 
@@ -282,6 +300,8 @@ class QueueClaim:
                 core.counters.acked += count
                 core.request_lazy_commit()
                 await (asyncio.sleep(0) if count else self._levels[priority].warm_victims())
+        if core.defers_expiry:
+            self._on_change()
         return removed
 
     def _locate(self, field: str, position: int) -> tuple[int, int]:

@@ -374,7 +374,11 @@ class DeliveryDispatcher:
     def expire(self) -> None:
         """Dead-letter or remove the expired messages whose metadata is in memory."""
         core = self._core
-        if (next_expiry := core.backing.next_expiry()) and next_expiry <= (now := core.now_ms):
+        if (
+            (next_expiry := core.backing.next_expiry())
+            and next_expiry <= (now := core.now_ms)
+            and not core.defers_expiry
+        ):
             runs = core.backing.expire(now)
             core.counters.expired += total(runs)
             self._dead_letters.discard(runs, dead_letters_module.EXPIRED)

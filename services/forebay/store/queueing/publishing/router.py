@@ -272,7 +272,7 @@ class MessageRouter:
         if False in embedded:
             self._put(incoming, admitted, embedded)
         for queue, admission in admitted:
-            spec = queue.spec
+            spec = queue.live.core.spec if queue.live else queue.spec  # a claim can suspend the TTL
             arrivals = incoming.arrivals(
                 admission.kept,
                 embedded,
